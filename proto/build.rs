@@ -32,6 +32,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
     fs::write(out.join("descriptors.bin"), descriptors)?;
     fs::write(out.join("documented.bin"), documented)?;
+    fs::write(out.join("methods.rs"), services::method_list(&compiler.descriptor_pool()))?;
 
     let redacted = redacted::messages(&compiler.descriptor_pool());
     let names = redacted.iter();

@@ -3,16 +3,14 @@
 use std::fmt::Write as _;
 
 use prost_build::{Comments, Method, Service, ServiceGenerator};
+use protox::prost_reflect::DescriptorPool;
 
 /// The package of Meridian's own services. Only their clients use `src/rpc`: programs know those of etcd as tonic's.
 const PACKAGE: &str = "meridian.v1";
 
-/// Reads and writes of keys are so frequent that each method has code of its own.
-const FREQUENT: &str = "etcdserverpb.KV";
-
 /// Generates the code of all services.
 pub struct Services {
-    /// For services that receive streams or are [`FREQUENT`].
+    /// For services that receive streams.
     pub tonic: Box<dyn ServiceGenerator>,
     /// For the clients of other packages.
     pub tonic_clients: Box<dyn ServiceGenerator>,
@@ -21,7 +19,7 @@ pub struct Services {
 impl ServiceGenerator for Services {
     fn generate(&mut self, service: Service, code: &mut String) {
         let receives_streams = service.methods.iter().any(|m| m.client_streaming);
-        if receives_streams || full_name(&service) == FREQUENT {
+        if receives_streams {
             self.tonic.generate(service, code);
             return;
         }
@@ -32,6 +30,27 @@ impl ServiceGenerator for Services {
             self.tonic_clients.generate(service, code);
         }
     }
+}
+
+/// The elements of `rpc::METHODS`.
+pub fn method_list(pool: &DescriptorPool) -> String {
+    let mut list = String::from("&[\n");
+    for service in pool.services() {
+        for method in service.methods() {
+            let kind = match (method.is_client_streaming(), method.is_server_streaming()) {
+                (false, false) => "Unary",
+                (false, true) => "ServerStream",
+                (true, false) => "ClientStream",
+                (true, true) => "BidirectionalStream",
+            };
+            let (service, name) = (service.full_name(), method.name());
+            let _ = writeln!(
+                list,
+                "MethodName {{ service: {service:?}, name: {name:?}, kind: MethodKind::{kind} }},"
+            );
+        }
+    }
+    list + "]"
 }
 
 fn full_name(service: &Service) -> String {

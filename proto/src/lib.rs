@@ -90,7 +90,7 @@ static DESCRIPTORS: LazyLock<DescriptorPool> = LazyLock::new(|| {
         .expect("the compiled-in descriptors are valid")
 });
 
-/// The descriptors of all messages and services, for code that uses reflection.
+/// The descriptors of all messages and services, for code that uses reflection. They are decoded at the first call.
 pub fn descriptors() -> &'static DescriptorPool {
     &DESCRIPTORS
 }

@@ -7,6 +7,7 @@ mod byte_stream;
 mod connection;
 mod header;
 mod joined;
+mod lookup;
 mod requests;
 
 /// The body of responses.
@@ -14,4 +15,5 @@ pub use axum::body::Body;
 
 pub use self::byte_stream::ByteStream;
 pub use self::connection::{FIRST_BYTE_TIMEOUT, Respond, serve};
+pub use self::lookup::find_header;
 pub use self::requests::move_to_own_task;

@@ -24,13 +24,14 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Extensions, HeaderMap, HeaderValue};
+use http::{Extensions, HeaderMap};
 use meridian_domain::audit::record::{TEXT_BYTES_MAX, truncate};
 use meridian_domain::intent::{FeatureWrite, Intent};
 use meridian_domain::name::TenantName;
 use meridian_domain::query::Read;
 use meridian_domain::revision::Revision;
 use meridian_domain::stamp::RequestId;
+use meridian_http::find_header;
 use meridian_raft::CurrentAt;
 use tokio::time::Instant;
 use tonic::Request;
@@ -72,7 +73,7 @@ pub const STALENESS_KEY: &str = "meridian-staleness-ms";
 /// The consistency of a read of keys or documents: linearizable unless the request allows something else. A maximum
 /// staleness in the headers takes precedence.
 pub fn consistency(headers: &HeaderMap, serializable: bool) -> Result<Consistency, RequestError> {
-    match headers.get(STALENESS_MAX_KEY) {
+    match find_header(headers, STALENESS_MAX_KEY) {
         None if serializable => Ok(Consistency::Serializable),
         None => Ok(Consistency::Linearizable),
         Some(text) => {
@@ -108,12 +109,12 @@ pub fn staleness_ms(current_at: CurrentAt) -> u64 {
 
 /// Whether a request asks only for the keys that its caller may see.
 pub fn is_filtered(headers: &HeaderMap) -> bool {
-    headers.get(FILTER_KEY).is_some_and(|value| value.as_bytes() == b"true")
+    find_header(headers, FILTER_KEY).is_some_and(|value| value.as_bytes() == b"true")
 }
 
 /// Whether a request with these headers requires a leader.
 pub fn needs_leader(headers: &HeaderMap) -> bool {
-    headers.get("hasleader").is_some_and(|value| value.as_bytes() == b"true")
+    find_header(headers, "hasleader").is_some_and(|value| value.as_bytes() == b"true")
 }
 
 impl Pipeline {
@@ -156,26 +157,26 @@ impl Pipeline {
         extensions: &Extensions,
     ) -> Result<RequestContext, RequestError> {
         let requester = Requester::of(headers, extensions);
-        let tenant = match find(headers, TENANT_KEY) {
+        let tenant = match find_header(headers, TENANT_KEY) {
             None => self.default_tenant(&requester)?,
             Some(name) => TenantName::new(&String::from_utf8_lossy(name.as_bytes()))?,
         };
-        let request_id = find(headers, REQUEST_ID_KEY)
+        let request_id = find_header(headers, REQUEST_ID_KEY)
             .map(|id| RequestId::new(Bytes::copy_from_slice(id.as_bytes())))
             .transpose()?;
-        let claimed = find(headers, AS_KEY);
+        let claimed = find_header(headers, AS_KEY);
         if let Some(claimed) = claimed {
             self.reject_other_caller_name(&tenant, &requester, claimed.as_bytes())?;
         }
         let claimed = claimed.filter(|_| !self.settings.is_production());
         let claimed_name = claimed.and_then(|name| name.to_str().ok()).unwrap_or_default();
-        let client_api_version = find(headers, "client-api-version")
+        let client_api_version = find_header(headers, "client-api-version")
             .map(|version| std::str::from_utf8(version.as_bytes()).map(Box::from))
             .transpose()
             .map_err(|_| EtcdError::InvalidClientApiVersion)?;
         let require_leader = needs_leader(headers);
         let own = self.settings.request_timeout();
-        let requested = find(headers, "grpc-timeout");
+        let requested = find_header(headers, "grpc-timeout");
         let requested = requested.and_then(|value| grpc_timeout(value.as_bytes()));
         let now = Instant::now();
         Ok(RequestContext {
@@ -186,7 +187,7 @@ impl Pipeline {
             callers_deadline: requested.and_then(|requested| now.checked_add(requested)),
             require_leader,
             client_api_version,
-            is_counted_by_client: headers.contains_key(COUNTS_KEY),
+            is_counted_by_client: find_header(headers, COUNTS_KEY).is_some(),
             reason: text_header(headers, REASON_KEY),
             ticket: text_header(headers, TICKET_KEY),
             claimed_name: claimed_name.into(),
@@ -240,17 +241,9 @@ impl Pipeline {
     }
 }
 
-/// Looks up a header. Many HTTP requests have none that matter here, and reading a name takes longer than this check.
-fn find<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h HeaderValue> {
-    if headers.is_empty() {
-        return None;
-    }
-    headers.get(name)
-}
-
 /// A text header, cut to the limit of audit records. Invalid UTF-8 is replaced.
 fn text_header(headers: &HeaderMap, key: &str) -> Box<str> {
-    let Some(value) = find(headers, key) else {
+    let Some(value) = find_header(headers, key) else {
         return Box::default();
     };
     let mut text: Box<str> = String::from_utf8_lossy(value.as_bytes()).into();
@@ -278,6 +271,8 @@ pub fn grpc_timeout(value: &[u8]) -> Option<Duration> {
 
 #[cfg(test)]
 mod tests {
+    use http::HeaderValue;
+
     use super::*;
 
     #[test]

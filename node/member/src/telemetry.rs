@@ -266,7 +266,7 @@ fn collector(endpoint: &str, ca_file: &str) -> Result<Channel, String> {
 
 /// Continues the trace of the caller if the headers have a `traceparent`.
 pub fn continue_trace(span: &Span, headers: &http::HeaderMap) {
-    if headers.contains_key("traceparent") {
+    if meridian_http::find_header(headers, "traceparent").is_some() {
         let parent =
             global::get_text_map_propagator(|propagator| propagator.extract(&Headers(headers)));
         // Without a collector there is no tracing layer, and this fails.

@@ -28,7 +28,8 @@ impl Health {
 }
 
 fn is_known(service: &str) -> bool {
-    service.is_empty() || meridian_proto::descriptors().get_service_by_name(service).is_some()
+    service.is_empty()
+        || meridian_proto::rpc::METHODS.iter().any(|method| method.service == service)
 }
 
 fn answer(is_serving: bool) -> HealthCheckResponse {

@@ -5,16 +5,41 @@
 //! them: the bytes of a received message, and an [`Outgoing`] message of any type. Only the conversion depends on the
 //! method.
 //!
-//! `build/services.rs` generates the code that uses this module. tonic generates the servers that receive streams and that of
-//! etcd's frequent service `KV`, and the clients of etcd's services.
+//! `build/services.rs` generates the code that uses this module. tonic generates the servers that receive streams, and
+//! the clients of etcd's services.
 
 pub mod client;
 pub mod server;
+mod unary;
 
-use bytes::{Buf, Bytes};
-use prost::{EncodeError, Message};
+#[cfg(test)]
+mod tests;
+
+use bytes::{Buf, BufMut, Bytes};
+use prost::Message;
 use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+
+/// All methods of all services. The [descriptors](crate::descriptors) have them too, but need several MB of memory.
+pub const METHODS: &[MethodName] = include!(concat!(env!("OUT_DIR"), "/methods.rs"));
+
+/// A method of a service.
+#[derive(Clone, Copy, Debug)]
+pub struct MethodName {
+    /// The name of the service with its package.
+    pub service: &'static str,
+    pub name: &'static str,
+    pub kind: MethodKind,
+}
+
+/// Who sends a stream of messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MethodKind {
+    Unary,
+    ServerStream,
+    ClientStream,
+    BidirectionalStream,
+}
 
 /// The initial size of the buffer of a call. A stream that waits for changes keeps it until its next message, so tonic's default of 8 KiB
 /// would be a large part of the memory of many streams. Larger messages get a buffer of their size.
@@ -26,24 +51,27 @@ fn buffer_settings() -> BufferSettings {
     BufferSettings::new(BUFFER_BYTES, SENT_BYTES)
 }
 
-/// A message to send, of any type.
-pub struct Outgoing(Box<dyn Write + Send + Sync>);
+/// The size of the prefix of a message: one byte for its compression, four for its length.
+const PREFIX_BYTES: usize = 5;
+
+/// An encoded message of any type, after its prefix.
+pub struct Outgoing(Vec<u8>);
 
 impl Outgoing {
-    fn new(message: impl Message + 'static) -> Self {
-        Self(Box::new(message))
+    #[expect(clippy::needless_pass_by_value, reason = "it is the argument of `map`")]
+    fn new(message: impl Message) -> Self {
+        let length = message.encoded_len();
+        let mut framed = Vec::with_capacity(PREFIX_BYTES + length);
+        framed.put_u8(0);
+        // A longer message is rejected before it is sent.
+        framed.put_u32(length as u32);
+        message.encode_raw(&mut framed);
+        Self(framed)
     }
-}
 
-/// [`Message::encode`] for a type that is not known.
-trait Write {
-    fn write(&self, buffer: &mut EncodeBuf<'_>) -> Result<(), EncodeError>;
-}
-
-impl<M: Message> Write for M {
-    fn write(&self, buffer: &mut EncodeBuf<'_>) -> Result<(), EncodeError> {
-        buffer.reserve(self.encoded_len());
-        self.encode(buffer)
+    /// The message without its prefix.
+    fn encoded(&self) -> &[u8] {
+        self.0.get(PREFIX_BYTES..).unwrap_or_default()
     }
 }
 
@@ -71,8 +99,8 @@ impl Encoder for AnyMessage {
     type Error = Status;
 
     fn encode(&mut self, message: Outgoing, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        let written = message.0.write(buffer);
-        written.map_err(|error| Status::internal(error.to_string()))
+        buffer.put_slice(message.encoded());
+        Ok(())
     }
 
     fn buffer_settings(&self) -> BufferSettings {

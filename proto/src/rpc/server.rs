@@ -11,10 +11,11 @@ use prost::Message;
 use tonic::body::Body;
 use tonic::codec::CompressionEncoding;
 use tonic::codegen::tokio_stream::{Stream, StreamExt};
-use tonic::codegen::{BoxFuture, http};
+use tonic::codegen::{BoxFuture, StdError, http};
 use tonic::server::{Grpc, NamedService, ServerStreamingService, UnaryService};
 use tonic::{Request, Response, Status};
 
+use super::unary::{self, Received};
 use super::{AnyMessage, Outgoing, decode};
 
 /// A service that `T` implements.
@@ -94,11 +95,24 @@ pub struct Server<S, T> {
 }
 
 /// The requests and responses that a server accepts.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 struct Limits {
     compression: Option<CompressionEncoding>,
-    request_bytes: Option<usize>,
-    response_bytes: Option<usize>,
+    request_bytes: usize,
+    response_bytes: usize,
+}
+
+impl Limits {
+    /// Those of tonic.
+    const DEFAULT: Self =
+        Self { compression: None, request_bytes: 4 << 20, response_bytes: usize::MAX };
+
+    fn tonic(self) -> Grpc<AnyMessage> {
+        let grpc = Grpc::new(AnyMessage)
+            .max_decoding_message_size(self.request_bytes)
+            .max_encoding_message_size(self.response_bytes);
+        self.compression.into_iter().fold(grpc, Grpc::accept_compressed)
+    }
 }
 
 impl<S, T> Server<S, T> {
@@ -109,7 +123,7 @@ impl<S, T> Server<S, T> {
 
     /// Serves an implementation that is also used elsewhere.
     pub fn from_arc(implementation: Arc<T>) -> Self {
-        Self { implementation, limits: Limits::default(), service: PhantomData }
+        Self { implementation, limits: Limits::DEFAULT, service: PhantomData }
     }
 
     /// Accepts requests with this compression.
@@ -122,14 +136,14 @@ impl<S, T> Server<S, T> {
     /// Sets the maximum size of a request after decompression, in bytes. The default is 4 MiB.
     #[must_use]
     pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-        self.limits.request_bytes = Some(limit);
+        self.limits.request_bytes = limit;
         self
     }
 
     /// Sets the maximum size of a response, in bytes.
     #[must_use]
     pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-        self.limits.response_bytes = Some(limit);
+        self.limits.response_bytes = limit;
         self
     }
 }
@@ -148,7 +162,11 @@ impl<S: Service<T>, T> NamedService for Server<S, T> {
     const NAME: &'static str = S::NAME;
 }
 
-impl<S: Service<T>, T> tonic::codegen::Service<http::Request<Body>> for Server<S, T> {
+impl<S: Service<T>, T, B> tonic::codegen::Service<http::Request<B>> for Server<S, T>
+where
+    B: http_body::Body<Data = Bytes> + Send + 'static,
+    B::Error: Into<StdError>,
+{
     type Response = http::Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<Self::Response, Infallible>;
@@ -157,10 +175,10 @@ impl<S: Service<T>, T> tonic::codegen::Service<http::Request<Body>> for Server<S
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+    fn call(&mut self, request: http::Request<B>) -> Self::Future {
         let implementation = Arc::clone(&self.implementation);
         let method = S::method(implementation, request.uri().path());
-        answer(method, request, self.limits)
+        answer(method, request.map(Body::new), self.limits)
     }
 }
 
@@ -169,25 +187,23 @@ fn answer(
     request: http::Request<Body>,
     limits: Limits,
 ) -> BoxFuture<http::Response<Body>, Infallible> {
-    let mut grpc = Grpc::new(AnyMessage);
-    if let Some(encoding) = limits.compression {
-        grpc = grpc.accept_compressed(encoding);
+    match method {
+        None => Box::pin(async { Ok(Status::unimplemented("").into_http()) }),
+        Some(Method::Unary(handler)) => Box::pin(async move {
+            let answer = match unary::receive(request, limits.request_bytes).await {
+                Received::Message(request) => handler(request),
+                Received::Other(request) => {
+                    // Boxed, because it would make the state of every call larger.
+                    let call = async { limits.tonic().unary(Once(Some(handler)), request).await };
+                    return Ok(Box::pin(call).await);
+                }
+            };
+            Ok(unary::respond(answer.await, limits.response_bytes))
+        }),
+        Some(Method::ServerStreaming(handler)) => Box::pin(async move {
+            Ok(limits.tonic().server_streaming(Once(Some(handler)), request).await)
+        }),
     }
-    if let Some(limit) = limits.request_bytes {
-        grpc = grpc.max_decoding_message_size(limit);
-    }
-    if let Some(limit) = limits.response_bytes {
-        grpc = grpc.max_encoding_message_size(limit);
-    }
-    Box::pin(async move {
-        Ok(match method {
-            None => Status::unimplemented("").into_http(),
-            Some(Method::Unary(handler)) => grpc.unary(Once(Some(handler)), request).await,
-            Some(Method::ServerStreaming(handler)) => {
-                grpc.server_streaming(Once(Some(handler)), request).await
-            }
-        })
-    })
 }
 
 /// tonic calls a service by reference, but only once for each request.

@@ -29,8 +29,9 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, header};
 use http_body::{Frame, SizeHint};
 use hyper::body::Incoming;
-use meridian_http::{Respond, move_to_own_task};
+use meridian_http::{Respond, find_header, move_to_own_task};
 use meridian_proto::etcdserverpb::kv_server::KvServer;
+use meridian_proto::rpc::{METHODS, MethodKind, MethodName};
 use meridian_raft::log_limit::LogLimit;
 use prometheus::{Histogram, IntCounter};
 use tokio_util::sync::CancellationToken;
@@ -130,12 +131,52 @@ struct Calls {
 }
 
 struct Method {
-    kind: &'static str,
-    service: String,
-    name: String,
+    id: &'static MethodName,
     started: IntCounter,
     ok: IntCounter,
     seconds: Option<Histogram>,
+    /// The counter of calls that name no version of the API.
+    without_version: IntCounter,
+}
+
+impl Method {
+    fn new(id: &'static MethodName, has_histogram: bool) -> Self {
+        let labels @ [kind, service, name] = labels(id);
+        Self {
+            id,
+            started: metrics::GRPC_STARTED.with_label_values(&labels),
+            ok: metrics::GRPC_HANDLED.with_label_values(&[kind, service, name, "OK"]),
+            seconds: has_histogram.then(|| metrics::GRPC_SECONDS.with_label_values(&labels)),
+            without_version: client_counter(id, None),
+        }
+    }
+
+    fn is_unary(&self) -> bool {
+        self.id.kind == MethodKind::Unary
+    }
+
+    fn count_client(&self, headers: &HeaderMap) {
+        match find_header(headers, "client-api-version") {
+            None => self.without_version.inc(),
+            Some(version) => client_counter(self.id, version.to_str().ok()).inc(),
+        }
+    }
+}
+
+/// The labels of a method in the metrics of grpc-go.
+fn labels(method: &MethodName) -> [&'static str; 3] {
+    let kind = match method.kind {
+        MethodKind::Unary => "unary",
+        MethodKind::ServerStream => "server_stream",
+        MethodKind::ClientStream => "client_stream",
+        MethodKind::BidirectionalStream => "bidi_stream",
+    };
+    [kind, method.service, method.name]
+}
+
+fn client_counter(method: &MethodName, version: Option<&str>) -> IntCounter {
+    let kind = if method.kind == MethodKind::Unary { "unary" } else { "stream" };
+    metrics::CLIENT_REQUESTS.with_label_values(&[kind, metrics::client_version(version)])
 }
 
 impl Grpc {
@@ -148,36 +189,15 @@ impl Grpc {
         settings: &Settings,
     ) -> Self {
         let extensive = settings.log.metrics == "extensive";
-        let mut methods = HashMap::new();
-        for service in meridian_proto::descriptors().services() {
-            for method in service.methods() {
-                let kind = match (method.is_client_streaming(), method.is_server_streaming()) {
-                    (false, false) => "unary",
-                    (false, true) => "server_stream",
-                    (true, false) => "client_stream",
-                    (true, true) => "bidi_stream",
-                };
-                let labels = [kind, service.full_name(), method.name()];
-                methods.insert(
-                    format!("/{}/{}", service.full_name(), method.name()),
-                    Arc::new(Method {
-                        kind,
-                        service: service.full_name().to_owned(),
-                        name: method.name().to_owned(),
-                        started: metrics::GRPC_STARTED.with_label_values(&labels),
-                        ok: metrics::GRPC_HANDLED
-                            .with_label_values(&[labels[0], labels[1], labels[2], "OK"]),
-                        seconds: extensive
-                            .then(|| metrics::GRPC_SECONDS.with_label_values(&labels)),
-                    }),
-                );
-            }
-        }
+        let methods = METHODS.iter().map(|method| {
+            let path = format!("/{}/{}", method.service, method.name);
+            (path, Arc::new(Method::new(method, extensive)))
+        });
         Self {
             kv,
             services: services.prepare().into_axum_router(),
             calls: Arc::new(Calls {
-                methods,
+                methods: methods.collect(),
                 open: AtomicUsize::new(0),
                 streams: Shares::new(CALLS_MAX),
             }),
@@ -205,14 +225,14 @@ impl Grpc {
             return refuse(unknown_method(&self.calls, path));
         };
         call.metered = self.metered.take();
-        count_client(request.headers(), call.method.kind);
+        call.method.count_client(request.headers());
         if self.calls.open.load(Ordering::Relaxed) > CALLS_MAX {
             let what = format!("this member has {CALLS_MAX} calls open");
             return call.count(refuse(
                 RequestError::from(EtcdError::TooManyRequests { what }).into_status(),
             ));
         }
-        if call.method.kind != "unary" {
+        if !call.method.is_unary() {
             let peer = request.extensions().get::<Arc<Peer>>();
             let address = self.address.or(peer.map(|peer| peer.address));
             call.place = address.and_then(|address| self.calls.streams.take(address));
@@ -229,7 +249,7 @@ impl Grpc {
         if needs_leader && !self.leader.is_known() {
             return call.count(refuse(RequestError::from(EtcdError::NoLeader).into_status()));
         }
-        let ends_without_leader = needs_leader && call.method.kind != "unary";
+        let ends_without_leader = needs_leader && !call.method.is_unary();
         let span = tracing::debug_span!("call", path);
         continue_trace(&span, request.headers());
         // Services authenticate callers synchronously, so the keys of JWT issuers must be fetched before.
@@ -436,7 +456,7 @@ fn needs_peer(peer: &Peer, request: &Request<Incoming>) -> bool {
     peer.certificate.is_some()
         || peer.is_foreign_page
         || request.headers().contains_key(header::AUTHORIZATION)
-        || request.headers().contains_key(TOKEN_KEY)
+        || find_header(request.headers(), TOKEN_KEY).is_some()
         || ADDRESS_METHODS.contains(&request.uri().path())
 }
 
@@ -452,21 +472,12 @@ fn refuse(status: Status) -> Response<Body> {
 
 fn unknown_method(calls: &Calls, path: &str) -> Status {
     let (service, method) = path.trim_start_matches('/').split_once('/').unwrap_or((path, ""));
-    let known = calls.methods.values().any(|known| known.service == service);
+    let known = calls.methods.values().any(|known| known.id.service == service);
     Status::unimplemented(if known {
         format!("unknown method {method} for service {service}")
     } else {
         format!("unknown service {service}")
     })
-}
-
-fn count_client(headers: &HeaderMap, kind: &'static str) {
-    let version_header =
-        headers.get("client-api-version").and_then(|version| version.to_str().ok());
-    let kind = if kind == "unary" { "unary" } else { "stream" };
-    metrics::CLIENT_REQUESTS
-        .with_label_values(&[kind, metrics::client_version(version_header)])
-        .inc();
 }
 
 /// Replaces tonic's error for messages that are too large by that of grpc-go.
@@ -548,14 +559,11 @@ impl Drop for Call {
         }
         match self.code {
             Some(Code::Ok) => method.ok.inc(),
-            code => metrics::GRPC_HANDLED
-                .with_label_values(&[
-                    method.kind,
-                    method.service.as_str(),
-                    method.name.as_str(),
-                    code_name(code.unwrap_or(Code::Cancelled)),
-                ])
-                .inc(),
+            code => {
+                let [kind, service, name] = labels(method.id);
+                let code = code_name(code.unwrap_or(Code::Cancelled));
+                metrics::GRPC_HANDLED.with_label_values(&[kind, service, name, code]).inc();
+            }
         }
     }
 }
@@ -601,7 +609,7 @@ impl<B: http_body::Body<Data = Bytes> + Unpin> http_body::Body for Counted<B> {
         let body = Pin::new(body);
         let polled = match &call.metered {
             // The service works while the response is sent.
-            Some(metered) if call.method.kind != "unary" => metered.enter(|| body.poll_frame(cx)),
+            Some(metered) if !call.method.is_unary() => metered.enter(|| body.poll_frame(cx)),
             _ => body.poll_frame(cx),
         };
         if let Poll::Ready(Some(Ok(frame))) = &polled {

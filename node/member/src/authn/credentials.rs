@@ -119,20 +119,13 @@ impl Requester {
 impl PresentedToken {
     /// Returns the token of a request.
     pub fn in_headers(headers: &HeaderMap) -> Option<Self> {
-        // Common, and cheaper than looking up a name.
-        if headers.is_empty() {
-            return None;
-        }
-        let mut all = headers.get_all(TOKEN_KEY).iter();
-        let (first, second) = (all.next(), all.next());
-        let (token, duplicate) = if first.is_some() {
-            (first, second)
-        } else {
-            let mut all = headers.get_all(header::AUTHORIZATION).iter();
-            (all.next(), all.next())
+        let values = match meridian_http::find_header(headers, TOKEN_KEY) {
+            Some(_) => headers.get_all(TOKEN_KEY),
+            None => headers.get_all(header::AUTHORIZATION),
         };
-        let token = token?;
-        if duplicate.is_some() {
+        let mut values = values.iter();
+        let token = values.next()?;
+        if values.next().is_some() {
             return Some(Self::Unreadable);
         }
         Some(Self::of(token.as_bytes()))
