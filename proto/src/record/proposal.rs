@@ -19,9 +19,6 @@ pub const VERSION: u8 = 1;
 /// The version of proposals with origin.
 pub const VERSION_WITH_ORIGIN: u8 = 2;
 
-/// The size of a record without keys and values up to which they share its memory.
-const SHARED_OVERHEAD_BYTES: usize = 256;
-
 /// Encodes a proposal without origin: in version 1, or in version 2 with an empty origin if the command requires it.
 pub fn encode(proposal: &Proposal) -> Bytes {
     if proposal.command.level() > level::FIRST || proposal.guards.lease_keys_revision.is_some() {
@@ -66,18 +63,13 @@ pub fn decode_with_origin(record: &[u8]) -> Result<(Proposal, Option<Origin>), U
     read_message(version, decode_versioned(version, record)?)
 }
 
-/// As [`decode_with_origin`], but keys and values that are written may share the memory of the record, which saves several
-/// allocations for each put. They keep at most about twice their own size in memory.
+/// As [`decode_with_origin`], but a transaction shares the memory of the record, which saves several allocations for each put. Whoever
+/// keeps a key or a value of it must copy them.
 pub fn decode_shared(record: &Bytes) -> Result<(Proposal, Option<Origin>), Unreadable> {
     let version = version_of(record);
     let body = record.slice_ref(after_version(version, record)?);
     let message: schema::Proposal = decode_all(body)?;
-    let written = match &message.command {
-        Some(Body::Txn(txn)) => txn.success.iter().map(txn::put_bytes).sum(),
-        _ => 0,
-    };
-    // Comparisons and the other branch can be much larger than what is written.
-    if written == 0 || record.len() > 2 * written + SHARED_OVERHEAD_BYTES {
+    if !matches!(message.command, Some(Body::Txn(_))) {
         return decode_with_origin(record);
     }
     read_message(version, message)

@@ -6,13 +6,13 @@ mod any;
 use bytes::Bytes;
 use meridian_domain::audit::record::Origin;
 use meridian_domain::command::{Command, Guards, Proposal, Receipt, Verdict};
-use meridian_domain::key::{KeyRange, Space};
+use meridian_domain::key::Space;
 use meridian_domain::kv::Put;
 use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::revision::LogId;
 use meridian_domain::stamp::{RequestId, Stamp};
-use meridian_domain::txn::{Compare, Op, Operand, Relation, Txn};
+use meridian_domain::txn::{Op, Txn};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
@@ -104,21 +104,16 @@ fn decoded_values_share_no_memory_with_the_record() {
 }
 
 #[test]
-fn written_values_share_the_memory_of_a_record_that_has_little_else() {
-    let mut proposal = put_proposal();
-    for (compared, is_shared) in [(0, true), (1_000, false)] {
-        if let Command::Txn(txn) = &mut proposal.command {
-            txn.compares = vec![Compare {
-                space: Space::RAW,
-                range: KeyRange::single(Bytes::from_static(b"key")),
-                relation: Relation::Equal,
-                operand: Operand::Value(Bytes::from(vec![7; compared])),
-            }];
-        }
+fn only_transactions_share_the_memory_of_their_record() {
+    let note = Bytes::from_static(b"a signed note");
+    let checkpoint =
+        meridian_domain::command::AdminCommand::AuditCheckpoint { cluster: false, note, size: 1 };
+    let checkpoint = Proposal { command: Command::Admin(checkpoint), ..put_proposal() };
+    for (proposal, is_shared) in [(put_proposal(), true), (checkpoint, false)] {
         let record = proposal::encode(&proposal);
-        let (decoded, origin) = proposal::decode_shared(&record).unwrap();
-        assert_eq!((&decoded, origin), (&proposal, None));
-        assert_eq!(!record.is_unique(), is_shared, "{compared}");
+        let (decoded, _) = proposal::decode_shared(&record).unwrap();
+        assert_eq!(decoded, proposal);
+        assert_eq!(!record.is_unique(), is_shared);
     }
 }
 

@@ -29,14 +29,6 @@ fn write_op(op: &Op) -> schema::Op {
     schema::Op { op: Some(op) }
 }
 
-/// The size of the key and the value that an operation writes. Zero for all operations except puts.
-pub(super) fn put_bytes(op: &schema::Op) -> usize {
-    match &op.op {
-        Some(op::Op::Put(put)) => put.key.len() + put.value.as_ref().map_or(0, Bytes::len),
-        _ => 0,
-    }
-}
-
 fn write_put(put: &Put) -> schema::Put {
     schema::Put {
         space: u32::from(put.space.0),

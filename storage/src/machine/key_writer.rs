@@ -129,7 +129,6 @@ impl<'a> KeyWriter<'a> {
     /// if the key exists. Does not check the quota.
     pub(super) fn replace(&mut self, space: Space, old: Option<&Cell>, new: &Cell) {
         let before = old.map(|cell| (Arc::new(cell.to_key_value()), cell.at()));
-        // Both share the memory of `new`: an exchange has many keys, and other tenants wait for it.
         let KeyValue { key, value, .. } = new.to_key_value();
         self.append(space, key, value, 0, before);
     }
@@ -145,16 +144,20 @@ impl<'a> KeyWriter<'a> {
     ) {
         let at = self.next_at();
         let (before, prev) = before.unzip();
-        let after = Arc::new(KeyValue {
-            key: key.clone(),
+        let new = KeyValue {
+            key,
             create_revision: before.as_ref().map_or(at.revision, |kv| kv.create_revision),
             mod_revision: at.revision,
             version: before.as_ref().map_or(0, |kv| kv.version) + 1,
             value,
             lease,
-        });
-        let checksum = self.keyspace.put(space, at.sub, &after);
-        let change = Change { space, key, before, after: Some(after) };
+        };
+        let cell = Cell::alive(at.sub, &new);
+        let checksum = cell.checksum();
+        // Watchers and the history share the memory of the cell, not that of the log.
+        let after = Arc::new(cell.to_key_value());
+        self.keyspace.put(space, &after.key, cell);
+        let change = Change { space, key: after.key.clone(), before, after: Some(after) };
         if self.rows.is_empty() {
             // Most proposals write one key. The first push would allocate memory for four rows.
             self.rows.reserve_exact(1);

@@ -211,7 +211,7 @@ impl Machine {
         if self.fault.is_some() {
             return Receipt { log_id: at, revision: 0, verdict: Verdict::Stale };
         }
-        // Keys and leases copy what they store. Watches and history need the rest for a moment, like the record itself.
+        // The record is a part of a large buffer, so everything that stays in memory is copied from it.
         let receipt = proposal::decode_shared(record).map_or_else(
             |_| Receipt {
                 log_id: at,

@@ -4,7 +4,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use meridian_domain::key::Space;
-use meridian_domain::kv::{KeyValue, LeaseId};
+use meridian_domain::kv::LeaseId;
 use meridian_domain::revision::{GENESIS, Revision};
 use meridian_domain::tenant::{TenantRecord, Usage};
 
@@ -60,9 +60,6 @@ impl Skipped {
         revision.saturating_sub(skipped)
     }
 }
-
-/// The checksum of a written version, for the state hash.
-pub(crate) type Checksum = u64;
 
 impl Keyspace {
     /// The keyspace of a new tenant.
@@ -180,22 +177,19 @@ impl Keyspace {
         &mut self.spaces[at].1
     }
 
-    /// Adds a version at `kv.mod_revision` and `sub`, which must be after all other versions of the key.
-    pub(crate) fn put(&mut self, space: Space, sub: u32, kv: &KeyValue) -> Checksum {
-        let cell = Cell::alive(sub, kv);
-        let sum = cell.checksum();
-        let cost = cell.cost();
-        let (old_cost, old_lease) = self.supersede(space, &kv.key, cell);
+    /// Adds a version of `key`, which must be after all its other versions.
+    pub(crate) fn put(&mut self, space: Space, key: &[u8], cell: Cell) {
+        let (cost, lease) = (cell.cost(), cell.lease());
+        let (old_cost, old_lease) = self.supersede(space, key, cell);
         self.usage.bytes = self.usage.bytes.saturating_sub(old_cost) + cost;
         self.stored_bytes += cost;
         self.usage.keys += u64::from(old_cost == 0);
-        if old_lease != kv.lease {
+        if old_lease != lease {
             if !mutant::is_on("moved-key-stays-attached") {
-                self.detach(old_lease, space, &kv.key);
+                self.detach(old_lease, space, key);
             }
-            self.change_lease(kv.lease, |lease| lease.attach(space, &kv.key));
+            self.change_lease(lease, |lease| lease.attach(space, key));
         }
-        sum
     }
 
     /// Deletes the keys between two bounds that exist, ascending. `tombstone` returns the version that follows the last one.

@@ -69,6 +69,19 @@ impl Cached {
     }
 }
 
+/// Copies the payloads of entries into one buffer, so that they do not keep larger buffers alive. Entries that are appended together
+/// also leave the memory at about the same time.
+pub fn copy_payloads(entries: &mut [Entry]) {
+    let mut buffer = Vec::with_capacity(entries.iter().map(|entry| entry.payload.len()).sum());
+    for entry in &*entries {
+        buffer.extend_from_slice(&entry.payload);
+    }
+    let mut buffer = Bytes::from(buffer);
+    for entry in entries {
+        entry.payload = buffer.split_to(entry.payload.len());
+    }
+}
+
 /// Where to read a range of entries.
 #[derive(Debug)]
 pub enum Source {
@@ -112,14 +125,13 @@ impl Memory {
         self.first
     }
 
-    /// Appends an entry and returns its serial number. The payload is copied, so that the entry does not keep a larger
-    /// buffer alive. `place` is set if the entry is already on disk.
-    pub fn append(&mut self, mut entry: Entry, place: Option<Location>) -> Result<u64, String> {
+    /// Appends an entry and returns its serial number. Its payload must not be a part of a larger buffer: see [`copy_payloads`].
+    /// `place` is set if the entry is already on disk.
+    pub fn append(&mut self, entry: Entry, place: Option<Location>) -> Result<u64, String> {
         self.log_state.apply(&StateChange::Entry(entry.log_id))?;
         if self.locations.is_empty() {
             self.first = entry.log_id.index;
         }
-        entry.payload = Bytes::copy_from_slice(&entry.payload);
         self.serial += 1;
         let serial = self.serial;
         let term = entry.log_id.term;
@@ -396,11 +408,15 @@ mod tests {
     }
 
     #[test]
-    fn a_small_payload_does_not_keep_its_large_buffer_alive() {
-        let mut memory = Memory::new(LogState::default(), 1 << 20);
-        let buffer = Bytes::from(vec![7; 1 << 16]);
-        let small = Entry { payload: buffer.slice(0..8), ..entry(1, 0, 0) };
-        memory.append(small, None).unwrap();
+    fn small_payloads_do_not_keep_their_large_buffer_alive() {
+        let buffer: Bytes = (0..=255).cycle().take(1 << 16).collect();
+        let small = |part| Entry { payload: buffer.slice(part), ..entry(1, 0, 0) };
+        let mut entries = [small(7..10), small(0..0), small(256..258)];
+        copy_payloads(&mut entries);
         assert!(buffer.is_unique());
+        assert_eq!(
+            entries.map(|entry| entry.payload.to_vec()),
+            [vec![7, 8, 9], vec![], vec![0, 1]]
+        );
     }
 }

@@ -261,7 +261,8 @@ impl Wal {
     ///
     /// If the first entry has the index of an existing entry, that entry and all later ones are truncated. A gap in the
     /// indexes or a decreasing term poisons the log, because the caller is broken.
-    pub fn append(&self, entries: Vec<Entry>, done: Callback) {
+    pub fn append(&self, mut entries: Vec<Entry>, done: Callback) {
+        memory::copy_payloads(&mut entries);
         let mut state = self.owner.shared.state_with_room();
         if let Some(first) = entries.first() {
             match state.memory.truncate_for(first.log_id.index) {

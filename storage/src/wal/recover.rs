@@ -320,7 +320,8 @@ impl Replay<'_> {
                 self.memory.apply(&StateChange::Vote(vote))
             }
             None if header.kind == Kind::Entry => {
-                let entry = read::open(header, body, segment, self.seal)?;
+                let mut entry = read::open(header, body, segment, self.seal)?;
+                super::memory::copy_payloads(std::slice::from_mut(&mut entry));
                 let place = Location {
                     term: entry.log_id.term,
                     segment: segment.header.binding.segment,

@@ -31,8 +31,8 @@ const DISPATCH_COMMITS_MAX: usize = 64;
 /// exceed it.
 const DISPATCH_MARKS_MAX: usize = 4_096;
 /// The limits of a ring are divided by this number while it has no watchers. The remaining commits serve clients that
-/// resume a watch.
-const UNWATCHED_FRACTION: usize = 16;
+/// watch from the revision that they have just read. More would leave the caches of the processor before they are freed.
+const UNWATCHED_FRACTION: usize = 256;
 /// The byte limit of a growing ring is divided by this number while all rings together exceed their limit.
 const CROWDED_FRACTION: usize = 64;
 

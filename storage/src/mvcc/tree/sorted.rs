@@ -65,6 +65,8 @@ pub(super) struct Item<T: Keyed> {
 
 impl<T: Keyed> Clone for Sorted<T> {
     fn clone(&self) -> Self {
+        // Copying an item increments a reference count beside its key, which waits for the cache miss of each. Reads wait together.
+        std::hint::black_box(self.items.iter().map(|item| item.value.key().len()).sum::<usize>());
         // Items that contain their keys are rarely replaced. So a copy usually gets another item, and has room for it.
         let room = usize::from(!T::Head::HAS_BYTES);
         let mut items = Vec::with_capacity(self.items.len() + room);
@@ -164,6 +166,10 @@ impl<T: Keyed> Sorted<T> {
         let mut items = Vec::with_capacity(self.items.len() - at + 1);
         items.extend(self.items.drain(at..));
         let mut right = Self { skip: self.skip, items };
+        // Often no more keys follow on the left. `shrink_to_fit` would let the allocator keep a block of up to twice the size.
+        let mut left = Vec::with_capacity(at);
+        left.append(&mut self.items);
+        self.items = left;
         right.update_heads();
         self.update_heads();
         right
