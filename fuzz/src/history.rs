@@ -18,7 +18,8 @@ const ROWS_MAX: usize = 4096;
 
 /// Rows that were unpacked, packed and unpacked again are equal.
 pub fn rows(data: &[u8]) {
-    let mut unpacker = Unpacker::new(Bytes::copy_from_slice(data), packed::Memory::Own);
+    let mut unpacker =
+        Unpacker::new(Bytes::copy_from_slice(data), packed::Memory::Own).with_prefixes();
     let mut rows: Vec<Version> = vec![];
     while !unpacker.is_empty() && rows.len() < ROWS_MAX {
         match unpacker.row() {
@@ -26,11 +27,11 @@ pub fn rows(data: &[u8]) {
             Err(_) => break,
         }
     }
-    let mut packer = Packer::new(vec![]);
+    let mut packer = Packer::new(vec![]).with_prefixes();
     for row in &rows {
         packer.push(row);
     }
-    let mut again = Unpacker::new(packer.finish().into(), packed::Memory::Shared);
+    let mut again = Unpacker::new(packer.finish().into(), packed::Memory::Shared).with_prefixes();
     for row in &rows {
         assert_eq!(again.row().as_ref(), Ok(row), "packed and unpacked");
     }

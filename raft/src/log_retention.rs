@@ -5,7 +5,7 @@
 //! of them may lead when the others return.
 //!
 //! ```text
-//!   purged | kept: limited by number, size and free disk space | end of the snapshot | ..
+//!   purged | kept: the newest ones, limited by number, size and free disk space; and all after the snapshot |
 //! ```
 //!
 //! This is the only rule by which the log is purged. openraft's own rule is off: with two of them, its position could move
@@ -13,6 +13,8 @@
 //!
 //! openraft does not purge entries while another member receives them. So a member that is too slow could let the log grow
 //! without limit. Beyond the limit it gets no more entries, and then the snapshot: see [`LogRetention::serves`].
+//!
+//! The previous snapshot replaces a damaged newest one, together with the entries after it. It is deleted when these are purged.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,6 +24,7 @@ use meridian_storage::wal::Wal;
 use openraft::async_runtime::watch::WatchReceiver as _;
 
 use crate::settings::Settings;
+use crate::snapshot::Snapshots;
 use crate::state_machine::Raft;
 use crate::type_config::{self, RaftLogId};
 
@@ -56,18 +59,24 @@ impl LogRetention {
 
     /// The last entry that is not kept. `snapshot` is the last one that a snapshot covers.
     fn purged_up_to(&self, snapshot: u64) -> u64 {
-        let by_number = snapshot.saturating_sub(self.entries_max);
+        let last = self.wal.state().1.map_or(0, |last| last.index);
+        let by_number = last.max(snapshot).saturating_sub(self.entries_max);
         let bytes = self.bytes_max.min(self.wal.free_bytes() / FREE_SPACE_PART);
         let by_size = self.wal.last_before_newest(bytes).unwrap_or_default();
-        by_number.max(by_size.min(snapshot))
+        by_number.max(by_size).min(snapshot)
     }
 }
 
 /// Purges the log until this member stops.
-pub async fn run(raft: Raft, retention: Arc<LogRetention>) {
-    let mut requested = 0;
+pub async fn run(raft: Raft, retention: Arc<LogRetention>, snapshots: Snapshots) {
+    let (mut requested, mut removed_before) = (0, 0);
     loop {
         tokio::time::sleep(INTERVAL).await;
+        // Not the position of openraft: the log can keep more for the archive.
+        let gone = retention.wal.state().0.map_or(0, |purged| purged.index);
+        if std::mem::replace(&mut removed_before, gone) != gone {
+            snapshots.remove_before(gone).await;
+        }
         let (snapshot, purged) = {
             let data = raft.data_metrics();
             let data = data.borrow_watched();
@@ -137,7 +146,8 @@ mod tests {
         };
         assert_eq!(purged(1_000, 1 << 30, 100), 0);
         assert_eq!(purged(30, 1 << 30, 100), 70);
-        assert_eq!(purged(30, 1 << 30, 20), 0);
+        assert_eq!(purged(30, 1 << 30, 80), 70, "entries after the snapshot count, too");
+        assert_eq!(purged(30, 1 << 30, 20), 20, "not beyond the snapshot");
         let by_size = purged(1_000, 40_000, 100);
         assert!((1..=60).contains(&by_size), "{by_size}");
         assert_eq!(purged(1_000, 40_000, 5), 5, "not beyond the snapshot");

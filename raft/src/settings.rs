@@ -35,7 +35,7 @@ pub struct Settings {
     /// A snapshot is created when the log has grown by this many bytes since the last one, or by half the size of the
     /// last snapshot if that is more.
     pub snapshot_log_bytes: u64,
-    /// The maximum number of entries that are kept in the log after a snapshot, so that a member that was cut off for some
+    /// This many of the newest entries stay in the log even if a snapshot covers them, so that a member that was cut off for some
     /// minutes does not need the snapshot.
     pub entries_kept: u64,
     /// The maximum size of these entries, in bytes. They use at most an eighth of the free disk space.

@@ -229,6 +229,19 @@ impl Snapshots {
         Ok(installed.file.applied)
     }
 
+    /// Deletes the snapshots before a log index, but never the newest one.
+    pub async fn remove_before(&self, index: u64) {
+        let inner = self.inner.clone();
+        let removed = run_blocking(move || {
+            let newest = snapshot::latest(&*inner.disk, &inner.dir)?;
+            let index = index.min(newest.map_or(0, |file| file.applied.index));
+            snapshot::remove_before(&*inner.disk, &inner.dir, index)
+        });
+        if let Err(fault) = removed.await {
+            tracing::debug!(%fault, "could not delete an old snapshot; the next snapshot deletes it");
+        }
+    }
+
     /// Makes a snapshot the current one unless the current one is newer.
     fn set_current(&self, snapshot: &StoredSnapshot) {
         let mut current = self.inner.current.lock();
@@ -242,8 +255,9 @@ impl Snapshots {
     pub async fn outgoing(&self, data: &SnapshotData) -> Result<snapshot::Outgoing, Fault> {
         let (inner, file) = (self.inner.clone(), data.0.clone());
         run_blocking(move || {
-            let opened = snapshot::verify(&*inner.disk, &file.path)
-                .and_then(|_| snapshot::Outgoing::open(&*inner.disk, &file));
+            // Opened first, because a newer snapshot may replace it during the verification.
+            let opened = snapshot::Outgoing::open(&*inner.disk, &file)
+                .and_then(|outgoing| snapshot::verify(&*inner.disk, &file.path).map(|_| outgoing));
             match &opened {
                 Err(fault) if fault.is_damage() => {
                     inner.needed.store(true, Ordering::Relaxed);

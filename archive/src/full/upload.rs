@@ -102,6 +102,8 @@ async fn open(archive: &Archive, source: &Source) -> Result<(Outline, Outgoing),
     let (source, lineage) = (source.clone(), archive.lineage());
     blocking(move || {
         let disk = source.disk.as_ref();
+        // Opened first, because a newer snapshot may replace it during the verification.
+        let file = Outgoing::open(disk, &source.snapshot)?;
         let mut rows = snapshot::open(disk, &source.snapshot.path)?;
         if rows.cluster() != lineage.cluster {
             return Err(ArchiveError::WrongCluster {
@@ -110,7 +112,7 @@ async fn open(archive: &Archive, source: &Source) -> Result<(Outline, Outgoing),
             });
         }
         let outline = Outline::read(&rows.facts()?)?;
-        Ok((outline, Outgoing::open(disk, &source.snapshot)?))
+        Ok((outline, file))
     })
     .await?
 }

@@ -51,8 +51,10 @@ pub type OnFault = Arc<dyn Fn(Fault) + Send + Sync>;
 const METRICS_CONNECTIONS: usize = 64;
 /// How long open requests may continue after the port was closed.
 const DRAIN: Duration = Duration::from_secs(3);
-/// How many files of the log are kept after a snapshot, for members that were cut off.
-const LOG_FILES_KEPT: u64 = 4;
+/// The limit for the entries that are kept for members that were cut off is at least this many files of the log, ...
+const LOG_FILES_KEPT_MIN: u64 = 4;
+/// ... and at most this many, so that small files also save disk space.
+const LOG_FILES_KEPT_MAX: u64 = 16;
 /// Pause between attempts to publish this member's record to the cluster.
 const PUBLISH_PAUSE: Duration = Duration::from_millis(200);
 
@@ -398,7 +400,9 @@ async fn start_replica(
     raft.recovering = recovering;
     raft.heartbeat_interval_ms = settings.raft.heartbeat_interval;
     raft.election_timeout_ms = settings.raft.election_timeout;
-    raft.log_bytes_kept = LOG_FILES_KEPT * u64::from(settings.wal_segment_bytes);
+    let files = |count| count * u64::from(settings.wal_segment_bytes);
+    raft.log_bytes_kept =
+        raft.log_bytes_kept.clamp(files(LOG_FILES_KEPT_MIN), files(LOG_FILES_KEPT_MAX));
     raft.learners_max = settings.cluster.max_learners;
     raft.strict_reconfiguration = settings.cluster.strict_reconfig_check;
     let replica = Replica::start(raft, engine, sockets).await;

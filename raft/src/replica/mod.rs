@@ -341,8 +341,8 @@ impl Replica {
         })
     }
 
-    /// Creates a snapshot for a backup, and returns the file with what is needed to read it. The file is deleted after
-    /// two more snapshots, unless it is open.
+    /// Creates a snapshot for a backup, and returns the file with what is needed to read it. The file can be deleted
+    /// after the next snapshot, unless it is open.
     pub fn backup_snapshot(&self) -> BoxFuture<'_, Result<BackupSource, Fault>> {
         Box::pin(async move {
             let view = self.core.snapshots.view(&self.core.machine).await?;

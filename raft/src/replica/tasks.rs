@@ -35,7 +35,8 @@ impl Core {
         self.process_requests(listeners);
         self.watch_health(settings);
         self.create_snapshots(settings.snapshot_log_bytes);
-        self.spawn(log_retention::run(self.raft.clone(), self.retention.clone()));
+        let (retention, snapshots) = (self.retention.clone(), self.snapshots.clone());
+        self.spawn(log_retention::run(self.raft.clone(), retention, snapshots));
     }
 
     fn publish_status(&self, status: StatusSenders, election_timeout: Duration) {

@@ -75,6 +75,41 @@ async fn few_large_entries_are_purged_beyond_their_maximum_size() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_previous_snapshot_is_kept_as_long_as_the_entries_after_it() {
+    let mut cluster = Cluster::unstarted(1).await;
+    cluster.tune = Box::new(|settings| settings.entries_kept = 30);
+    cluster.start_all().await;
+    let dir = cluster.homes[0].dir.join("snapshots");
+    let stored = || {
+        let files = snapshot::list(&OsDisk::new(), &dir).unwrap();
+        files.into_iter().map(|file| file.applied).collect::<Vec<_>>()
+    };
+    let write = async |count| {
+        for i in 0..count {
+            cluster.member(0).put(&format!("k{i}"), "v").await.unwrap();
+        }
+    };
+    let until_purged = async |index| {
+        let is_purged = || cluster.replica(0).status().purged.index >= index;
+        eventually("the log to be purged", || is_purged().then_some(())).await;
+    };
+    write(50).await;
+    let previous = cluster.replica(0).snapshot().await.unwrap();
+    write(20).await;
+    let newest = cluster.replica(0).snapshot().await.unwrap();
+    until_purged(newest.index - 30).await;
+    write(5).await;
+    until_purged(newest.index - 25).await;
+    assert_eq!(stored(), [newest, previous]);
+
+    write(50).await;
+    until_purged(newest.index).await;
+    eventually("one snapshot", || (stored() == [newest]).then_some(())).await;
+    assert_eq!(cluster.replica(0).status().purged, newest);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_whose_log_begins_behind_its_newest_whole_snapshot_makes_another() {
     let mut cluster = Cluster::unstarted(1).await;
     cluster.tune = Box::new(|settings| settings.entries_kept = 10);
@@ -100,7 +135,6 @@ async fn a_member_whose_log_begins_behind_its_newest_whole_snapshot_makes_anothe
     assert_eq!(lost.applied, newest);
     let kept = cluster.homes[0].dir.join("state");
     std::fs::rename(&lost.path, &kept).unwrap();
-    assert!(snapshot::latest(&*disk, &dir).unwrap().is_some(), "there is an older snapshot");
     cluster.homes[0].prepare = Some(Box::new(move |_, machine| {
         let mut rows = snapshot::open(&*disk, &kept).unwrap();
         machine.store().history().reset(&mut rows).unwrap();

@@ -1,6 +1,6 @@
 //! Blocks: consecutive versions of one tenant in one value of the backend.
 //!
-//! The index of the backend needs memory for each value, whatever its size; about 18 rows in each value divide that.
+//! The index of the backend needs memory for each value, whatever its size; about 20 rows in each value divide that.
 //!
 //! ```text
 //!  0   rows        4, little endian; at least 1
@@ -49,12 +49,17 @@ pub struct Packed {
 }
 
 /// Encodes rows, ascending by tenant and position, into blocks.
-#[derive(Default)]
 pub struct BlockWriter {
     /// The key of the current block and its last row, if it has rows.
     range: Option<(BlockKey, RowPosition)>,
     rows: usize,
     packer: Packer,
+}
+
+impl Default for BlockWriter {
+    fn default() -> Self {
+        Self { range: None, rows: 0, packer: Packer::new(Vec::new()).with_prefixes() }
+    }
 }
 
 impl BlockWriter {
@@ -76,14 +81,16 @@ impl BlockWriter {
     pub fn finish(&mut self) -> Option<Packed> {
         let (block, last) = self.range.take()?;
         let rows = std::mem::take(&mut self.rows);
-        let packer = std::mem::take(&mut self.packer);
         let content = [
             &(rows as u32).to_le_bytes()[..],
             &last.revision.to_le_bytes(),
             &last.sub.to_le_bytes(),
-            packer.bytes(),
+            self.packer.bytes(),
         ]
         .concat();
+        // The next block uses the same buffer.
+        self.packer.raw().clear();
+        self.packer.forget_previous();
         let key = envelope::block_key(block.0, block.1);
         let value = envelope::wrap(&key, &content);
         let info = BlockInfo::new(&key, &value, rows, last);
@@ -139,7 +146,7 @@ pub fn read(
     let Some((_, first)) = envelope::parse_block_key(key) else {
         return Err(Fault::damaged(dir, "a key is not the key of a block"));
     };
-    let mut unpacker = Unpacker::new(rows, memory);
+    let mut unpacker = Unpacker::new(rows, memory).with_prefixes();
     let mut last: Option<RowPosition> = None;
     for _ in 0..header.rows {
         let row = unpacker.row().map_err(|what| Fault::damaged(dir, what))?;
@@ -161,6 +168,8 @@ pub fn read(
 pub fn load(dir: &Path, key: &[u8], value: &Bytes) -> Result<Block, Fault> {
     let mut block = Block { rows: Vec::new(), bytes: value.len() };
     read(dir, key, value, Memory::Shared, &mut |row| {
+        // Keys can be much longer than their part of the value.
+        block.bytes += row.key.len();
         block.rows.push(Arc::new(row));
         Ok(())
     })?;

@@ -1,7 +1,7 @@
 //! The header of every value in the version store: format and checksum, followed by the content.
 //!
 //! ```text
-//!  byte 0   format   1
+//!  byte 0   format   2 for blocks, 1 for all others
 //!       1   kind     'b' block, 'r' chunk of a run, 'm' the table of contents, 'p' the last purge
 //!       2   CRC-32 (IEEE, little endian) of: key, format, kind, content
 //!       6   content
@@ -26,8 +26,8 @@ use meridian_domain::name::TenantId;
 use crate::fault::Fault;
 use crate::row::RowPosition;
 
-/// The format of the version store that this version of the program writes, and the newest that it reads.
-pub const FORMAT: u8 = 1;
+/// The newest format of values: blocks whose keys share prefixes. All other values have format 1.
+pub const FORMAT: u8 = 2;
 
 const HEADER_BYTES: usize = 6;
 
@@ -84,9 +84,10 @@ pub fn parse_run_key(key: &[u8]) -> Option<(u64, u32)> {
 /// Prepends the header for its key to the content of a value.
 pub fn wrap(key: &[u8], content: &[u8]) -> Bytes {
     let kind = key.first().copied().unwrap_or_default();
+    let format = if key.starts_with(BLOCK) { FORMAT } else { 1 };
     let mut out = Vec::with_capacity(HEADER_BYTES + content.len());
-    out.extend_from_slice(&[FORMAT, kind]);
-    out.extend_from_slice(&checksum(key, kind, content).to_le_bytes());
+    out.extend_from_slice(&[format, kind]);
+    out.extend_from_slice(&checksum(format, key, kind, content).to_le_bytes());
     out.extend_from_slice(content);
     out.into()
 }
@@ -100,7 +101,7 @@ pub fn unwrap(dir: &Path, key: &[u8], value: &Bytes) -> Result<Bytes, Fault> {
     else {
         return Err(damaged("a value is shorter than its header"));
     };
-    if u32::from_le_bytes([a, b, c, d]) != checksum_of(format, key, written_kind, content) {
+    if u32::from_le_bytes([a, b, c, d]) != checksum(format, key, written_kind, content) {
         return Err(damaged("the checksum of a value does not match"));
     }
     if format == 0 {
@@ -124,11 +125,7 @@ pub fn row_hash(key: &[u8], value: &[u8]) -> u64 {
     xxhash_rust::xxh3::xxh3_64_with_seed(value, xxhash_rust::xxh3::xxh3_64(key))
 }
 
-fn checksum(key: &[u8], kind: u8, content: &[u8]) -> u32 {
-    checksum_of(FORMAT, key, kind, content)
-}
-
-fn checksum_of(format: u8, key: &[u8], kind: u8, content: &[u8]) -> u32 {
+fn checksum(format: u8, key: &[u8], kind: u8, content: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(key);
     hasher.update(&[format, kind]);
@@ -162,11 +159,11 @@ mod tests {
     fn a_newer_format_is_distinguished_from_damage() {
         let (dir, key) = (Path::new("x"), run_key(7, 1));
         let mut value = wrap(&key, b"hello").to_vec();
-        value[0] = 2;
-        let sum = checksum_of(2, &key, b'r', b"hello");
+        value[0] = 3;
+        let sum = checksum(3, &key, b'r', b"hello");
         value[2..6].copy_from_slice(&sum.to_le_bytes());
         let read = unwrap(dir, &key, &value.into());
-        assert!(matches!(read, Err(Fault::NewerFormat { found: 2, known: 1, .. })));
+        assert!(matches!(read, Err(Fault::NewerFormat { found: 3, known: 2, .. })));
     }
 
     #[test]

@@ -5,10 +5,10 @@
 //!
 //! ```text
 //!   machine --submit(batch)--> pending (memory, bounded)
-//!                                 |  writer thread: at 1 MiB, or after 200 ms
+//!                                 |  writer thread: at 256 KiB, or after 200 ms
 //!                                 v
 //!            one atomic batch of the backend:
-//!              blocks   versions, about 18 in each value          block.rs, packed.rs
+//!              blocks   versions, about 20 in each value          block.rs, packed.rs
 //!              runs     facts, sorted, merged as they pile up     run.rs
 //!              contents applied position, counts and checksums    contents.rs
 //!
@@ -109,7 +109,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             pending_bytes_max: 64 << 20,
-            batch_bytes: 1 << 20,
+            batch_bytes: 256 << 10,
             batch_wait_ms: 200,
             cache_bytes: 4 << 20,
             dead_rows_threshold: 256 << 10,

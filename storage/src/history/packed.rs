@@ -9,7 +9,8 @@
 //!         sub
 //!         flags             one byte, below
 //!         [space]           one byte, if SPACE; else 0
-//!         key length, key
+//!         [prefix length]   one byte, if PREFIX: the key begins with this many bytes of the previous row's key
+//!         key length, key   without this prefix
 //!         stamp - previous row's stamp, signed
 //!         [actor length, actor]                    if ACTOR; else the previous row's
 //!         [revision - prev's revision, prev's sub] if PREV
@@ -22,6 +23,8 @@
 //!
 //! The first row of a block or chunk is the difference from zeros and an empty actor, so each block or chunk can be
 //! decoded alone. The encoding is canonical: the same rows produce the same bytes on every member.
+//!
+//! Only blocks use PREFIX. Snapshots are also read by members of earlier versions.
 
 use std::sync::Arc;
 
@@ -36,21 +39,49 @@ const PREV: u8 = 2;
 const ACTOR: u8 = 4;
 const SPACE: u8 = 8;
 const LEASE: u8 = 16;
+const PREFIX: u8 = 32;
+/// The flags that all rows may have.
 const KNOWN: u8 = AFTER | PREV | ACTOR | SPACE | LEASE;
 
-/// Encodes rows.
+/// The beginning of the previous row's key.
 #[derive(Debug, Default)]
+struct PreviousKey(Vec<u8>);
+
+impl PreviousKey {
+    fn set(&mut self, key: &[u8]) {
+        self.0.clear();
+        self.0.extend_from_slice(key.get(..usize::from(u8::MAX)).unwrap_or(key));
+    }
+
+    /// Continues with `key`, and returns the length of its common prefix with the previous one.
+    fn follow(&mut self, key: &[u8]) -> u8 {
+        let common = self.0.iter().zip(key).take_while(|(previous, next)| previous == next).count();
+        self.set(key);
+        common as u8
+    }
+}
+
+/// Encodes rows.
+#[derive(Debug)]
 pub struct Packer {
     out: Vec<u8>,
     revision: i64,
     stamp_ms: u64,
     actor: Arc<str>,
+    /// `None` if keys are written whole.
+    key: Option<PreviousKey>,
 }
 
 impl Packer {
     /// Creates a packer that appends to `out`.
     pub fn new(out: Vec<u8>) -> Self {
-        Self { out, revision: 0, stamp_ms: 0, actor: Arc::from("") }
+        Self { out, revision: 0, stamp_ms: 0, actor: Arc::from(""), key: None }
+    }
+
+    /// Omits the prefix that a key has in common with the previous one.
+    #[must_use]
+    pub fn with_prefixes(self) -> Self {
+        Self { key: Some(PreviousKey::default()), ..self }
     }
 
     /// Appends a row. `row.key` must equal the key in `row.after`: only one is stored.
@@ -60,18 +91,23 @@ impl Packer {
         put_number(&mut self.out, u64::from(at.sub));
         let new_actor = *row.actor != *self.actor;
         let lease = row.after.as_ref().map_or(0, |kv| kv.lease);
+        let prefix = self.key.as_mut().map_or(0, |previous| previous.follow(&row.key));
         let flag = |on: bool, flag: u8| if on { flag } else { 0 };
         self.out.push(
             flag(row.after.is_some(), AFTER)
                 | flag(row.prev.is_some(), PREV)
                 | flag(new_actor, ACTOR)
                 | flag(row.space.0 != 0, SPACE)
-                | flag(lease != 0, LEASE),
+                | flag(lease != 0, LEASE)
+                | flag(prefix != 0, PREFIX),
         );
         if row.space.0 != 0 {
             self.out.push(row.space.0);
         }
-        put_bytes(&mut self.out, &row.key);
+        if prefix != 0 {
+            self.out.push(prefix);
+        }
+        put_bytes(&mut self.out, row.key.get(usize::from(prefix)..).unwrap_or_default());
         put_signed(&mut self.out, row.stamp_ms.wrapping_sub(self.stamp_ms) as i64);
         if new_actor {
             put_bytes(&mut self.out, row.actor.as_bytes());
@@ -98,6 +134,9 @@ impl Packer {
     pub fn forget_previous(&mut self) {
         (self.revision, self.stamp_ms) = (0, 0);
         self.actor = Arc::from("");
+        if let Some(previous) = &mut self.key {
+            previous.set(&[]);
+        }
     }
 
     /// All bytes so far, including those that [`Packer::new`] received.
@@ -133,6 +172,8 @@ pub struct Unpacker {
     revision: i64,
     stamp_ms: u64,
     actor: Arc<str>,
+    /// `None` if keys must be whole.
+    key: Option<PreviousKey>,
 }
 
 /// Why packed bytes are invalid.
@@ -141,7 +182,13 @@ pub type Malformed = &'static str;
 impl Unpacker {
     /// Creates an unpacker for `bytes`.
     pub fn new(bytes: Bytes, memory: Memory) -> Self {
-        Self { rest: bytes, memory, revision: 0, stamp_ms: 0, actor: Arc::from("") }
+        Self { rest: bytes, memory, revision: 0, stamp_ms: 0, actor: Arc::from(""), key: None }
+    }
+
+    /// Also reads the rows of [`Packer::with_prefixes`].
+    #[must_use]
+    pub fn with_prefixes(self) -> Self {
+        Self { key: Some(PreviousKey::default()), ..self }
     }
 
     /// Decodes the next row.
@@ -154,11 +201,12 @@ impl Unpacker {
             return Err("a revision is out of range");
         }
         let flags = self.byte()?;
-        if flags & !KNOWN != 0 {
+        let known = if self.key.is_some() { KNOWN | PREFIX } else { KNOWN };
+        if flags & !known != 0 {
             return Err("a row has an unknown flag");
         }
         let space = Space(if flags & SPACE == 0 { 0 } else { self.byte()? });
-        let key = self.bytes()?;
+        let key = self.key(flags & PREFIX != 0)?;
         let stamp_ms = self.stamp_ms.wrapping_add(self.signed()? as u64);
         if flags & ACTOR != 0 {
             let actor = self.slice()?;
@@ -185,6 +233,21 @@ impl Unpacker {
         };
         (self.revision, self.stamp_ms) = (at.revision, stamp_ms);
         Ok(Version { at, space, key, after, prev, stamp_ms, actor: Arc::clone(&self.actor) })
+    }
+
+    fn key(&mut self, has_prefix: bool) -> Result<Bytes, Malformed> {
+        let key = if has_prefix {
+            let length = usize::from(self.byte()?);
+            let rest = self.slice()?;
+            let prefix = self.key.as_ref().and_then(|previous| previous.0.get(..length));
+            [prefix.ok_or("a prefix is longer than the previous key")?, &rest].concat().into()
+        } else {
+            self.bytes()?
+        };
+        if let Some(previous) = &mut self.key {
+            previous.set(&key);
+        }
+        Ok(key)
     }
 
     /// Whether the end of the input is reached.
@@ -245,6 +308,9 @@ impl Unpacker {
     pub fn forget_previous(&mut self) {
         (self.revision, self.stamp_ms) = (0, 0);
         self.actor = Arc::from("");
+        if let Some(previous) = &mut self.key {
+            previous.set(&[]);
+        }
     }
 }
 
@@ -278,13 +344,13 @@ mod tests {
     prop_compose! {
         fn row()(
             step in 0i64..1 << 40, sub in any::<u32>(), space in any::<u8>(),
-            key in proptest::collection::vec(any::<u8>(), 0..20),
+            prefix in prop_oneof![0..3usize, 250..300usize], key in proptest::collection::vec(0..3u8, 0..20),
             value in proptest::option::of(proptest::collection::vec(any::<u8>(), 0..50)),
             prev in proptest::option::of((0i64..1 << 50, any::<u32>())),
             numbers in any::<(i64, i64, i64, i64)>(),
             stamp_ms in any::<u64>(), actor in "[a-c]{0,2}",
         ) -> Version {
-            let key = Bytes::from(key);
+            let key = Bytes::from([vec![0; prefix], key].concat());
             let (create_revision, mod_revision, version, lease) = numbers;
             let after = value.map(|value| Arc::new(KeyValue {
                 key: key.clone(), create_revision, mod_revision, version, lease, value: value.into(),
@@ -295,38 +361,52 @@ mod tests {
         }
     }
 
-    proptest! {
-           #[test]
-           fn packed_rows_are_unpacked_unchanged(mut rows in proptest::collection::vec(row(), 1..8)) {
-               let mut revision = 0;
-               for row in &mut rows {
-                   revision += row.at.revision;
-                   row.at.revision = revision;
-               }
-               let mut packer = Packer::new(Vec::new());
-               for row in &rows {
-    packer.push(row);
+    fn pack(mut packer: Packer, rows: &[Version]) -> Bytes {
+        for row in rows {
+            packer.push(row);
+        }
+        packer.finish().into()
     }
-               let packed = Bytes::from(packer.finish());
-               for memory in [Memory::Shared, Memory::Own] {
-                   let mut unpacker = Unpacker::new(packed.clone(), memory);
-                   for row in &rows {
-                       prop_assert_eq!(&unpacker.row().unwrap(), row);
-                   }
-                   prop_assert!(unpacker.is_empty());
-               }
-           }
 
-           #[test]
-           fn any_bytes_give_rows_or_an_error(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
-               let mut unpacker = Unpacker::new(bytes.into(), Memory::Shared);
-               while !unpacker.is_empty() {
-                   if unpacker.row().is_err() {
-                       break;
-                   }
-               }
-           }
-       }
+    fn unpack(mut unpacker: Unpacker) -> Result<Vec<Version>, Malformed> {
+        std::iter::from_fn(|| (!unpacker.is_empty()).then(|| unpacker.row())).collect()
+    }
+
+    proptest! {
+        #[test]
+        fn packed_rows_are_unpacked_unchanged(mut rows in proptest::collection::vec(row(), 1..8)) {
+            let mut revision = 0;
+            for row in &mut rows {
+                revision += row.at.revision;
+                row.at.revision = revision;
+            }
+            let whole = pack(Packer::new(Vec::new()), &rows);
+            let short = pack(Packer::new(Vec::new()).with_prefixes(), &rows);
+            prop_assert!(short.len() <= whole.len());
+            for memory in [Memory::Shared, Memory::Own] {
+                let of = |bytes: &Bytes| Unpacker::new(bytes.clone(), memory);
+                prop_assert_eq!(&unpack(of(&whole)).unwrap(), &rows);
+                prop_assert_eq!(&unpack(of(&whole).with_prefixes()).unwrap(), &rows);
+                prop_assert_eq!(&unpack(of(&short).with_prefixes()).unwrap(), &rows);
+                prop_assert_eq!(unpack(of(&short)).is_ok(), short == whole);
+            }
+        }
+
+        #[test]
+        fn any_bytes_give_rows_or_an_error(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+            let unpacker = || Unpacker::new(bytes.clone().into(), Memory::Shared);
+            if let Ok(rows) = unpack(unpacker()) {
+                prop_assert_eq!(unpack(unpacker().with_prefixes()), Ok(rows));
+            }
+        }
+    }
+
+    #[test]
+    fn a_prefix_needs_a_previous_key() {
+        let row = Bytes::from_static(&[1, 0, PREFIX, 1, 0, 0]);
+        let unpacked = unpack(Unpacker::new(row, Memory::Own).with_prefixes());
+        assert_eq!(unpacked, Err("a prefix is longer than the previous key"));
+    }
 
     #[test]
     fn numbers_of_every_length_are_read_back() {

@@ -1,7 +1,7 @@
 //! The writer thread: writes pending rows to the backend in atomic batches, one portion after the other.
 //!
 //! ```text
-//!   wait for 1 MiB, 200 ms, or a flush; then for disk space
+//!   wait for 256 KiB, 200 ms, or a flush; then for disk space
 //!     -> take        the oldest pending portion becomes `writing`; its rows stay readable there
 //!     -> plan        new rows join the last, partly filled blocks of their tenant
 //!                    some blocks with dead rows are rewritten, some blocks of removed tenants are deleted

@@ -35,8 +35,8 @@
 //! - **No data of a file is used before the complete file was verified.**
 //!
 //! File names are `<term>-<index>.snapshot`, with 16 hex digits for each number. The suffix `.partial` marks a file
-//! that is being written or received, and `.damaged` one that did not verify. Two snapshots are kept, in case one turns
-//! out to be damaged.
+//! that is being written or received, and `.damaged` one that did not verify. The previous snapshot is kept while
+//! the log has the entries after it, in case the newest one turns out to be damaged.
 //!
 //! Encryption is the task of the disk ([`EncryptedDisk`](crate::disk::EncryptedDisk)), so what is sent to other members is
 //! not encrypted with a key of this one.

@@ -30,7 +30,7 @@ pub struct Settings {
 impl Default for Settings {
     fn default() -> Self {
         Self {
-            segment_bytes: 64 * 1024 * 1024,
+            segment_bytes: 16 * 1024 * 1024,
             batch_bytes: 1024 * 1024,
             queue_bytes: 64 * 1024 * 1024,
             tail_bytes: 4 * 1024 * 1024,

@@ -69,10 +69,12 @@ fn blocks_have_the_released_format() {
     }
     let encoded = writer.finish().unwrap();
     assert_eq!(encoded.key, envelope::block_key(TenantId(9), RowPosition { revision: 2, sub: 0 }));
-    let frozen = bytes("block-1.bin", &encoded.value);
-    assert!(encoded.value == frozen, "the bytes of format 1 have changed");
-    let read = block::load(Path::new("x"), &encoded.key, &frozen.into()).unwrap();
-    assert_eq!(read.rows.iter().map(|row| (**row).clone()).collect::<Vec<_>>(), rows());
+    let frozen = ["block-1.bin", "block-2.bin"].map(|name| bytes(name, &encoded.value));
+    assert!(encoded.value == frozen[1], "the bytes of format 2 have changed");
+    for frozen in frozen {
+        let read = block::load(Path::new("x"), &encoded.key, &frozen.into()).unwrap();
+        assert_eq!(read.rows.iter().map(|row| (**row).clone()).collect::<Vec<_>>(), rows());
+    }
 }
 
 #[test]
