@@ -117,6 +117,19 @@ pub async fn client_of(member: &TestMember) -> Client {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_error_of_a_stored_plan_names_its_document() {
+    let member = TestMember::start().await;
+    let authority = member.authority();
+    client_of(&member).await;
+    propose(&authority, "sale", 6).await;
+    let start = json!({"change": "sale", "plan_name": "shop/limits"});
+    let (code, text) = post(&authority, "/v1/rollouts", &start).await;
+    assert_eq!(code, 400, "{text}");
+    assert!(text.contains("ROLLOUT_INVALID") && text.contains("shop/limits: "), "{text}");
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn selected_instances_use_a_change_before_it_is_committed() {
     let member = TestMember::start().await;
     let authority = member.authority();

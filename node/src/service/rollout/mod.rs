@@ -91,7 +91,13 @@ impl Rollouts {
         let document = Document::new(document).map_err(Rejection::from)?;
         let read = Effective::now(&application, &document, &Target::default());
         let found = self.pipeline.read(ctx, &read, Consistency::Linearizable).await?;
-        Ok(Some(Plan::from_document(&found.content.value).map_err(Rejection::from)?))
+        let plan = Plan::from_document(&found.content.value).map_err(|error| match error {
+            RolloutRejection::Invalid { what } => {
+                RolloutRejection::Invalid { what: format!("{name}: {what}") }
+            }
+            other => other,
+        });
+        Ok(Some(plan.map_err(Rejection::from)?))
     }
 
     /// Checks that the tenant has the endpoints of a plan. Endpoints are settings of the members.
