@@ -89,12 +89,11 @@ async fn ranges(cluster: &Cluster, at: usize) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_reads_in_its_own_region_and_moves_on_when_that_fails() {
-    let mut cluster = Cluster::prepare(3);
-    let initial = cluster.initial_cluster();
-    for (i, region) in ["eu", "us", "us"].into_iter().enumerate() {
+    let cluster = Cluster::start_with(3, |cluster, i| {
+        let (initial, region) = (cluster.initial_cluster(), ["eu", "us", "us"][i]);
         cluster.run(i, &["--initial-cluster", &initial, "--region", region]);
-    }
-    assert!(cluster.all_ready().await, "a port was taken");
+    })
+    .await;
     cluster.kv(0).await.put(put("k", "1")).await.unwrap();
     let endpoints = cluster.endpoints();
     let client = Client::connect(endpoints.split(','), Options::default()).await;

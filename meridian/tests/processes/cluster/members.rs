@@ -39,12 +39,19 @@ pub struct Member {
 impl Cluster {
     /// Starts a cluster with `count` members and waits until each of them answers a linearizable read.
     pub async fn start(count: usize, flags: &[&str]) -> Self {
+        Self::start_with(count, |cluster, i| {
+            let initial = cluster.initial_cluster();
+            cluster.run(i, &[&["--initial-cluster", &initial], flags].concat());
+        })
+        .await
+    }
+
+    /// As [`Cluster::start`], with a function that runs a member.
+    pub async fn start_with(count: usize, run: impl Fn(&mut Self, usize)) -> Self {
         for _ in 0..5 {
             let mut cluster = Self::prepare(count);
-            let initial = cluster.initial_cluster();
             for i in 0..count {
-                let flags = [&["--initial-cluster", &initial], flags].concat();
-                cluster.run(i, &flags);
+                run(&mut cluster, i);
             }
             if cluster.all_ready().await {
                 return cluster;
@@ -143,7 +150,8 @@ impl Cluster {
         let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
             let child = self.members[i].child.as_mut().unwrap();
-            if child.try_wait().unwrap().is_some() {
+            if let Some(status) = child.try_wait().unwrap() {
+                eprintln!("member {i} ended with {status}: {}", self.log(i));
                 return false;
             }
             if let Ok(channel) = self.connect(i).await

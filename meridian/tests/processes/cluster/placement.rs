@@ -17,16 +17,7 @@ const REGIONS: [&str; 4] = ["a", "b", "c", "c"];
 
 /// Starts three members, each in its own region.
 async fn three_regions() -> Cluster {
-    for _ in 0..5 {
-        let mut cluster = Cluster::prepare(3);
-        for i in 0..3 {
-            start(&mut cluster, i);
-        }
-        if cluster.all_ready().await {
-            return cluster;
-        }
-    }
-    panic!("the ports of five clusters were taken");
+    Cluster::start_with(3, start).await
 }
 
 fn start(cluster: &mut Cluster, i: usize) {
