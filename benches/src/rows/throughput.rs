@@ -92,12 +92,16 @@ async fn generate(
         client.ok_or_else(|| BenchError::new("no connection"))
     };
     if !matches!(load.operation, Operation::Put) {
-        let clients = clients.clone();
+        let writers = clients.clone();
         load::fill(64, KEYS, move |client, n| {
-            let client = pick(&clients, client);
+            let client = pick(&writers, client);
             async move { client?.put(load::key(n)).await }
         })
         .await?;
+        // A serializable read could miss the last keys on a member that has not applied them yet.
+        for client in clients.iter() {
+            client.get(load::key(0), false).await?;
+        }
     }
     let mut used_before = Ok([0; 2]);
     let measured = load::run(
