@@ -34,9 +34,6 @@ pub async fn fill_leader(
     nemesis.trace(|| format!("the disk of the leader m{number} is full"));
     nemesis.cluster.add_disk_fault(number);
     nemesis.cluster.persistently_faulty_disks.insert(number);
-    if let Some(member) = nemesis.cluster.members.get(number) {
-        member.disk.inner.fill_up_to(0);
-    }
     let written = write_elsewhere(nemesis, record, number, timeout).await;
     if let Some(member) = nemesis.cluster.members.get(number) {
         member.disk.inner.set_capacity(None);
@@ -65,6 +62,10 @@ async fn write_elsewhere(
 ) -> Result<(), String> {
     let deadline = Instant::now() + timeout;
     while Instant::now() < deadline {
+        // Each time, because a member that deletes old files has space again, and rightly stays the leader.
+        if let Some(member) = nemesis.cluster.members.get(full) {
+            member.disk.inner.fill_up_to(0);
+        }
         nemesis.wait(CHECK_INTERVAL).await;
         let serving = record.serving_members();
         let leader = serving.iter().find(|member| member.replica.status().is_leader);
