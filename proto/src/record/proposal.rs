@@ -63,8 +63,8 @@ pub fn decode_with_origin(record: &[u8]) -> Result<(Proposal, Option<Origin>), U
     read_message(version, decode_versioned(version, record)?)
 }
 
-/// As [`decode_with_origin`], but a transaction shares the memory of the record, which saves several allocations for each put. Whoever
-/// keeps a key or a value of it must copy them.
+/// As [`decode_with_origin`], but a transaction shares the memory of the record, which saves several allocations for each put. The
+/// caller must copy the keys and values that it keeps.
 pub fn decode_shared(record: &Bytes) -> Result<(Proposal, Option<Origin>), Unreadable> {
     let version = version_of(record);
     let body = record.slice_ref(after_version(version, record)?);

@@ -97,7 +97,7 @@ pub(super) fn respond(
     response
 }
 
-/// The body of a successful response, by what it sends next.
+/// The body of a successful response. The variant is its next frame.
 enum OneMessage {
     Message(Bytes),
     Status,
