@@ -39,6 +39,7 @@ pub use meridian_cost as cost;
 pub use meridian_drift as drift;
 pub use meridian_encryption as encryption;
 pub use meridian_experiment as experiment;
+pub use meridian_flag_edit as flag_edit;
 pub use meridian_flag_import as flag_import;
 pub use meridian_flag_usage as flag_usage;
 pub use meridian_flags as flags;

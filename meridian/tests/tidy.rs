@@ -36,6 +36,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("domain/configuration", &["core", "schema", "access", "secret-value", "flags"]),
     ("domain/flags", &[]),
     ("domain/flag-import", &["flags"]),
+    ("domain/flag-edit", &["core", "access", "configuration", "flags"]),
     ("domain/flag-usage", &["core", "access", "configuration"]),
     ("domain/rotation", &["core", "access", "configuration", "secret"]),
     ("domain/cost", &["core", "access", "configuration"]),

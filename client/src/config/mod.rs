@@ -51,6 +51,7 @@ pub mod api {
     pub use meridian_proto::api::v1::check_schema_request::By;
     pub use meridian_proto::api::v1::config_edit::Edit;
     pub use meridian_proto::api::v1::config_when::When;
+    pub use meridian_proto::api::v1::flag_edits_request::Operation as FlagOperation;
     pub use meridian_proto::api::v1::listed_binding::Bound;
     pub use meridian_proto::api::v1::plan_change_request::Change as Planned;
     pub use meridian_proto::api::v1::{
@@ -80,6 +81,9 @@ pub mod api {
         SearchConfigResponse, SetApplication, SetContent, SetEnvironment, SetFreeze, SetLabel,
         SetPath, SetSecret, UnsetPath, WaitingChange, WaitingPlansRequest, WatchConfigRequest,
         WatchConfigResponse, WatchDocumentsRequest, WatchDocumentsResponse, WithdrawChangeRequest,
+    };
+    pub use meridian_proto::api::v1::{
+        FlagEditsRequest, FlagEditsResponse, FlagFields, FlagRollout, FlagRuleChange, FlagSwitch,
     };
 
     /// The response of [`Client::change_rebase`](crate::Client::change_rebase).

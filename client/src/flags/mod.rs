@@ -17,6 +17,7 @@
 //! only for text and JSON logic. The program reports to the cluster how often each variant was returned; contexts never leave
 //! it.
 
+mod edit;
 mod live;
 mod usage;
 

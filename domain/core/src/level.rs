@@ -86,11 +86,8 @@ pub const PLANNED_NAMES: u32 = VERSION_0_1_1;
 /// depend on them.
 pub const OPERATING_RECORDS: u32 = VERSION_0_1_1;
 
-/// Everything that version 0.2.0 writes and earlier versions cannot read. A constant for each format names its reason.
-pub const VERSION_0_2_0: u32 = 4;
-
 /// The highest level that this program supports.
-pub const NEWEST: u32 = VERSION_0_2_0;
+pub const NEWEST: u32 = VERSION_0_1_1;
 
 const METADATA: &str = "level.";
 

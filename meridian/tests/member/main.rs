@@ -22,6 +22,7 @@ mod costs;
 mod erasure;
 mod experiments;
 mod first_sdk;
+mod flag_edits;
 mod flagd;
 mod flags;
 mod followed_documents;

@@ -154,6 +154,7 @@ fn body(operation: &str) -> &'static str {
         "post_runs" => r#"{"kind":"runbook","document":"ops/recovery","name":"restart"}"#,
         "post_rollouts" => r#"{"change":"staged","plan_name":"canary"}"#,
         "post_runs_run_confirm" => r#"{"step":"restart","confirmation":"approve"}"#,
+        "post_applications_application_flag-edits" => r#"{"name":"basket","create":{}}"#,
         "post_rotations_resolve" => r#"{"secret":"checkout/db","resolution":"retry"}"#,
         _ if operation.starts_with("post_rotations_") => r#"{"secret":"checkout/db"}"#,
         "post_experiments_create" => {
@@ -410,7 +411,9 @@ fn expected_status(operation: &str) -> u16 {
             "post_members"
             | "post_subjects_shred-tenant"
             | "post_compliance_exceptions"
-            | "post_config_watch" => 400,
+            | "post_config_watch"
+            // No step of the run changes configuration.
+            | "get_runs_run_plan" => 400,
             // The cluster has one member, which is too few for every placement policy. Authentication is disabled, so the
             // caller is not a user.
             "put_placement"

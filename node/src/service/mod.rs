@@ -22,6 +22,7 @@ mod delegate;
 pub mod drift;
 pub mod encryption;
 mod experiments;
+mod flag;
 pub mod flag_usage;
 mod forecast;
 pub mod health;
@@ -64,6 +65,7 @@ use meridian_proto::api::v1::cost_service_server::CostServiceServer;
 use meridian_proto::api::v1::drift_service_server::DriftServiceServer;
 use meridian_proto::api::v1::encryption_service_server::EncryptionServiceServer;
 use meridian_proto::api::v1::experiment_service_server::ExperimentServiceServer;
+use meridian_proto::api::v1::flag_service_server::FlagServiceServer;
 use meridian_proto::api::v1::flag_usage_service_server::FlagUsageServiceServer;
 use meridian_proto::api::v1::forecast_service_server::ForecastServiceServer;
 use meridian_proto::api::v1::incident_service_server::IncidentServiceServer;
@@ -195,6 +197,7 @@ impl Services {
             DriftServiceServer::new(drift::Drift::new(pipeline())),
             ForecastServiceServer::new(forecast::Forecasts::new(pipeline())),
             ServiceLevelServiceServer::new(service_level::ServiceLevels::new(pipeline())),
+            FlagServiceServer::new(flag::Flags::new(pipeline())),
             FlagUsageServiceServer::new(flag_usage::FlagUsages::new(pipeline())),
             IncidentServiceServer::new(incident::Incidents::new(pipeline())),
             RunServiceServer::new(run::Runs::new(pipeline())),

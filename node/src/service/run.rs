@@ -3,16 +3,18 @@
 use std::sync::Arc;
 
 use meridian_data_plane::service::Answer;
+use meridian_domain::config::query::DryRun;
 use meridian_domain::incident::run::request::{
     ConfirmStep, ListRuns, ReadProcedures, ReadRun, StartRun, StopRun,
 };
+use meridian_domain::rejection::Rejection;
 use meridian_proto::api::v1::run_service_server::RunService;
 use meridian_proto::api::v1::{
     ConfirmStepRequest, ConfirmStepResponse, GetRunRequest, GetRunResponse, ListProceduresRequest,
-    ListProceduresResponse, ListRunsRequest, ListRunsResponse, StartRunRequest, StartRunResponse,
-    StopRunRequest, StopRunResponse,
+    ListProceduresResponse, ListRunsRequest, ListRunsResponse, PlanChangeResponse, PlanStepRequest,
+    StartRunRequest, StartRunResponse, StopRunRequest, StopRunResponse,
 };
-use meridian_proto::api::{incident, run as wire};
+use meridian_proto::api::{change, incident, run as wire};
 use tonic::{Request, Response};
 
 use crate::pipeline::{Consistency, Pipeline};
@@ -88,6 +90,15 @@ impl RunService for Runs {
         let found = self.pipeline.read_for(&request, read).await?;
         let run = Some(wire::run(&found));
         Ok(Response::new(GetRunResponse { run }))
+    }
+
+    async fn plan(&self, request: Request<PlanStepRequest>) -> Answer<PlanChangeResponse> {
+        let message = request.get_ref();
+        let found = self.pipeline.read_for(&request, ReadRun(message.number)).await?;
+        let set = found.planned_change(&message.step).map_err(RequestError::from)?;
+        let planned = self.pipeline.read_for(&request, DryRun { set }).await?;
+        let answer = change::write_plan(&planned).map_err(Rejection::from);
+        Ok(Response::new(answer.map_err(RequestError::from)?))
     }
 
     async fn confirm(&self, request: Request<ConfirmStepRequest>) -> Answer<ConfirmStepResponse> {

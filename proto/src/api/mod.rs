@@ -17,6 +17,7 @@ pub mod cost;
 pub mod drift;
 pub mod experiment;
 pub mod export;
+pub mod flag;
 pub mod flag_usage;
 pub mod forecast;
 pub mod incident;

@@ -2,11 +2,10 @@
 
 use clap::Args;
 use meridian_client::Client;
-use meridian_domain::flags::definition::{Day, FlagDefinition, Requirement};
-use serde_json::Value;
+use meridian_client::config::api;
+use meridian_domain::flags::definition::Day;
 
 use super::edit::FlagPath;
-use super::query::{assignment, json_or_text};
 use crate::failure::Failure;
 use crate::out::Out;
 
@@ -64,90 +63,36 @@ pub(super) struct Set {
     remove_requirement: Vec<String>,
 }
 
-/// The name of a variant, or none for the text `none`.
-fn optional(name: &str) -> Option<String> {
-    (name != "none").then(|| name.to_owned())
-}
-
 impl Fields {
-    fn apply(&self, flag: &mut FlagDefinition) -> Result<(), Failure> {
-        for variant in &self.variants {
-            let (name, value) = assignment(variant, "a variant")?;
-            flag.variants.insert(name.to_owned(), json_or_text(value));
+    fn to_api(&self) -> api::FlagFields {
+        api::FlagFields {
+            variants: self.variants.clone(),
+            default_variant: self.default.clone(),
+            off_variant: self.off.clone(),
+            description: self.description.clone(),
+            owner: self.owner.clone(),
+            expires: self.expires.map(|day| day.to_string()),
+            ..api::FlagFields::default()
         }
-        if let Some(name) = &self.default {
-            flag.default = Some(optional(name));
-        }
-        if let Some(name) = &self.off {
-            flag.off = Some(optional(name));
-        }
-        let texts = [(&self.description, &mut flag.description), (&self.owner, &mut flag.owner)];
-        for (new, field) in texts {
-            if let Some(text) = new {
-                // An empty text removes the field.
-                *field = Some(text.clone()).filter(|text| !text.is_empty());
-            }
-        }
-        if self.expires.is_some() {
-            flag.expires = self.expires;
-        }
-        Ok(())
     }
 }
 
 impl Create {
     pub async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
-        self.path.create(client, out, self.definition()?).await
-    }
-
-    fn definition(&self) -> Result<FlagDefinition, Failure> {
-        let mut flag = FlagDefinition::default();
-        if self.fields.variants.is_empty() {
-            let variants = [("on", true), ("off", false)];
-            let variants = variants.map(|(name, value)| (name.to_owned(), Value::Bool(value)));
-            flag.variants.extend(variants);
-        }
-        self.fields.apply(&mut flag)?;
-        // Nobody gets something new without a rule.
-        let usual = match self.fields.variants.first() {
-            None => Some("off".to_owned()),
-            Some(first) => first.split_once('=').map(|(name, _)| name.to_owned()),
-        };
-        flag.default.get_or_insert_with(|| usual.clone());
-        let default = flag.default.clone().flatten();
-        flag.off.get_or_insert(default);
-        Ok(flag)
+        self.path.perform(client, out, api::FlagOperation::Create(self.fields.to_api())).await
     }
 }
 
 impl Set {
     pub async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
-        self.path.edit(client, out, |flag| self.apply(flag)).await
-    }
-
-    fn apply(&self, flag: &mut FlagDefinition) -> Result<(), Failure> {
-        self.fields.apply(flag)?;
-        for name in &self.remove_variant {
-            flag.variants.remove(name);
-        }
-        for user in &self.assignments {
-            let (key, variant) = assignment(user, "a user with a variant")?;
-            flag.users.insert(key.to_owned(), Some(variant.to_owned()));
-        }
-        for key in &self.unassigned {
-            flag.users.remove(key);
-        }
-        let mut requires = flag.requires.take().unwrap_or_default();
-        requires.retain(|held| !self.remove_requirement.contains(&held.flag));
-        for requirement in &self.requires {
-            let (name, variants) = assignment(requirement, "a flag with variants")?;
-            requires.retain(|held| held.flag != name);
-            requires.push(Requirement {
-                flag: name.to_owned(),
-                variants: variants.split(',').map(str::to_owned).collect(),
-            });
-        }
-        flag.requires = Some(requires).filter(|requires| !requires.is_empty());
-        Ok(())
+        let fields = api::FlagFields {
+            remove_variants: self.remove_variant.clone(),
+            assign: self.assignments.clone(),
+            unassign: self.unassigned.clone(),
+            require: self.requires.clone(),
+            remove_requirements: self.remove_requirement.clone(),
+            ..self.fields.to_api()
+        };
+        self.path.perform(client, out, api::FlagOperation::Set(fields)).await
     }
 }

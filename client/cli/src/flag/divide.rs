@@ -54,7 +54,7 @@ impl Part {
             return false;
         }
         let path = [kind.to_owned(), name.to_owned()];
-        apply(&mut self.content, &path, Some(definition.clone()), true);
+        apply(&mut self.content, &path, definition.clone());
         self.bytes = bytes;
         self.added += 1;
         true

@@ -184,23 +184,25 @@ impl Switch {
             layer: self.layer.clone(),
             options: self.options.clone(),
         };
-        // A layer may mention a flag that no layer defines; that would be a mistake in the name here.
-        let target = Target::new("", "", &std::collections::BTreeMap::new());
-        let known = find(client, &self.application, &target, None).await;
-        if let Ok(definitions) = known
-            && self.layer.place() == "defaults"
-            && !definitions.is_some_and(|known| known.flags.contains_key(&self.flag))
-        {
-            return Err(path.missing(client).await);
-        }
-        let (field, value) =
-            if self.everywhere { ("killed", !enabled) } else { ("enabled", enabled) };
-        let edit = api::Edit::SetPath(api::SetPath {
-            layer: Some(self.layer.wire(&path.document())),
-            path: format!("/flags/{}/{field}", escaped(&self.flag)),
-            value: json!(value).to_string(),
-        });
-        let submitted = submit_edits(client, out, &self.options, vec![edit]).await;
+        let switch = api::FlagSwitch { on: enabled, everywhere: self.everywhere, pin: true };
+        let edits = match path.edits(client, api::FlagOperation::Switch(switch)).await {
+            Ok(edits) => edits,
+            Err(error) if error.missing() == Some("flag") => {
+                return Err(path.missing(client).await);
+            }
+            // The switch must also work for a caller who may not read the flags, for all applications, and with members of an
+            // earlier version.
+            Err(_) => {
+                let (field, value) =
+                    if self.everywhere { ("killed", !enabled) } else { ("enabled", enabled) };
+                vec![api::Edit::SetPath(api::SetPath {
+                    layer: Some(self.layer.wire(&path.document())),
+                    path: format!("/flags/{}/{field}", escaped(&self.flag)),
+                    value: json!(value).to_string(),
+                })]
+            }
+        };
+        let submitted = submit_edits(client, out, &self.options, edits).await;
         submitted.map_err(Failure::of_repeatable_change)?;
         match self.wait {
             Some(wait) => confirm(client, &self.application, wait).await,

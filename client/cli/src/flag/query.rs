@@ -6,6 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::flag_edit::typed::json_or_text;
 use meridian_domain::flags::evaluate::Explanation;
 use meridian_domain::flags::{
     Context, DOCUMENT, Definitions, FlagSet, HashedKeys, Problems, StoredKeys,
@@ -136,7 +137,7 @@ async fn time_of(client: &Client, when: api::When) -> Result<i64, Failure> {
 }
 
 /// What all applications share becomes effective in each of them.
-fn check_application(application: &str) -> Result<(), Failure> {
+pub(super) fn check_application(application: &str) -> Result<(), Failure> {
     if application == ALL {
         let message = "this command needs the name of one application";
         return Err(Failure::usage(message).hint("its flags include those for all applications"));
@@ -234,12 +235,7 @@ pub(super) fn now_s() -> i64 {
 }
 
 /// Splits NAME=VALUE.
-pub(super) fn assignment<'t>(text: &'t str, what: &str) -> Result<(&'t str, &'t str), Failure> {
+fn assignment<'t>(text: &'t str, what: &str) -> Result<(&'t str, &'t str), Failure> {
     text.split_once('=')
         .ok_or_else(|| Failure::usage(format!("{text:?} is not {what}")).hint("NAME=VALUE"))
-}
-
-/// A value as JSON, or else as text.
-pub(super) fn json_or_text(text: &str) -> Value {
-    serde_json::from_str(text).unwrap_or_else(|_| Value::from(text))
 }

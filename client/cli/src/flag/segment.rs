@@ -14,6 +14,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_client::segment::{SegmentKeys, StoredChange};
+use meridian_domain::flag_edit::stored_keys_notice;
 use meridian_domain::flags::effect::with_stored_keys;
 use meridian_domain::flags::{Context, DOCUMENT, Definitions, StoredKeys};
 use serde_json::{Value, json};
@@ -114,12 +115,8 @@ pub(super) enum SegmentCommand {
 }
 
 /// Says that some programs do not get flags.
-pub(super) fn warn_about_clients(flags: &[&str]) {
-    eprintln!(
-        "meridian: clients of flagd that evaluate flags in their own process do not get {}, because of the stored keys of a \
-         segment; let a server evaluate for them",
-        flags.join(", ")
-    );
+fn warn_about_clients(flags: &[&str]) {
+    eprintln!("meridian: {}", stored_keys_notice(flags));
 }
 
 fn missing(application: &str, segment: &str) -> Failure {

@@ -12,6 +12,7 @@ use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Read, Required
 use meridian_configuration::change::plan::{
     self, author, check_approver, commit_for, propose_for, read_waiting,
 };
+use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::change::{ChangeOperation, ConfigIntent, history};
 use meridian_configuration::name::ChangeId;
 use meridian_configuration::paths::{any_key, path};
@@ -164,6 +165,15 @@ impl StoredRun {
         let change = self.run.change(self.number, at as u32);
         let change = change.ok().flatten().filter(|_| has_begun);
         change.map(|set| set.id.to_string()).unwrap_or_default()
+    }
+
+    /// The change of configuration that a step makes.
+    pub fn planned_change(&self, step: &str) -> Result<ChangeSet, Rejection> {
+        let at = self.run.steps.iter().position(|held| *held.id == *step);
+        let change = at.map(|at| self.run.change(self.number, at as u32)).transpose()?.flatten();
+        change.ok_or_else(|| {
+            invalid(format!("the run has no step {step} that changes configuration"))
+        })
     }
 
     /// The transaction that replaces this run, in addition to `txn`. Proposals of steps that end without them are withdrawn.

@@ -148,6 +148,7 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
         r#"{"kind":"runbook","document":"ops/recovery","name":"x"}"#,
     ),
     ("meridian.v1.RunService/List", AllowedCallers::Permitted, "{}"),
+    ("meridian.v1.RunService/Plan", AllowedCallers::Permitted, r#"{"number":1,"step":"a"}"#),
     ("meridian.v1.RunService/Get", AllowedCallers::Permitted, r#"{"number":1}"#),
     (
         "meridian.v1.RunService/Confirm",
@@ -527,6 +528,11 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
         r#"{"name":"shop","min":"1","max":"2"}"#,
     ),
     ("meridian.v1.ForecastService/Revoke", AllowedCallers::Permitted, r#"{"name":"shop"}"#),
+    (
+        "meridian.v1.FlagService/Edits",
+        AllowedCallers::Permitted,
+        r#"{"application":"shop","name":"basket","create":{}}"#,
+    ),
     ("meridian.v1.FlagUsageService/Report", AllowedCallers::Permitted, r#"{"application":"shop"}"#),
     ("meridian.v1.FlagUsageService/List", AllowedCallers::Permitted, r#"{"application":"shop"}"#),
     (

@@ -6,8 +6,9 @@ use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
 use meridian_document_http::events;
 pub use meridian_document_http::response::with_media_type as response;
 use meridian_document_http::response::{self as document_response, Document};
+use meridian_proto::api::v1::{self, config_edit::Edit};
 use prost_reflect::{DynamicMessage, MessageDescriptor, ReflectMessage as _};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::route::Answer;
 use super::{file, readable};
@@ -42,6 +43,10 @@ pub fn show(
         Ok(match answer {
             Answer::Document | Answer::Content => document(answer, &message, format, headers),
             Answer::Message | Answer::Notifications | Answer::Table => message_response(&message)?,
+            Answer::Edits => {
+                let text = with_edits(&message)?;
+                response(StatusCode::OK, "application/json", Body::from(text))
+            }
             Answer::File => file::response(&message),
             Answer::WithDocument | Answer::Events | Answer::DocumentEvents => {
                 let text = with_document(message, format)?;
@@ -134,6 +139,34 @@ fn with_document(mut message: DynamicMessage, format: &str) -> Result<Vec<u8>, P
     }
     let text = events::with_document("document", &body, format, &text);
     text.map(String::into_bytes).map_err(|error| unreadable(error.to_string()))
+}
+
+/// Converts a message with edits of layers to JSON. Their documents are embedded as text, so that numbers keep their digits.
+fn with_edits(message: &DynamicMessage) -> Result<String, Problem> {
+    let message = message.transcode_to::<v1::FlagEditsResponse>();
+    let message = message.map_err(|error| unreadable(error.to_string()))?;
+    let layer = |layer: Option<v1::ConfigLayer>| {
+        let v1::ConfigLayer { application, document, place } = layer.unwrap_or_default();
+        json!({"application": application, "document": document, "place": place})
+    };
+    let edits = message.edits.into_iter().map(|edit| match edit.edit {
+        Some(Edit::SetContent(v1::SetContent { layer: of, body, base: Some(base), .. })) => {
+            let (layer, document) = (layer(of), String::from_utf8_lossy(&body));
+            Ok(format!(
+                r#"{{"set_content":{{"layer":{layer},"base":{base},"document":{document}}}}}"#
+            ))
+        }
+        Some(Edit::SetPath(v1::SetPath { layer: of, path, value })) => {
+            let (layer, path) = (layer(of), json!(path));
+            Ok(format!(r#"{{"set_path":{{"layer":{layer},"path":{path},"value":{value}}}}}"#))
+        }
+        Some(Edit::UnsetPath(unset)) => {
+            Ok(json!({"unset_path": {"layer": layer(unset.layer), "path": unset.path}}).to_string())
+        }
+        _ => Err(unreadable("the answer has an edit of something else than a layer".into())),
+    });
+    let edits = edits.collect::<Result<Vec<_>, _>>()?.join(",");
+    Ok(format!(r#"{{"edits":[{edits}],"notices":{}}}"#, json!(message.notices)))
 }
 
 /// The response to a request that matches no path, or has the wrong method.

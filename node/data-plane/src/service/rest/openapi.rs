@@ -384,7 +384,7 @@ fn document_headers() -> Value {
 fn responses(route: &Route, method: &MethodDescriptor, schemas: &mut Schemas) -> Value {
     let output = method.output();
     let success = match route.answer {
-        Answer::Message | Answer::Notifications | Answer::Table => {
+        Answer::Message | Answer::Edits | Answer::Notifications | Answer::Table => {
             let mut content = json!({"application/json": {"schema": schemas.reference(&output)}});
             if let Some(content) = content.as_object_mut() {
                 add_other_forms(route, content);

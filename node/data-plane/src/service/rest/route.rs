@@ -41,6 +41,8 @@ pub enum Answer {
     Content,
     /// A JSON object with the document in the field `document`.
     WithDocument,
+    /// A JSON object with `edits` in the form that requests have, with embedded documents.
+    Edits,
     /// Server-sent events with objects like those of [`Answer::WithDocument`].
     Events,
     /// Server-sent events with several documents and their revision.

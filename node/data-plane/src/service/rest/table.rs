@@ -282,6 +282,10 @@ pub const ROUTES: &[Route] = &[
     Route::post("/v1/compliance/protections", ("ComplianceService", "Protect"))
         .body(Body::Message("")),
     // ---- feature flags -------------------------------------------------------------------------------
+    Route::post("/v1/applications/{application}/flag-edits", ("FlagService", "Edits"))
+        .path(&[("application", "application")])
+        .body(Body::Message(""))
+        .with_answer(Answer::Edits),
     Route::get("/v1/applications/{application}/flag-usage", ("FlagUsageService", "List"))
         .path(&[("application", "application")])
         .query(&[&[("environment", "environment")]]),
@@ -316,6 +320,9 @@ pub const ROUTES: &[Route] = &[
     Route::get("/v1/runs", ("RunService", "List")).query(&[&[("kind", "kind"), ("all", "all")]]),
     Route::post("/v1/runs", ("RunService", "Start")).body(Body::Message("")),
     Route::get("/v1/runs/{run}", ("RunService", "Get")).path(RUN),
+    Route::get("/v1/runs/{run}/plan", ("RunService", "Plan"))
+        .path(RUN)
+        .query(&[&[("step", "step")]]),
     Route::post("/v1/runs/{run}/confirm", ("RunService", "Confirm"))
         .path(RUN)
         .body(Body::Message("")),

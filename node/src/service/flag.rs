@@ -1,0 +1,34 @@
+//! Operations on feature flags. They are reads: the caller submits the resulting edits as a change.
+
+use std::sync::Arc;
+
+use meridian_data_plane::service::Answer;
+use meridian_domain::rejection::Rejection;
+use meridian_proto::api::flag as wire;
+use meridian_proto::api::v1::flag_service_server::FlagService;
+use meridian_proto::api::v1::{FlagEditsRequest, FlagEditsResponse};
+use tonic::{Request, Response};
+
+use crate::pipeline::{Consistency, Pipeline};
+use crate::status::RequestError;
+
+pub struct Flags {
+    pipeline: Arc<Pipeline>,
+}
+
+impl Flags {
+    pub fn new(pipeline: Arc<Pipeline>) -> Self {
+        Self { pipeline }
+    }
+}
+
+#[meridian_service::async_service]
+impl FlagService for Flags {
+    async fn edits(&self, request: Request<FlagEditsRequest>) -> Answer<FlagEditsResponse> {
+        let ctx = self.pipeline.context(&request)?;
+        let read = wire::edits(request.into_inner());
+        let read = read.map_err(|rejection| RequestError::from(Rejection::from(rejection)))?;
+        let prepared = self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?;
+        Ok(Response::new(wire::write_edits(prepared.content)))
+    }
+}

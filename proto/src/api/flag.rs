@@ -1,0 +1,100 @@
+//! Conversions between `meridian.v1.FlagService` and the domain.
+
+use meridian_domain::change::set::Edit;
+use meridian_domain::config::format::json;
+use meridian_domain::config::layer::Place;
+use meridian_domain::config::name::Application;
+use meridian_domain::config::rejection::ConfigRejection;
+use meridian_domain::flag_edit::{
+    FlagEdits, FlagFields, Operation, PreparedEdits, Rollout, RuleChange, Switch,
+};
+
+use super::change::{document, optional, write_layer};
+use super::v1;
+
+/// Converts a request from its message.
+pub fn edits(request: v1::FlagEditsRequest) -> Result<FlagEdits, ConfigRejection> {
+    use v1::flag_edits_request::Operation as Wire;
+    let operation =
+        request.operation.ok_or(ConfigRejection::Incomplete { what: "an operation" })?;
+    let operation = match operation {
+        Wire::Create(create) => Operation::Create(fields(create)),
+        Wire::Set(set) => Operation::Set(fields(set)),
+        Wire::Rule(rule) => Operation::Rule(RuleChange {
+            rule: rule.rule,
+            serve: rule.serve,
+            split: rule.split,
+            attributes: rule.attributes,
+            segments: rule.segments,
+            condition: rule.condition,
+            percent: rule.percent,
+            by: rule.by,
+            before: rule.before,
+            enabled: rule.enabled,
+            remove: rule.remove,
+        }),
+        Wire::Rollout(rollout) => Operation::Rollout(Rollout {
+            rule: rollout.rule,
+            percent: rollout.percent,
+            variant: rollout.variant,
+            ramp: rollout.ramp,
+            split: rollout.split,
+            by: rollout.by,
+            others: rollout.others,
+            enable: rollout.enable,
+        }),
+        Wire::Switch(v1::FlagSwitch { on, everywhere, pin }) => {
+            Operation::Switch(Switch { on, everywhere, pin })
+        }
+        Wire::Replace(text) => Operation::Replace(document(text.as_bytes(), "json")?),
+        Wire::Segment(text) => Operation::Segment(document(text.as_bytes(), "json")?),
+    };
+    Ok(FlagEdits {
+        application: Application::new(&request.application)?,
+        place: optional(&request.place, Place::parse)?.unwrap_or(Place::Defaults),
+        name: request.name,
+        base: request.base,
+        operation,
+    })
+}
+
+fn fields(fields: v1::FlagFields) -> FlagFields {
+    FlagFields {
+        variants: fields.variants,
+        default: fields.default_variant,
+        off: fields.off_variant,
+        description: fields.description,
+        owner: fields.owner,
+        expires: fields.expires,
+        remove_variants: fields.remove_variants,
+        assign: fields.assign,
+        unassign: fields.unassign,
+        require: fields.require,
+        remove_requirements: fields.remove_requirements,
+    }
+}
+
+/// Converts the edits of an operation to their message. Operations only edit the content of layers.
+pub fn write_edits(prepared: PreparedEdits) -> v1::FlagEditsResponse {
+    use v1::config_edit::Edit as Wire;
+    let edits = prepared.edits.iter().map(|edit| match edit {
+        Edit::SetContent { layer, content, base } => Some(Wire::SetContent(v1::SetContent {
+            layer: Some(write_layer(layer)),
+            body: json::write(content).into(),
+            format: "json".into(),
+            base: *base,
+        })),
+        Edit::SetPath { layer, pointer, value } => Some(Wire::SetPath(v1::SetPath {
+            layer: Some(write_layer(layer)),
+            path: pointer.to_string(),
+            value: json::write(value),
+        })),
+        Edit::UnsetPath { layer, pointer } => Some(Wire::UnsetPath(v1::UnsetPath {
+            layer: Some(write_layer(layer)),
+            path: pointer.to_string(),
+        })),
+        _ => None,
+    });
+    let edits = edits.map(|edit| v1::ConfigEdit { edit }).collect();
+    v1::FlagEditsResponse { edits, notices: prepared.notices }
+}
