@@ -52,6 +52,7 @@ mod time;
 mod contender;
 mod deleted_secret;
 mod election;
+mod guard;
 mod keys;
 mod kv;
 mod lease;
@@ -96,6 +97,7 @@ pub use encryption::{
     Unsealed,
 };
 pub use error::{Error, Kind, Result};
+pub use guard::GuardOptions;
 pub use keys::Keys;
 pub use kv::{
     Compact, Compare, CompareNumber, CompareValue, Delete, DeleteResult, Get, Op, OpAnswer, Order,

@@ -166,6 +166,28 @@ macro_rules! call {
 }
 
 /// Calls a method that changes something.
+/// How [`Client::secret_replace`] gets the new CURRENT version.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Replacement {
+    /// As [`Client::secret_put_with`].
+    Put(PutSecretRequest),
+    /// As [`Client::secret_rotate`].
+    Rotate {
+        /// The name of the secret.
+        name: String,
+        /// The number of characters; zero: 32.
+        length: u32,
+    },
+    /// As [`Client::secret_rollback`].
+    Rollback {
+        /// The name of the secret.
+        name: String,
+        /// The number of the version; zero: the PREVIOUS one.
+        version: u32,
+    },
+}
+
 macro_rules! change {
     ($($arguments:tt)*) => { service_change!(SecretServiceClient, $($arguments)*) };
 }
@@ -212,8 +234,28 @@ impl Client {
 
     /// Like [`Client::secret_put`], with all options of the request.
     pub async fn secret_put_with(&self, request: PutSecretRequest) -> Result<SecretWritten> {
-        let answer = change!(self, Call::write("secret put"), request, put)?;
-        Ok(SecretWritten { version: answer.version, revision: answer.revision })
+        Ok(self.secret_replace(Replacement::Put(request)).await?.0)
+    }
+
+    /// Makes another version of a secret CURRENT. Also returns the environments that get it.
+    pub async fn secret_replace(&self, how: Replacement) -> Result<(SecretWritten, Vec<String>)> {
+        let (version, revision, environments) = match how {
+            Replacement::Put(request) => {
+                let answer = change!(self, Call::write("secret put"), request, put)?;
+                (answer.version, answer.revision, answer.environments)
+            }
+            Replacement::Rotate { name, length } => {
+                let request = api::RotateSecretRequest { name, length };
+                let answer = change!(self, Call::write("secret rotate"), request, rotate)?;
+                (answer.version, answer.revision, answer.environments)
+            }
+            Replacement::Rollback { name, version } => {
+                let request = api::RollbackSecretRequest { name, version };
+                let answer = change!(self, Call::write("secret rollback"), request, rollback)?;
+                (answer.version, answer.revision, answer.environments)
+            }
+        };
+        Ok((SecretWritten { version, revision }, environments))
     }
 
     /// Returns the CURRENT value. With an environment in the name, the value that applies there.
@@ -290,10 +332,7 @@ impl Client {
         name: impl Into<String>,
         length: u32,
     ) -> Result<SecretWritten> {
-        let name = name.into();
-        let request = api::RotateSecretRequest { name, length };
-        let answer = change!(self, Call::write("secret rotate"), request, rotate)?;
-        Ok(SecretWritten { version: answer.version, revision: answer.revision })
+        Ok(self.secret_replace(Replacement::Rotate { name: name.into(), length }).await?.0)
     }
 
     /// Makes an older version CURRENT again; zero: the PREVIOUS one.
@@ -302,10 +341,7 @@ impl Client {
         name: impl Into<String>,
         version: u32,
     ) -> Result<SecretWritten> {
-        let name = name.into();
-        let request = api::RollbackSecretRequest { name, version };
-        let answer = change!(self, Call::write("secret rollback"), request, rollback)?;
-        Ok(SecretWritten { version: answer.version, revision: answer.revision })
+        Ok(self.secret_replace(Replacement::Rollback { name: name.into(), version }).await?.0)
     }
 
     /// Deletes a secret with all versions. Rejected while a document refers to it.

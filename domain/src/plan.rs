@@ -3,6 +3,7 @@
 //! 1. authorization        [`crate::access::authorize`]
 //! 2. well-formedness      [`meridian_core::txn::check`]
 //! 3. the state of the view; apply checks the current state again
+//! 4. approvals and freezes  [`change::guard`]
 //!
 //! The plan contains the guards under which it is valid. A rejection may only be due to an outdated view, so the member
 //! confirms it behind a read barrier before it answers.
@@ -13,6 +14,7 @@ use meridian_access::principal::Principal;
 use meridian_access::request::{Call, FeatureWrite};
 use meridian_audit::record::{TEXT_BYTES_MAX, truncate};
 use meridian_compliance::guard;
+use meridian_configuration::change;
 use meridian_configuration::validation::raw_keys;
 use meridian_core::command::{AdminCommand, AlarmKind, Command, Guards};
 use meridian_core::kv::Put;
@@ -144,7 +146,7 @@ fn plan_feature(call: Call<'_>, write: &dyn FeatureWrite) -> Result<Txn, Rejecti
     if is_automatic {
         halt::check(view)?;
     }
-    let mut txn = write.plan(call)?;
+    let mut txn = change::guard::enforce(call, write.reach(view), write.plan(call)?)?;
     if is_automatic {
         halt::guard(&mut txn);
     }

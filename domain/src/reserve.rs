@@ -28,9 +28,15 @@ pub fn quota_for_row(quota: Quota, space: Space, key: &[u8], level: u32) -> Quot
     }
 }
 
-/// Whether a row of configuration is a waiting or past change, or the time for which past changes are kept.
+/// Whether a row of configuration is a waiting or past change, the use of an exception, or the time for which past changes are kept.
 fn records_a_change(key: &[u8]) -> bool {
-    let kinds = [RowKind::History, RowKind::Waiting, RowKind::Retention];
+    let kinds = [
+        RowKind::History,
+        RowKind::Waiting,
+        RowKind::Retention,
+        RowKind::OpenException,
+        RowKind::ReviewedException,
+    ];
     key.first().is_some_and(|letter| kinds.iter().any(|kind| *kind as u8 == *letter))
 }
 

@@ -6,15 +6,17 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::access::reach::Exception;
 use serde_json::json;
 
 use super::config::{
-    ChangeMode, ChangeOptions, DocumentPath, SecretFiles, Sources, name_invalid_file, notes, plan,
-    read_content, remarks_json, set_content, show_changes, submit_edits, submit_files, time, wire,
+    ChangeMode, ChangeOptions, DocumentPath, SecretFiles, Sources, changes_json, effect, effects,
+    name_invalid_file, notes, plan, plan_json, read_content, remarks_json, set_content,
+    show_changes, submit_edits, submit_files, time, wire,
 };
 use super::failure::Failure;
 use super::out::{Out, OutputFormat, plain};
-use crate::time;
+use crate::{exceptions, time};
 
 #[derive(Debug, Args)]
 pub(super) struct Change {
@@ -119,7 +121,27 @@ enum Verb {
     },
     /// List waiting changes
     List,
-    /// Show the edits of an applied change
+    /// List what has changed protected environments without their approvals, and waits for a review
+    Exceptions,
+    /// Mark changes that used an exception as reviewed
+    Review {
+        /// Names of the changes
+        #[arg(value_name = "CHANGE", required_unless_present = "all")]
+        ids: Vec<String>,
+        /// All uses of this exception that you may review
+        #[arg(long, value_name = "EXCEPTION", value_parser = Exception::ALL.map(Exception::name))]
+        all: Option<String>,
+        /// A comment
+        #[arg(
+            long = "message",
+            short = 'm',
+            value_name = "TEXT",
+            default_value = "",
+            hide_default_value = true
+        )]
+        text: String,
+    },
+    /// Show the edits of an applied change, and the effect that it had
     Show {
         /// Name of the change
         #[arg(value_name = "CHANGE")]
@@ -186,7 +208,7 @@ impl Verb {
             | Self::Withdraw { id }
             | Self::Show { id }
             | Self::Revert { id, .. } => Some(id),
-            Self::Create { .. } | Self::List => None,
+            Self::Create { .. } | Self::List | Self::Exceptions | Self::Review { .. } => None,
         }
     }
 
@@ -242,19 +264,36 @@ impl Verb {
                 show_state(out, id, "withdrawn")?;
             }
             Self::List => list(client, out).await?,
-            Self::Show { id } => {
-                let request = api::ChangeHistoryRequest {
-                    id: id.clone(),
-                    ..api::ChangeHistoryRequest::default()
-                };
-                show_changes(out, &client.change_history(request).await?.changes)?;
+            Self::Exceptions => exceptions::list(client, out).await?,
+            Self::Review { ids, all, text } => {
+                exceptions::review(client, out, (ids, all.as_ref()), text).await?;
             }
+            Self::Show { id } => show(client, out, id).await?,
             Self::Revert { id, with_settings, options } => {
                 let edit = revert_edit(id, *with_settings);
                 submit_edits(client, out, options, vec![edit]).await?;
             }
         }
         Ok(ExitCode::SUCCESS)
+    }
+}
+
+async fn show(client: &Client, out: &mut Out, id: &str) -> Result<(), Failure> {
+    let request =
+        api::ChangeHistoryRequest { id: id.into(), ..api::ChangeHistoryRequest::default() };
+    let changes = client.change_history(request).await?.changes;
+    let had = effect::of_applied(client, id).await;
+    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
+        let effect = had.as_ref().map(plan_json);
+        return Ok(out.json(&json!({"changes": changes_json(&changes), "effect": effect}))?);
+    }
+    show_changes(out, &changes)?;
+    match had {
+        // The simple form is for scripts, which expect only the edits.
+        Some(had) if out.format_or(OutputFormat::Table) == OutputFormat::Table => {
+            effects(out, &had)
+        }
+        _ => Ok(()),
     }
 }
 

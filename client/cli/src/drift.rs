@@ -274,6 +274,7 @@ mod tests {
             path: path.into(),
             before: Some(before.into()),
             after: Some(after.into()),
+            lines: vec![],
         };
         let report = api::DriftReport {
             documents: vec![api::ChangeEffect {

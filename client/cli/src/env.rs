@@ -63,6 +63,9 @@ struct EnvironmentOptions {
     /// Description for people
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
+    /// An exception that it refuses, so that such writes need its approvals; `none` accepts all again
+    #[arg(long, value_name = "EXCEPTION", value_parser = ["secret-replacement", "none"])]
+    refuse: Option<String>,
 }
 
 /// The selected profiles, or the current ones if the option is omitted.
@@ -75,6 +78,21 @@ fn selected_profiles(selected: Option<&Vec<String>>, current: Vec<String>) -> Ve
 }
 
 impl EnvironmentOptions {
+    /// The edits that set the properties; omitted options keep their current value.
+    fn edits(&self, name: &str, current: api::EnvironmentState, base: i64) -> Vec<api::Edit> {
+        let (state, base) = (Some(self.merged_with(current)), Some(base));
+        let set = api::Edit::SetEnvironment(api::SetEnvironment { name: name.into(), state, base });
+        let refuse = self.refuse.iter().map(|exception| {
+            let exceptions =
+                Some(exception).filter(|name| *name != "none").into_iter().cloned().collect();
+            api::Edit::RefuseExceptions(api::RefuseExceptions {
+                environment: name.into(),
+                exceptions,
+            })
+        });
+        [set].into_iter().chain(refuse).collect()
+    }
+
     fn merged_with(&self, current: api::EnvironmentState) -> api::EnvironmentState {
         api::EnvironmentState {
             parent: self.parent.clone().unwrap_or(current.parent),
@@ -92,29 +110,32 @@ impl Env {
                 let all = client.config_environments(api::ListEnvironmentsRequest {}).await?;
                 let rows = all.environments.into_iter().map(|environment| {
                     let state = environment.state.unwrap_or_default();
-                    (environment.name, state)
+                    (environment.name, state, environment.refused_exceptions)
                 });
-                let rows: Vec<(String, api::EnvironmentState)> = rows.collect();
+                let rows: Vec<(String, api::EnvironmentState, Vec<String>)> = rows.collect();
                 match out.format_or(OutputFormat::Table) {
                     OutputFormat::Json => {
-                        let each = rows.iter().map(|(name, state)| {
+                        let each = rows.iter().map(|(name, state, refused)| {
                             json!({"name": name, "parent": state.parent, "profiles": state.profiles,
-                                "approvals": state.approvals, "description": state.description})
+                                "approvals": state.approvals, "description": state.description, "refuses": refused})
                         });
                         out.json(&json!({"environments": each.collect::<Vec<_>>()}))?;
                     }
                     OutputFormat::Simple => {
-                        for (name, _) in rows {
+                        for (name, ..) in rows {
                             out.line(name)?;
                         }
                     }
                     OutputFormat::Table => {
-                        let rows = rows.into_iter().map(|(name, state)| {
-                            let protection = match state.approvals {
+                        let rows = rows.into_iter().map(|(name, state, refused)| {
+                            let mut protection = match state.approvals {
                                 0 => String::new(),
                                 1 => "1 approval".into(),
                                 approvals => format!("{approvals} approvals"),
                             };
+                            for exception in refused {
+                                protection += &format!(" (refuses {exception})");
+                            }
                             let profiles = state.profiles.join(", ");
                             vec![name, state.parent, profiles, protection, state.description]
                         });
@@ -125,9 +146,9 @@ impl Env {
                 }
             }
             EnvVerb::Create { name, state, options } => {
-                let state = state.merged_with(api::EnvironmentState::default());
                 // Base revision 0: the name must not exist yet.
-                set(client, out, name, state, Some(0), options).await?;
+                let edits = state.edits(name, api::EnvironmentState::default(), 0);
+                submit_edits(client, out, options, edits).await?;
             }
             EnvVerb::Change { name, state, options } => {
                 let all = client.config_environments(api::ListEnvironmentsRequest {}).await?;
@@ -137,8 +158,8 @@ impl Env {
                     Failure::not_found(format!("environment {name:?} does not exist"))
                         .hint("see `meridian env list`")
                 })?;
-                let state = state.merged_with(found.state.unwrap_or_default());
-                set(client, out, name, state, Some(found.revision), options).await?;
+                let edits = state.edits(name, found.state.unwrap_or_default(), found.revision);
+                submit_edits(client, out, options, edits).await?;
             }
             EnvVerb::Delete { name, options } => {
                 let edit = api::Edit::RemoveEnvironment(name.clone());
@@ -147,22 +168,6 @@ impl Env {
         }
         Ok(ExitCode::SUCCESS)
     }
-}
-
-async fn set(
-    client: &Client,
-    out: &mut Out,
-    name: &str,
-    state: api::EnvironmentState,
-    base: Option<i64>,
-    options: &ChangeOptions,
-) -> Result<(), Failure> {
-    let edit = api::Edit::SetEnvironment(api::SetEnvironment {
-        name: name.into(),
-        state: Some(state),
-        base,
-    });
-    submit_edits(client, out, options, vec![edit]).await
 }
 
 #[derive(Debug, Args)]

@@ -9,6 +9,7 @@ use meridian_client::rotation::{Rotation, RotationPolicy, RotationResolution, Sh
 use serde_json::{Map, Value, json};
 
 use super::failure::Failure;
+use super::guard::DirectOptions;
 use super::out::{Out, OutputFormat};
 use crate::time::{duration, rfc3339};
 
@@ -42,6 +43,8 @@ enum Verb {
     Remove {
         #[command(flatten)]
         name: Name,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// List rotations
     List {
@@ -64,6 +67,8 @@ enum Verb {
         /// Wait until the new value is current, for at most this time
         #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
         wait: Option<Duration>,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// Pause the schedule; a rotation in progress is finished
     Pause {
@@ -82,6 +87,8 @@ enum Verb {
         /// What the target accepts
         #[arg(value_enum, default_value_t = Resolution::Retry)]
         resolution: Resolution,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// Create short-lived accounts at a target, with a credential of their own
     #[command(subcommand)]
@@ -136,6 +143,8 @@ struct Set {
     /// How long a certificate is valid
     #[arg(long, value_name = "DAYS", default_value_t = 90)]
     days: u32,
+    #[command(flatten)]
+    guard: DirectOptions,
 }
 
 /// The name of a secret.
@@ -187,13 +196,21 @@ impl Set {
 
 impl Rotations {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
+        let guard = match &self.verb {
+            Verb::Set(set) => &set.guard,
+            Verb::Remove { guard, .. } | Verb::Run { guard, .. } | Verb::Resolve { guard, .. } => {
+                guard
+            }
+            _ => &DirectOptions::default(),
+        };
+        let client = &guard.client(client);
         let text = match &self.verb {
             Verb::Set(set) => {
                 let name = set.name.full();
                 client.rotation_set(&name, set.policy()).await?;
                 format!("{name} will be rotated; see `meridian rotation show {name}`")
             }
-            Verb::Remove { name } => {
+            Verb::Remove { name, .. } => {
                 client.rotation_remove(name.full()).await?;
                 format!("{} is not rotated any more", name.full())
             }
@@ -209,8 +226,8 @@ impl Rotations {
                 verb.run(client, out).await?;
                 return Ok(ExitCode::SUCCESS);
             }
-            Verb::Run { name, end_grace, wait } => {
-                run(client, &name.full(), *end_grace, *wait).await?
+            Verb::Run { name, end_grace, wait, .. } => {
+                run(client, &name.full(), *end_grace, wait.filter(|_| !guard.proposes())).await?
             }
             Verb::Pause { name } => {
                 client.rotation_pause(name.full(), true).await?;
@@ -220,7 +237,7 @@ impl Rotations {
                 client.rotation_pause(name.full(), false).await?;
                 format!("the schedule of {} is resumed", name.full())
             }
-            Verb::Resolve { name, resolution } => {
+            Verb::Resolve { name, resolution, .. } => {
                 let resolution = match resolution {
                     Resolution::Retry => RotationResolution::Retry,
                     Resolution::KeepCurrent => RotationResolution::KeepCurrent,
@@ -230,6 +247,9 @@ impl Rotations {
                 format!("the rotation of {} continues", name.full())
             }
         };
+        if guard.show_proposal(client, out).await? {
+            return Ok(ExitCode::SUCCESS);
+        }
         match out.format_or(OutputFormat::Simple) {
             OutputFormat::Json => out.json(&json!({"ok": true}))?,
             _ => out.line(text)?,

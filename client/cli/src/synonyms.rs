@@ -134,7 +134,7 @@ const SYNONYMS: &[(&str, &[&str], &str)] = &[
     ("config", &["log"], "use `meridian config history`"),
     ("config", &["import", "export"], "use `meridian import` or `meridian export`"),
     ("change", &["undo", "rollback"], "use `meridian change revert CHANGE`"),
-    ("change", &["reject", "deny", "review"], "use `meridian change decline CHANGE -m REASON`"),
+    ("change", &["reject", "deny"], "use `meridian change decline CHANGE -m REASON`"),
     ("change", &["cancel", "delete", "close"], "use `meridian change withdraw CHANGE`"),
     ("change", &["propose", "new"], "use `meridian change create`"),
     ("change", &["diff", "status"], "use `meridian change plan CHANGE`"),

@@ -55,32 +55,35 @@ pub mod api {
     pub use meridian_proto::api::v1::listed_binding::Bound;
     pub use meridian_proto::api::v1::plan_change_request::Change as Planned;
     pub use meridian_proto::api::v1::{
-        ApplicationState, ApplyChangeRequest, ApplyChangeResponse, ApproveChangeRequest, BindKeys,
-        BindSchema, CatalogueSchema, ChangeApproval, ChangeDifference, ChangeEffect,
-        ChangeHistoryPageRequest, ChangeHistoryRequest, ChangeHistoryResponse, ChangeInstance,
-        ChangeItem, ChangeRemark, ChangeSet, ChangeViolation, CheckSchemaRequest,
-        CheckSchemaResponse, CommentChangeRequest, CommentChangeResponse, CommitChangeRequest,
-        CommitChangeResponse, CompareEditsRequest, CompareEditsResponse,
-        CompareEnvironmentsRequest, CompareEnvironmentsResponse, ConfigEdit, ConfigLayer,
-        ConfigLeaf, ConfigRollout, ConfigSaid, ConfigStamp, ConfigTarget, ConfigWhen,
-        DeclineChangeRequest, DeclineChangeResponse, DocumentInstances, DoneChange, DriftLayer,
-        DriftReport, DriftSetting, EnvironmentState, ExplainConfigRequest, ExplainConfigResponse,
-        FindDocumentsRequest, FindDocumentsResponse, FollowedDocument, FreezeState,
-        GetConfigRequest, GetConfigResponse, GetContentRequest, GetContentResponse,
-        GetSchemaRequest, GetSchemaResponse, InstanceDocument, KeepHistory,
+        ApplicationState, AppliedSecretVersion, ApplyChangeRequest, ApplyChangeResponse,
+        ApproveChangeRequest, BindKeys, BindSchema, CatalogueSchema, ChangeApproval,
+        ChangeDifference, ChangeEffect, ChangeHistoryPageRequest, ChangeHistoryRequest,
+        ChangeHistoryResponse, ChangeInstance, ChangeItem, ChangeRemark, ChangeSet,
+        ChangeViolation, CheckSchemaRequest, CheckSchemaResponse, CommentChangeRequest,
+        CommentChangeResponse, CommitChangeRequest, CommitChangeResponse, CompareEditsRequest,
+        CompareEditsResponse, CompareEnvironmentsRequest, CompareEnvironmentsResponse, ConfigEdit,
+        ConfigLayer, ConfigLeaf, ConfigRollout, ConfigSaid, ConfigStamp, ConfigTarget, ConfigWhen,
+        DeclineChangeRequest, DeclineChangeResponse, DifferenceLine, DocumentInstances, DoneChange,
+        DriftLayer, DriftReport, DriftSetting, EnvironmentState, ExceptionReview,
+        ExplainConfigRequest, ExplainConfigResponse, FindDocumentsRequest, FindDocumentsResponse,
+        FollowedDocument, FreezeState, GetConfigRequest, GetConfigResponse, GetContentRequest,
+        GetContentResponse, GetSchemaRequest, GetSchemaResponse, InstanceDocument, KeepHistory,
         ListApplicationsRequest, ListApplicationsResponse, ListBoundRequest, ListBoundResponse,
         ListDocumentsRequest, ListDocumentsResponse, ListEnvironmentsRequest,
-        ListEnvironmentsResponse, ListFreezesRequest, ListFreezesResponse, ListInstancesRequest,
-        ListInstancesResponse, ListLabelsRequest, ListLabelsResponse, ListSchemasRequest,
-        ListSchemasResponse, ListWaitingRequest, ListWaitingResponse, ListedApplication,
-        ListedBinding, ListedDocument, ListedEnvironment, ListedInstance, ListedSchema,
-        OnCallChange, PlanChangeRequest, PlanChangeResponse, ProposeChangeRequest,
-        ProposeChangeResponse, PutSchema, RawKeys, ReassignedFlag, RebaseChangeRequest,
-        RemoveContent, ReplacedKeys, ReportInstanceRequest, ReportInstanceResponse,
-        ReportedDocument, Restore, SchemaCompatibility, SearchChangesRequest, SearchConfigRequest,
-        SearchConfigResponse, SetApplication, SetContent, SetEnvironment, SetFreeze, SetLabel,
-        SetPath, SetSecret, UnsetPath, WaitingChange, WaitingPlansRequest, WatchConfigRequest,
-        WatchConfigResponse, WatchDocumentsRequest, WatchDocumentsResponse, WithdrawChangeRequest,
+        ListEnvironmentsResponse, ListExceptionsRequest, ListExceptionsResponse,
+        ListFreezesRequest, ListFreezesResponse, ListInstancesRequest, ListInstancesResponse,
+        ListLabelsRequest, ListLabelsResponse, ListSchemasRequest, ListSchemasResponse,
+        ListWaitingRequest, ListWaitingResponse, ListedApplication, ListedBinding, ListedDocument,
+        ListedEnvironment, ListedInstance, ListedSchema, OnCallChange, OpenException,
+        PlanChangeRequest, PlanChangeResponse, ProposeChangeRequest, ProposeChangeResponse,
+        PutSchema, RawKeys, ReachedEnvironment, ReassignedFlag, RebaseChangeRequest,
+        RefuseExceptions, RemoveContent, ReplacedKeys, ReportInstanceRequest,
+        ReportInstanceResponse, ReportedDocument, Restore, ReviewExceptionRequest,
+        ReviewExceptionResponse, SchemaCompatibility, SearchChangesRequest, SearchConfigRequest,
+        SearchConfigResponse, SecretEffect, SetApplication, SetContent, SetEnvironment, SetFreeze,
+        SetLabel, SetPath, SetSecret, UnreachedValue, UnsetPath, WaitingChange,
+        WaitingPlansRequest, WatchConfigRequest, WatchConfigResponse, WatchDocumentsRequest,
+        WatchDocumentsResponse, WithdrawChangeRequest,
     };
     pub use meridian_proto::api::v1::{
         FlagEditsRequest, FlagEditsResponse, FlagFields, FlagRollout, FlagRuleChange, FlagSwitch,
@@ -228,6 +231,10 @@ calls! {
     change_decline(DeclineChangeRequest) -> DeclineChangeResponse = ChangeServiceClient.decline write "change decline";
     /// Comments on a waiting change.
     change_comment(CommentChangeRequest) -> CommentChangeResponse = ChangeServiceClient.comment write "change comment";
+    /// Returns a page of the uses of exceptions that nobody has reviewed.
+    change_exceptions(ListExceptionsRequest) -> ListExceptionsResponse = ChangeServiceClient.exceptions read "change exceptions";
+    /// Marks the exception that a change has used as reviewed.
+    change_review(ReviewExceptionRequest) -> ReviewExceptionResponse = ChangeServiceClient.review write "change review";
     /// Finds applied changes by words, without values.
     change_search(SearchChangesRequest) -> ChangeHistoryResponse = ChangeServiceClient.search read "change history";
     /// Returns a page of the history of changes, without values.

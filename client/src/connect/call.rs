@@ -494,6 +494,9 @@ impl Client {
             metadata.insert("token", session.clone());
         }
         self.pool().epoch.add_to(metadata);
+        if let Some(guard) = &self.guard {
+            guard.add_to(metadata);
+        }
         if self.inner().counting.is_reporting() {
             metadata.insert("meridian-counts", MetadataValue::from_static("1"));
         }

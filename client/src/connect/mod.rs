@@ -53,6 +53,8 @@ use crate::retry::Budget;
 #[derive(Clone, Debug)]
 pub struct Client {
     inner: Arc<Inner>,
+    /// See [`Client::with_guard`].
+    pub(crate) guard: Option<Arc<crate::guard::GuardOptions>>,
 }
 
 #[derive(Debug)]
@@ -126,6 +128,7 @@ impl Client {
             tokio::spawn(probe::run(pool.clone(), interval, stop.clone()));
         }
         Ok(Self {
+            guard: None,
             inner: Arc::new(Inner {
                 options,
                 credentials: CurrentCredentials::new(credentials),
@@ -284,6 +287,6 @@ pub(crate) struct WeakClient(Weak<Inner>);
 
 impl WeakClient {
     pub(crate) fn upgrade(&self) -> Option<Client> {
-        self.0.upgrade().map(|inner| Client { inner })
+        self.0.upgrade().map(|inner| Client { inner, guard: None })
     }
 }

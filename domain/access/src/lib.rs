@@ -45,6 +45,7 @@ pub mod principal;
 
 pub mod change;
 pub mod permissions;
+pub mod reach;
 pub mod request;
 pub mod setting;
 

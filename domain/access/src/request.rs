@@ -2,14 +2,14 @@
 //!
 //! ```text
 //!   Read           required permissions --> answer, in the type that belongs to the read
-//!   FeatureWrite   required permissions --> plan: a transaction
+//!   FeatureWrite   required permissions --> plan: a transaction --> guard
 //!   AnsweredWrite  a FeatureWrite       --> answer, after it was applied
 //! ```
 //!
 //! A request contains only what is requested. The caller, the time and the state are in its [`Call`].
 //!
 //! All methods are pure and run on the member that receives the request. Only methods with a safe default have one, so
-//! a request without defined permissions does not compile.
+//! a request without defined permissions does not compile, nor does a write that does not declare its effect.
 
 use std::fmt::Debug;
 
@@ -22,6 +22,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::principal::{Caller, Principal};
+use crate::reach::{GuardOptions, Reach};
 
 /// Ranges of keys, each with its space.
 pub type KeyRanges = Vec<(Space, KeyRange)>;
@@ -40,12 +41,13 @@ pub struct Call<'a> {
     pub claimed_name: &'a str,
     /// Milliseconds since 1970.
     pub now_ms: u64,
+    pub guard: GuardOptions<'a>,
 }
 
 impl<'a> Call<'a> {
     /// A call without a claimed name.
     pub fn new(view: &'a dyn View, principal: &'a Principal, now_ms: u64) -> Self {
-        Self { view, principal, claimed_name: "", now_ms }
+        Self { view, principal, claimed_name: "", now_ms, guard: GuardOptions::default() }
     }
 
     /// The same call for a request that has never used the claimed name, so that an invalid one must not reject it.
@@ -157,6 +159,10 @@ impl<R: Read> ReadRequest for R {
 pub trait FeatureWrite: Debug + Send + Sync {
     /// Returns the permissions that the write needs. Some of them may depend on the state in `view`.
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required;
+
+    /// How the write can change what programs in an environment get. The guard checks this against the planned transaction, and decides
+    /// approvals and freeze windows.
+    fn reach(&self, view: &dyn View) -> Reach;
 
     /// Whether the cluster itself may do this, for example at a scheduled time. It needs no permissions.
     fn is_allowed_for_system(&self) -> bool {

@@ -10,6 +10,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::principal::Caller;
+use crate::reach::Reach;
 use crate::request::{Call, FeatureWrite, Read, Required};
 
 /// A read of a setting. Implements [`Read`].
@@ -60,6 +61,11 @@ impl<R: SettingRead> Read for R {
 impl<W: SettingWrite> FeatureWrite for W {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(single(self.permission()))
+    }
+
+    /// No program reads a setting.
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

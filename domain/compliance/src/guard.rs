@@ -17,13 +17,13 @@ use meridian_configuration::change::history::{ChangedRow, Record};
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::row::{Row, RowState as _, WriteStamp};
+use meridian_core::after::After;
 use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::{Op, Txn};
 use meridian_core::view::View;
 
 use crate::ComplianceRejection;
-use crate::after::After;
 use crate::check::{Check, Status};
 use crate::collect::{Extent, collect};
 use crate::control::Control;

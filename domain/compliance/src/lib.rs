@@ -34,7 +34,6 @@ pub mod collect;
 pub mod report;
 pub mod signature;
 
-mod after;
 pub mod guard;
 pub mod request;
 

@@ -239,7 +239,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::after::After;
+    use meridian_core::after::After;
 
     /// A tenant without rows.
     struct Empty;

@@ -8,6 +8,7 @@
 
 use meridian_access::decide::is_allowed;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::plan::author;
 use meridian_configuration::key::Key;
@@ -263,6 +264,10 @@ impl FeatureWrite for ChangeRecord {
         Ok(Requirements::from_iter([on(verb)]))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         view.cluster().require_level(level::OPERATING_RECORDS)?;
@@ -347,6 +352,10 @@ impl StoreRun {
 impl FeatureWrite for StoreRun {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Changes of configuration as writes of a feature.
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::Txn;
@@ -12,6 +13,10 @@ use crate::reader::RowReader;
 impl FeatureWrite for ConfigIntent {
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         permissions::write_by(view, &self.operation, caller)
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
     }
 
     /// The leader applies scheduled changes when they are due. Missing approvals still block them.

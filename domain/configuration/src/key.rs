@@ -12,14 +12,19 @@
 //!   k <0 one key, 1 prefix> <key>                    the binding of raw keys to a schema
 //!   l                                                the retention of history
 //!   m <name>                                         a label of a revision
+//!   n <environment>                                  the exceptions that an environment refuses
 //!   o <change>                                       the rollout of a waiting change
 //!   p <change>                                       a waiting change
 //!   q <unix ms, 8 bytes> <change>                    a rollout that has ended, ordered by time
 //!   r <application> 0 <document> 0 <layer>           a reference to a document from a layer, which is encoded as
 //!                                                    after its `c`; no application: that of the referring layer
 //!   s <schema>                                       a schema
+//!   u <change> 0 <unix ms, 8 bytes>                  the use of an exception that nobody has reviewed
 //!   v <schema> 0 <version, 4 bytes>                  a version of a schema
+//!   w <as after u>                                   the reviewed use of an exception
 //!   x <application> 0 <name> 0 <environment>         the versions of a secret; no environment: all environments
+//!   y                                                the agreement to an exchange with another tenant
+//!   z <permission path> 0 <name>                     a setting of another feature; only in changes and their records
 //!
 //!   kind  0 defaults  1 profile  2 environment  3 region  4 labels
 //! ```
@@ -88,16 +93,29 @@ pub enum Key {
     Secret(SecretName),
     /// The setting for credentials in ordinary configuration.
     Detection(Option<Environment>),
+    /// The exceptions that an environment refuses.
+    Refusals(Environment),
+    /// The use of an exception, with the name and time of its record in the history.
+    Exception {
+        is_reviewed: bool,
+        change: ChangeId,
+        at_ms: u64,
+    },
+    /// The agreement to an exchange with another tenant.
+    Exchange,
+    /// A setting that another feature stores. There is no such row: it names an item of a change.
+    Setting {
+        /// The permission path.
+        path: Box<str>,
+        what: Box<str>,
+    },
 }
 
 impl Key {
     pub fn encode(&self) -> Bytes {
         let mut bytes = vec![];
         match self {
-            Self::Application(name) => {
-                bytes.push(b'a');
-                bytes.extend_from_slice(name.as_str().as_bytes());
-            }
+            Self::Application(name) => write_named(&mut bytes, b'a', name.as_str()),
             Self::Binding(layer) => {
                 bytes.push(b'b');
                 write_layer(&mut bytes, layer);
@@ -106,41 +124,29 @@ impl Key {
                 bytes.push(b'c');
                 write_layer(&mut bytes, layer);
             }
-            Self::Environment(name) => {
-                bytes.push(b'e');
-                bytes.extend_from_slice(name.as_str().as_bytes());
-            }
-            Self::Freeze(name) => {
-                bytes.push(b'f');
-                bytes.extend_from_slice(name.as_str().as_bytes());
-            }
+            Self::Environment(name) => write_named(&mut bytes, b'e', name.as_str()),
+            Self::Freeze(name) => write_named(&mut bytes, b'f', name.as_str()),
             Self::History { at_ms, change } => write_timed(&mut bytes, b'h', *at_ms, change),
             Self::EndedRollout { at_ms, change } => write_timed(&mut bytes, b'q', *at_ms, change),
             Self::Retention => bytes.push(b'l'),
+            Self::Exchange => bytes.push(b'y'),
+            Self::Refusals(name) => write_named(&mut bytes, b'n', name.as_str()),
+            Self::Exception { is_reviewed, change, at_ms } => {
+                bytes.extend([&*exceptions(*is_reviewed, change), &at_ms.to_be_bytes()].concat());
+            }
+            Self::Setting { path, what } => bytes.extend(format!("z{path}\0{what}").bytes()),
             Self::RawBinding(keys) => {
                 bytes.extend_from_slice(&[b'k', u8::from(keys.prefix)]);
                 bytes.extend_from_slice(&keys.key);
             }
-            Self::Label(name) => {
-                bytes.push(b'm');
-                bytes.extend_from_slice(name.as_str().as_bytes());
-            }
-            Self::Waiting(change) => {
-                bytes.push(b'p');
-                bytes.extend_from_slice(change.as_str().as_bytes());
-            }
-            Self::Rollout(change) => {
-                bytes.push(b'o');
-                bytes.extend_from_slice(change.as_str().as_bytes());
-            }
+            Self::Label(name) => write_named(&mut bytes, b'm', name.as_str()),
+            Self::Waiting(change) => write_named(&mut bytes, b'p', change.as_str()),
+            Self::Rollout(change) => write_named(&mut bytes, b'o', change.as_str()),
             Self::Reference { application, document, from } => {
                 bytes.extend_from_slice(&references(application.as_ref(), document));
                 write_layer(&mut bytes, from);
             }
-            Self::Schema(name) => {
-                bytes.push(b's');
-                bytes.extend_from_slice(name.as_str().as_bytes());
-            }
+            Self::Schema(name) => write_named(&mut bytes, b's', name.as_str()),
             Self::SchemaVersion(name, version) => {
                 bytes.extend_from_slice(&versions(name));
                 bytes.extend_from_slice(&version.to_be_bytes());
@@ -190,6 +196,13 @@ impl Key {
             }
             b'l' if rest.is_empty() => Self::Retention,
             b'm' => Self::Label(RevisionLabel::new(text()?).ok()?),
+            b'n' => Self::Refusals(Environment::new(text()?).ok()?),
+            b'u' | b'w' => read_exception(*letter == b'w', rest)?,
+            b'y' if rest.is_empty() => Self::Exchange,
+            b'z' => {
+                let (path, what) = text()?.split_once('\0')?;
+                Self::Setting { path: path.into(), what: what.into() }
+            }
             b'o' => Self::Rollout(ChangeId::new(text()?).ok()?),
             b'p' => Self::Waiting(ChangeId::new(text()?).ok()?),
             b'q' => {
@@ -251,6 +264,10 @@ impl std::fmt::Display for Key {
             Self::Schema(name) => write!(f, "schema {name}"),
             Self::SchemaVersion(name, version) => write!(f, "schema {name}/{version}"),
             Self::Secret(name) => write!(f, "secret {name}"),
+            Self::Refusals(name) => write!(f, "exceptions that {name} refuses"),
+            Self::Exception { change, .. } => write!(f, "exception of change {change}"),
+            Self::Exchange => f.write_str("agreement to an exchange of tenants"),
+            Self::Setting { what, .. } => f.write_str(what),
             Self::Detection(None) => f.write_str("setting for credentials"),
             Self::Detection(Some(name)) => write!(f, "setting for credentials in {name}"),
         }
@@ -278,6 +295,11 @@ pub enum RowKind {
     Schema = b's',
     SchemaVersion = b'v',
     Secret = b'x',
+    Refusals = b'n',
+    OpenException = b'u',
+    ReviewedException = b'w',
+    Exchange = b'y',
+    Setting = b'z',
 }
 
 impl RowKind {
@@ -348,6 +370,23 @@ pub fn references(application: Option<&Application>, document: &Document) -> Byt
     bytes.extend_from_slice(document.as_str().as_bytes());
     bytes.push(0);
     bytes.into()
+}
+
+/// The prefix of the reviewed or open uses of exceptions by changes with this name.
+pub fn exceptions(is_reviewed: bool, change: &ChangeId) -> Bytes {
+    let kind = if is_reviewed { RowKind::ReviewedException } else { RowKind::OpenException };
+    [&[kind as u8], change.as_str().as_bytes(), b"\0"].concat().into()
+}
+
+fn write_named(bytes: &mut Vec<u8>, letter: u8, name: &str) {
+    bytes.push(letter);
+    bytes.extend_from_slice(name.as_bytes());
+}
+
+fn read_exception(is_reviewed: bool, bytes: &[u8]) -> Option<Key> {
+    let (change, at_ms) = split_part(bytes)?;
+    let (change, at_ms) = (ChangeId::new(change).ok()?, u64::from_be_bytes(at_ms.try_into().ok()?));
+    Some(Key::Exception { is_reviewed, change, at_ms })
 }
 
 fn write_timed(bytes: &mut Vec<u8>, letter: u8, at_ms: u64, change: &ChangeId) {

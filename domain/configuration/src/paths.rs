@@ -42,7 +42,9 @@ pub fn row_path(key: &Key) -> Option<String> {
     Some(match key {
         Key::Content(layer) => layer_path(layer),
         Key::Application(name) => format!("application/{name}"),
-        Key::Environment(name) => format!("environment/{name}"),
+        Key::Environment(name) | Key::Refusals(name) => format!("environment/{name}"),
+        Key::Exchange => "environment".into(),
+        Key::Setting { path, .. } => path.to_string(),
         Key::Freeze(name) => format!("freeze/{name}"),
         Key::Retention => "history".into(),
         Key::Label(name) => format!("label/{name}"),
@@ -53,6 +55,7 @@ pub fn row_path(key: &Key) -> Option<String> {
         Key::Detection(None) => "credentials/defaults".into(),
         Key::Detection(Some(name)) => format!("credentials/environment/{name}"),
         Key::History { .. }
+        | Key::Exception { .. }
         | Key::Waiting(_)
         | Key::Rollout(_)
         | Key::EndedRollout { .. }
@@ -67,6 +70,15 @@ pub fn secret_path(name: &SecretName) -> String {
         None => Place::Defaults,
     };
     format!("secret/{place}/{}/{}", name.application, name.key)
+}
+
+/// The secret that has this permission path.
+pub fn secret_of_path(path: &str) -> Option<SecretName> {
+    if let Some(name) = path.strip_prefix("secret/defaults/") {
+        return SecretName::parse(name).ok();
+    }
+    let (environment, name) = path.strip_prefix("secret/environment/")?.split_once('/')?;
+    format!("{name}@{environment}").parse().ok()
 }
 
 pub fn binding_path(layer: &Layer) -> String {

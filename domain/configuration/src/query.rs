@@ -10,8 +10,12 @@ use crate::binding::rows::{SchemaRef, SchemaState};
 use crate::change::WaitingChange;
 use crate::change::affected::DocumentVariants;
 use crate::change::blast::Effect;
+use crate::change::guard::uses::ExceptionUse;
 use crate::change::history::ChangedRow;
+use crate::change::notes::Note;
+use crate::change::plan::ReachedEnvironment;
 use crate::change::protection::Restrictions;
+use crate::change::reached::SecretEffect;
 use crate::change::set::ChangeSet;
 use crate::explain::Leaf;
 use crate::format::Format;
@@ -309,6 +313,31 @@ pub struct History {
     pub text: Box<str>,
 }
 
+/// Computes the effects that an applied change had.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AppliedEffect {
+    pub change: ChangeId,
+}
+
+/// Lists the uses of exceptions that nobody has reviewed, newest first.
+#[derive(Clone, Copy, Debug)]
+pub struct OpenExceptions;
+
+/// A use of an exception in a list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OpenException {
+    pub change: ChangeId,
+    pub at_ms: u64,
+    pub revision: Revision,
+    pub used: ExceptionUse,
+    /// Whether the caller may review it.
+    pub may_review: bool,
+}
+
+/// Lists the exceptions that environments refuse.
+#[derive(Clone, Copy, Debug)]
+pub struct Refusals;
+
 /// Reads one applied change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppliedChange {
@@ -396,6 +425,16 @@ pub struct ChangePreview {
     /// The affected documents with their variants, for [`crate::change::affected`].
     pub documents: DocumentVariants,
     pub violations: Vec<Violation>,
+    /// The secrets of which environments would get another version, as far as the caller may see them.
+    pub secrets: Vec<SecretEffect>,
+    /// The notes about documents that the caller may see, each with its environments, and whether its values are visible.
+    pub notes: Vec<(Note, Vec<Option<Environment>>, bool)>,
+    /// Whether there are further notes.
+    pub has_more_notes: bool,
+    /// The reached environments that the caller may see, protected and frozen ones first.
+    pub environments: Vec<ReachedEnvironment>,
+    /// See [`effect_hash`](crate::change::guard::approvals::effect_hash).
+    pub effect_hash: String,
     /// The required approvals and open freeze windows.
     pub restrictions: Restrictions,
     /// The waiting change, if the query was about one.

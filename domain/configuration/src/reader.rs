@@ -29,7 +29,7 @@ use meridian_core::view::View;
 use crate::key::{self, Key};
 use crate::name::Document;
 use crate::rejection::ConfigRejection;
-use crate::row::{Row, RowState, WriteStamp};
+use crate::row::{ChangedRow, Row, RowState, WriteStamp};
 use crate::value::Value;
 
 /// A decoded row with its revision.
@@ -329,12 +329,13 @@ pub struct Draft<'s, 'v> {
     stored: &'s RowReader<'v>,
     rows: BTreeMap<Bytes, Option<Arc<DecodedRow>>>,
     restored: BTreeSet<Document>,
+    settings: Vec<ChangedRow>,
 }
 
 impl<'s, 'v> Draft<'s, 'v> {
     /// Creates a draft without changes.
     pub fn over(reader: &'s RowReader<'v>) -> Self {
-        Self { stored: reader, rows: BTreeMap::new(), restored: BTreeSet::new() }
+        Self { stored: reader, rows: BTreeMap::new(), restored: BTreeSet::new(), settings: vec![] }
     }
 
     /// The stored rows.
@@ -364,6 +365,15 @@ impl<'s, 'v> Draft<'s, 'v> {
     /// The documents that get earlier content back. It was accepted when somebody wrote it.
     pub fn restored(&self) -> &BTreeSet<Document> {
         &self.restored
+    }
+
+    /// Remembers that a [setting of another feature](Key::Setting) changes.
+    pub fn add_setting(&mut self, setting: ChangedRow) {
+        self.settings.push(setting);
+    }
+
+    pub fn settings(&self) -> &[ChangedRow] {
+        &self.settings
     }
 
     /// Applies the changes of the draft to the rows of a prefix.

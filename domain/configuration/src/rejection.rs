@@ -6,6 +6,7 @@
 use meridian_core::rejection::Rejection;
 use meridian_core::rejections;
 use meridian_core::revision::Revision;
+use meridian_core::verb::Verb;
 use meridian_schema::Invalid;
 use meridian_schema::compatible::Incompatible;
 
@@ -150,6 +151,25 @@ rejections! {
             seconds: u64,
             reason: String,
         } => Precondition "FROZEN", "wait, or use --break-glass with a reason, which is recorded";
+        /// A rule denies the permission of an exception for an environment that the write reaches.
+        #[error("meridian: this would be an exception ({exception}) for environment {environment:?}, where you are denied {verb}")]
+        ExceptionDenied { exception: &'static str, verb: Verb, environment: String } => Denied "EXCEPTION_DENIED",
+            "propose it with --propose, or limit it to other environments with --env";
+        #[error("meridian: the exception has changed environment {environment:?}, where you are denied approve")]
+        ReviewDenied { environment: String } => Denied "EXCEPTION_DENIED", "ask an approver of this environment to review it";
+        #[error("meridian: {name:?} is no exception that an environment can refuse")]
+        NotRefusable { name: String } => Invalid "EXCEPTION_NOT_REFUSABLE", "it can refuse secret-replacement";
+        #[error("meridian: this request cannot become a waiting change with the header meridian-propose")]
+        NotProposable => Invalid "CHANGE_NOT_PROPOSABLE", "send it without the header; propose edits of configuration with Propose";
+        /// A row of a waiting direct write has changed.
+        #[error("meridian: {what} or its keys have changed since the proposal")]
+        PreparedMoved { what: String } => Conflict "CHANGE_MOVED", "repeat the command that proposed it, with the same name of the change";
+        #[error("meridian: tenant {tenant:?} has protected or frozen environments, and has not agreed to an exchange with {other:?}")]
+        ExchangeNotAgreed { tenant: String, other: String } => Precondition "TENANT_SWAP_NOT_AGREED",
+            "`meridian tenant allow-swap NAME OTHER --propose` asks its approvers; the agreement is valid for an hour";
+        /// The transaction of a write does not fit what the write has declared.
+        #[error("meridian: this write would change configuration or secrets without passing the approvals, so it was not executed")]
+        UndeclaredEffect => Precondition "UNDECLARED_EFFECT", "this is a fault of Meridian: report it, with the request that you sent";
         #[error("meridian: the freeze window {name:?} ends before it begins")]
         InvalidFreezeWindow { name: String } => Invalid "FREEZE_ENDS";
         /// The requested revision is older than the retained history. `begins` is the oldest available one.

@@ -15,7 +15,10 @@
 //!
 //! Equal rows have equal bytes. Decoding rejects bytes that this version would not write.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
+use meridian_access::reach::Exception;
 use meridian_core::codec::{Encoding, Reader, StoredRow, Writer};
 use meridian_core::encoding;
 use meridian_core::revision::Revision;
@@ -46,6 +49,14 @@ pub struct Row {
     pub stamps: Vec<WriteStamp>,
     /// For each leaf of a layer's content, an index into `stamps`. Empty if all leaves have the first stamp.
     pub blame: Vec<u32>,
+}
+
+/// A changed row, with its states before and after; none if the row did not exist.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangedRow {
+    pub key: Bytes,
+    pub before: Option<Bytes>,
+    pub after: Option<Bytes>,
 }
 
 /// A type that can be the state of a row.
@@ -87,6 +98,9 @@ encoding! {
     struct FreezeState { environment, from_ms, until_ms, reason }
     struct LabelState { revision }
     struct RetentionState { changes, age_ms }
+    struct RefusalState { exceptions }
+    struct ExchangeState { tenant, until_ms }
+    struct ChangedRow { key, before, after }
 }
 
 impl StoredRow for Row {}
@@ -190,6 +204,28 @@ pub struct RetentionState {
 
 impl RowState for RetentionState {
     const KIND: &'static str = "history retention";
+}
+
+/// The exceptions that an environment and its descendants refuse.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RefusalState {
+    pub exceptions: BTreeSet<Exception>,
+}
+
+impl RowState for RefusalState {
+    const KIND: &'static str = "refused exceptions";
+}
+
+/// The agreement to exchange the configuration with that of another tenant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExchangeState {
+    pub tenant: Box<str>,
+    /// In milliseconds since 1970-01-01T00:00:00Z.
+    pub until_ms: u64,
+}
+
+impl RowState for ExchangeState {
+    const KIND: &'static str = "the agreement to an exchange";
 }
 
 /// A reference from a layer to a document. The key contains all data, so the state is empty.

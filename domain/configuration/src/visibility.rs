@@ -81,7 +81,8 @@ impl<'p> Visibility<'p> {
     /// How much of a row is visible.
     pub fn row_disclosure(self, key: &Key) -> Disclosure {
         // Versions of secrets are shown without their values.
-        if matches!(key, Key::Secret(_)) && self.allows_row(Verb::ReadMeta, key) {
+        let has_no_value = matches!(key, Key::Secret(_) | Key::Setting { .. });
+        if has_no_value && self.allows_row(Verb::ReadMeta, key) {
             return Disclosure::Full;
         }
         row_path(key).map_or(Disclosure::Hidden, |at| self.disclosure_at(&at))

@@ -86,8 +86,14 @@ pub const PLANNED_NAMES: u32 = VERSION_0_1_1;
 /// depend on them.
 pub const OPERATING_RECORDS: u32 = VERSION_0_1_1;
 
+/// Everything that version 0.2.0 writes and earlier versions cannot read. A constant for each format names its reason.
+pub const VERSION_0_2_0: u32 = 4;
+
+/// Records of the guard: uses of exceptions, refusals, waiting direct writes, and the effect that an approver has seen.
+pub const GUARD_RECORDS: u32 = VERSION_0_2_0;
+
 /// The highest level that this program supports.
-pub const NEWEST: u32 = VERSION_0_1_1;
+pub const NEWEST: u32 = VERSION_0_2_0;
 
 const METADATA: &str = "level.";
 

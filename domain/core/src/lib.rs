@@ -41,3 +41,5 @@ pub mod epoch;
 pub mod read;
 mod rows;
 pub mod view;
+
+pub mod after;

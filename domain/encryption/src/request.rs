@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, Target};
@@ -79,6 +80,10 @@ impl FeatureWrite for ReplaceSlots {
         Ok(only(Verb::KeysSlot))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     /// The first leader shares its slots, and members add slots for their key files.
     fn is_allowed_for_system(&self) -> bool {
         true
@@ -123,6 +128,10 @@ impl FeatureWrite for SetSlotUsers {
         Ok(only(Verb::KeysSlot))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn is_allowed_for_system(&self) -> bool {
         true
     }
@@ -149,6 +158,10 @@ impl FeatureWrite for GiveUpSlots {
         ))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (slots, row_version) = rows::read_slots(call.view)?;
         if slots.as_deref().and_then(rows::version_of) != Some(self.version) {
@@ -173,6 +186,10 @@ impl FeatureWrite for GiveUpSlots {
 impl FeatureWrite for RotateStorageKeys {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(only(Verb::KeysRotate))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -9,6 +9,7 @@
 use std::sync::Arc;
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
 use meridian_configuration::change::plan::{author, commit_for, propose_for, read_waiting};
 use meridian_configuration::change::set::{ChangeSet, Edit};
@@ -239,6 +240,10 @@ impl FeatureWrite for ChangeGrant {
         required_to_change(view, scaling, &ChangeId::new("forecast")?)
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         view.cluster().require_level(OPERATING_RECORDS)?;
@@ -278,6 +283,10 @@ impl FeatureWrite for StoreState {
         Ok(system_only(Verb::Write))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn is_allowed_for_system(&self) -> bool {
         true
     }
@@ -302,6 +311,10 @@ impl FeatureWrite for StoreState {
 impl FeatureWrite for FollowForecast {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
     }
 
     fn is_allowed_for_system(&self) -> bool {

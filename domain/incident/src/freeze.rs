@@ -4,6 +4,7 @@
 //! early end. Only its start is shorter: one request without a name and times, which everybody on call may send.
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_configuration::change::set::{ChangeSet, Edit};
 use meridian_configuration::change::{ChangeOperation, ConfigIntent};
@@ -60,6 +61,10 @@ impl EmergencyFreeze {
 impl FeatureWrite for EmergencyFreeze {
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(on_call(caller, "freeze/emergency"))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

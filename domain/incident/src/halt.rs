@@ -17,6 +17,7 @@
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::WaitingChange;
 use meridian_configuration::change::plan::author;
@@ -260,6 +261,10 @@ impl FeatureWrite for SetHalt {
         Ok(self.scope.permission(caller))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         call.view.cluster().require_level(level::INCIDENTS)?;
         check_reason(&self.reason)?;
@@ -285,6 +290,10 @@ impl FeatureWrite for SetHalt {
 impl FeatureWrite for Resume {
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(self.scope.permission(caller))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -318,6 +327,10 @@ impl FeatureWrite for Resume {
 impl FeatureWrite for CopyHalt {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::ClusterAlarm))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -8,6 +8,7 @@
 //! A tenant keeps a limited number of incidents: a new one replaces the oldest resolved one.
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::plan::author;
 use meridian_configuration::name::{ChangeId, Environment};
@@ -213,6 +214,10 @@ impl FeatureWrite for OpenIncident {
         Ok(required)
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         view.cluster().require_level(level::INCIDENTS)?;
@@ -336,6 +341,10 @@ impl FeatureWrite for UpdateIncident {
             required.extend(policy.required_permissions(view)?);
         }
         Ok(required)
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

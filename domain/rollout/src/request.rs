@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use meridian_access::principal::{Caller, Principal};
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::blast::Effect;
 use meridian_configuration::change::diff::{Difference, diff, state_as_value};
@@ -298,6 +299,10 @@ impl FeatureWrite for StartRollout {
         Ok(ApplyPermissions::of(view, &self.change)?.required_from(caller))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         view.cluster().require_level(level::CONFIGURATION)?;
@@ -314,7 +319,7 @@ impl FeatureWrite for StartRollout {
             let change = change.to_string();
             return Err(RolloutRejection::Scheduled { change }.into());
         }
-        if waiting.set.secrets().next().is_some() {
+        if waiting.set.secrets().next().is_some() || waiting.set.prepared().is_some() {
             let change = change.to_string();
             return Err(RolloutRejection::Secrets { change }.into());
         }
@@ -338,7 +343,9 @@ impl FeatureWrite for StartRollout {
         stored.note(&caller, now_ms);
         let mut guards = commit.txn.compares;
         guards.extend(reader.guards()?);
-        Ok(Txn::guarded(guards, stored.store(&caller, now_ms)))
+        let mut ops = stored.store(&caller, now_ms);
+        ops.extend(commit.exception);
+        Ok(Txn::guarded(guards, ops))
     }
 }
 
@@ -410,6 +417,10 @@ impl FeatureWrite for ChangeRollout {
         Ok(permissions.required_from(caller))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         if self.is_aborted(view)? {
@@ -452,6 +463,10 @@ impl FeatureWrite for ChangeRollout {
 impl FeatureWrite for AdvanceRollout {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Apply))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
     }
 
     fn is_allowed_for_system(&self) -> bool {
@@ -505,6 +520,10 @@ impl FeatureWrite for AdvanceRollout {
 impl FeatureWrite for ExcludeInstance {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Apply))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -11,6 +11,7 @@
 use bytes::Bytes;
 use meridian_access::decide::decide;
 use meridian_access::principal::{Caller, Principal};
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::paths::{any_key, path};
 use meridian_core::codec::StoredRow;
@@ -124,6 +125,10 @@ impl FeatureWrite for CreateAccount {
         Ok(Requirements::from_iter([on_target(Verb::Reveal, &self.target)]))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         call.view.cluster().require_level(level::SECRETS)?;
         if !TTL_SECONDS.contains(&self.ttl_seconds) {
@@ -169,6 +174,10 @@ impl FeatureWrite for RevokeAccount {
         Ok(Requirements::from_iter([required]))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     /// A member revokes an account that it could not create.
     fn is_allowed_for_system(&self) -> bool {
         true
@@ -193,6 +202,10 @@ impl FeatureWrite for RevokeAccount {
 impl FeatureWrite for SettleAccount {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::RotationRun))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -35,6 +35,7 @@ mod step;
 mod transition;
 
 pub mod account;
+mod reach;
 pub mod request;
 pub mod rows;
 

@@ -11,6 +11,7 @@
 use std::cell::Cell;
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::{Exception, Reach};
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::key::Key;
 use meridian_configuration::name::SecretName;
@@ -30,6 +31,7 @@ use meridian_secret::write::{SealedWith, SecretOperation, SecretWrite};
 
 use crate::account::{self, Account};
 use crate::policy::Policy;
+use crate::reach;
 use crate::rejection::RotationRejection;
 use crate::rows::{self, StoredRotation};
 use crate::state::{Phase, Rotation};
@@ -350,6 +352,10 @@ impl FeatureWrite for ChangeRotation {
         })
     }
 
+    fn reach(&self, view: &dyn View) -> Reach {
+        reach::of_request(view, self)
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         match &self.operation {
             Operation::Set(policy) => self.set(call, policy),
@@ -380,6 +386,11 @@ impl AdvanceRotation {
 impl FeatureWrite for AdvanceRotation {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::RotationRun))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        let summary = format!("rotate the secret {}", self.secret);
+        Reach::direct(summary, Some(Exception::ScheduledRotation))
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -11,6 +11,7 @@
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::{DirectWrite, Exception, Reach, Setting};
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::secret::{SecretRejection, rows};
 use meridian_core::codec::{Reader, Writer};
@@ -100,9 +101,25 @@ pub struct DestroyKeys {
     pub permanently: bool,
 }
 
+/// The reach of a write that decides which secrets can be decrypted. It can concern every environment.
+pub fn keys_reach(summary: &str, state: &str) -> Reach {
+    let setting = Setting {
+        what: "keys of secrets".into(),
+        path: "secret".into(),
+        before: vec![],
+        after: vec![("state", state.into())],
+    };
+    let exception = Some(Exception::Erasure);
+    Reach::Direct(DirectWrite { summary: summary.into(), exception, setting: Some(setting) })
+}
+
 impl FeatureWrite for DestroyKeys {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(custodians())
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        keys_reach("destroy the keys of the tenant", "destroyed")
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -146,6 +163,10 @@ impl FeatureWrite for RestoreKeys {
         Ok(custodians())
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        keys_reach("restore the destroyed keys of the tenant", "restored")
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (new, guard) = present(call.view, call.now_ms)?;
         let Some((destroyed, revision)) = destroyed_keys(call.view)? else {
@@ -181,6 +202,10 @@ pub struct PurgeKeys {
 impl FeatureWrite for PurgeKeys {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::KeysShred))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Rewriting a record of the history of changes, to remove a secret from it.
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_configuration::change::history::Record;
 use meridian_configuration::key::Key;
@@ -38,6 +39,10 @@ pub fn required_to_rewrite(secret: &SecretName) -> Requirements {
 impl FeatureWrite for RewriteHistory {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(required_to_rewrite(&self.secret))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -8,6 +8,7 @@
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::key::Key;
 use meridian_configuration::name::SecretName;
@@ -126,6 +127,10 @@ impl FeatureWrite for SetMask {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let at = self.of.path(&self.name);
         Ok(Requirements::from_iter([path(Verb::Reclassify, at)]))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::{Exception, Reach};
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::rejection::ConfigRejection;
@@ -56,6 +57,10 @@ impl FeatureWrite for RestoreSecrets {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let needed = Requirement::new(Verb::BackupRestore, Target::Cluster);
         Ok(Requirements::from_iter([needed]))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::direct("restore secrets from a backup", Some(Exception::SecretRestore))
     }
 
     /// The permission is one of the cluster. The member checks it in the tenant `default`, and writes to the other tenant

@@ -8,6 +8,7 @@
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
 use meridian_configuration::name::SecretName;
 use meridian_configuration::paths::path;
@@ -89,6 +90,10 @@ pub struct StoreTokens {
 impl FeatureWrite for StoreTokens {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(required_to_store(&self.name))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -205,6 +210,10 @@ pub struct ResealToken {
 impl FeatureWrite for ResealToken {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(required(Verb::KeysRewrap, &self.stored.name))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

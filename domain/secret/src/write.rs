@@ -11,8 +11,10 @@
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::{Exception, Reach};
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Required};
 use meridian_configuration::change::plan::author;
+use meridian_configuration::change::reached::served_by;
 use meridian_configuration::key::Key;
 use meridian_configuration::name::{ChangeId, Environment, SecretName};
 use meridian_configuration::paths::{path, row_path, secret_path};
@@ -21,6 +23,7 @@ use meridian_configuration::rejection::ConfigRejection;
 use meridian_configuration::row::{RowState, WriteStamp};
 use meridian_configuration::secret::detection::DetectionMode;
 use meridian_configuration::secret::{SecretRejection, rows, usage};
+use meridian_configuration::visibility::Visibility;
 use meridian_core::command::AlarmKind;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
@@ -30,6 +33,8 @@ use meridian_core::txn::{Compare, Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_secret_value::{Edit, Label, SealedVersion, Selector, SubjectId, Versions};
+
+use crate::destroyed_keys::keys_reach;
 
 /// The maximum number of documents that the rejection of a deletion names.
 const DOCUMENTS_NAMED_MAX: usize = 10;
@@ -346,6 +351,26 @@ impl FeatureWrite for SecretWrite {
         Ok(verbs.iter().map(|verb| path(*verb, at.clone())).collect())
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        let name = &self.name;
+        let replacement = Some(Exception::SecretReplacement);
+        let (verb, exception) = match self.operation {
+            SecretOperation::Put { .. } | SecretOperation::Promote { .. } => {
+                ("replace", replacement)
+            }
+            SecretOperation::Rollback { .. } => ("roll back", replacement),
+            SecretOperation::Delete | SecretOperation::Destroy => ("delete", None),
+            SecretOperation::Restore => ("restore", None),
+            // The current version stays.
+            SecretOperation::Stage { .. }
+            | SecretOperation::Discard { .. }
+            | SecretOperation::ExpirePrevious
+            | SecretOperation::Reseal { .. }
+            | SecretOperation::Purge { .. } => ("maintain", None),
+        };
+        Reach::direct(format!("{verb} the secret {name}"), exception)
+    }
+
     /// The leader seals values again after a rotation of keys, rotates credentials, and removes deleted secrets.
     fn is_allowed_for_system(&self) -> bool {
         !matches!(self.operation, SecretOperation::Delete | SecretOperation::Destroy)
@@ -448,6 +473,23 @@ impl AnsweredWrite for SecretWrite {
     }
 }
 
+/// The environments that get the value of a secret, as far as the caller may see them. For the answer to a write of this secret.
+pub fn served_environments(
+    call: Call<'_>,
+    name: &SecretName,
+) -> Result<Vec<Environment>, Rejection> {
+    let visibility = Visibility::of(call.principal);
+    let is_visible = |environment: &Environment| {
+        visibility.environment(environment)
+            || visibility.allows_path(Verb::Write, secret_path(&name.at(Some(environment.clone()))))
+    };
+    Ok(served_by(&RowReader::of(call.view), name)?
+        .into_iter()
+        .flatten()
+        .filter(is_visible)
+        .collect())
+}
+
 /// Why the keys of a tenant change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeysChange {
@@ -486,6 +528,13 @@ pub struct TenantKeysWrite {
 impl FeatureWrite for TenantKeysWrite {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(self.change.required_permissions())
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        match self.keys {
+            Some(_) => Reach::Nothing,
+            None => keys_reach("destroy the keys of the tenant", "destroyed"),
+        }
     }
 
     fn is_allowed_for_system(&self) -> bool {
@@ -532,6 +581,10 @@ impl FeatureWrite for SetDetection {
         let key = Key::Detection(self.environment.clone());
         let at = row_path(&key).unwrap_or_default();
         Ok(Requirements::from_iter([path(Verb::Write, at)]))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::direct("change the setting for credentials", None)
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

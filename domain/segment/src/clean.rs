@@ -13,6 +13,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::reader::{RowReader, Rows as _};
@@ -55,6 +56,10 @@ struct StoredSet {
 impl FeatureWrite for CleanKeys {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

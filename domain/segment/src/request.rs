@@ -6,6 +6,7 @@
 
 use meridian_access::decide::decide;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::history::revision_of;
 use meridian_configuration::layer::Layer;
@@ -89,6 +90,10 @@ impl FeatureWrite for StoreChunks {
         Ok(author(&self.layer, caller))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         // Older members cannot read definitions that refer to stored keys.
         call.view.cluster().require_level(level::CONFIGURATION)?;
@@ -124,6 +129,10 @@ pub struct StoreKeys {
 impl FeatureWrite for StoreKeys {
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(author(&self.layer, caller))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_core::level::OPERATING_RECORDS;
 use meridian_core::rejection::Rejection;
@@ -374,6 +375,10 @@ impl AdvanceServiceLevels {
 impl FeatureWrite for AdvanceServiceLevels {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -266,6 +266,7 @@ mod tests {
             change: ChangeId::new(&format!("c-{revision}")).unwrap(),
             at_ms,
             revision,
+            exception: None,
             record: Record {
                 author: "user:ann".into(),
                 applied_by: "".into(),

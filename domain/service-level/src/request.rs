@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
 use meridian_configuration::change::budget::{self as restrictions, BudgetRestriction};
 use meridian_configuration::name::{Application, Environment};
@@ -503,6 +504,10 @@ impl FeatureWrite for RestrictChanges {
         Ok(system_only(Verb::Write))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn is_allowed_for_system(&self) -> bool {
         true
     }
@@ -527,6 +532,10 @@ impl Read for AreRestrictionsDue {
 impl FeatureWrite for ArchiveResults {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

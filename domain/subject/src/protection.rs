@@ -9,6 +9,7 @@
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::Range;
@@ -45,6 +46,10 @@ impl FeatureWrite for ProtectTenant {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let needed = Requirement::new(Verb::PolicyWrite, Target::Tenant);
         Ok(Requirements::from_iter([needed]))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

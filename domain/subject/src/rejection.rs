@@ -23,6 +23,9 @@ rejections! {
         Protected { tenant: Box<str> } => Precondition "TENANT_PROTECTED",
             "an administrator of the tenant removes the protection with `meridian tenant protect NAME --off`, or two of them \
              delete its data with `meridian tenant shred NAME`";
+        #[error("meridian: the tenant {tenant} is protected, and an exchange would move its data into a tenant that can be deleted")]
+        ExchangeProtected { tenant: Box<str> } => Precondition "TENANT_PROTECTED",
+            "an administrator of the tenant removes the protection with `meridian tenant protect NAME --off`";
         /// The request to delete everything does not name the tenant.
         #[error("meridian: confirm the deletion with the name of the tenant")]
         NotConfirmed => Invalid Request "ERASURE_NOT_CONFIRMED";

@@ -8,6 +8,7 @@
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::key::Key;
 use meridian_configuration::name::SecretName;
@@ -22,6 +23,7 @@ use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_secret::destroyed_keys::are_subjects_restorable;
+use meridian_secret::destroyed_keys::keys_reach;
 use meridian_secret::write::stamp;
 
 use crate::record::{self, Deleted, Erased, Erasure, ErasureEnd, StoredErasure};
@@ -108,6 +110,10 @@ impl FeatureWrite for StoreSubject {
         Ok(system_only(Verb::Write))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn is_allowed_for_system(&self) -> bool {
         true
     }
@@ -154,6 +160,11 @@ pub fn required_to_erase() -> Requirements {
 impl FeatureWrite for EraseSubject {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(required_to_erase())
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        // Values that documents need lose only their key, so the rows of the secrets do not show the effect.
+        keys_reach("erase a data subject", "the key of a data subject is destroyed")
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -215,6 +226,10 @@ pub struct FinishErasure {
 impl FeatureWrite for FinishErasure {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

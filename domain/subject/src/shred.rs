@@ -15,6 +15,7 @@ use std::slice::from_ref;
 
 use meridian_access::decide::decide;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::plan::{author, check_approver};
 use meridian_configuration::secret::rows;
@@ -108,6 +109,10 @@ impl FeatureWrite for RequestShred {
         Ok(shred())
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         view.cluster().require_level(level::SECRETS)?;
@@ -150,6 +155,10 @@ impl FeatureWrite for ConfirmShred {
         Ok(shred())
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (mut scheduled, revision) = requested(call.view)?;
         let caller = author(call)?;
@@ -179,6 +188,10 @@ impl FeatureWrite for CancelShred {
         Ok(shred_or(Verb::PolicyWrite, caller))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (_, revision) = requested(call.view)?;
         let guards = vec![scheduled::unchanged(revision)];
@@ -198,6 +211,10 @@ pub struct ShredTenant;
 impl FeatureWrite for ShredTenant {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Shred
     }
 
     fn is_allowed_for_system(&self) -> bool {
@@ -250,6 +267,10 @@ pub struct DeleteKeys {
 impl FeatureWrite for DeleteKeys {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Shred
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -13,7 +13,7 @@ use meridian_domain::config::name::{
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::query::{self, SchemaSource, When};
 use meridian_domain::config::row::{
-    ApplicationState, EnvironmentState, FreezeState, RetentionState,
+    ApplicationState, EnvironmentState, FreezeState, RefusalState, RetentionState,
 };
 use meridian_domain::config::value::Value;
 
@@ -94,6 +94,8 @@ fn edits() -> Vec<Edit> {
             value: None,
             keys: 0,
         }),
+        Edit::RefuseExceptions { environment: environment(), state: RefusalState::default() },
+        Edit::AllowExchange { tenant: "other".into() },
     ];
     all.extend(schemas().into_iter().map(Edit::Schema));
     for edit in &all {
@@ -114,7 +116,11 @@ fn edits() -> Vec<Edit> {
             | Edit::Revert { .. }
             | Edit::Restore { .. }
             | Edit::Schema(_)
-            | Edit::SetSecret(_) => {}
+            | Edit::SetSecret(_)
+            | Edit::RefuseExceptions { .. }
+            | Edit::AllowExchange { .. }
+            // No request contains it.
+            | Edit::Prepared(_) => {}
         }
     }
     all

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use meridian_domain::access::principal::Caller;
+use meridian_domain::access::reach::Reach;
 use meridian_domain::access::required::{Requirement, Requirements, Target};
 use meridian_domain::access::verb::Verb;
 use meridian_domain::command::Command;
@@ -40,6 +41,10 @@ impl FeatureWrite for Automatic {
     ) -> Result<Requirements, Rejection> {
         let system = Requirement::new(Verb::Write, Target::SystemOnly);
         Ok(Requirements::from_iter([system]))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

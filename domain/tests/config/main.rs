@@ -15,6 +15,7 @@ mod drift;
 mod endurance;
 mod erasure;
 mod experiments;
+mod guard;
 mod incidents;
 mod oracle;
 mod outcomes;

@@ -5,6 +5,8 @@
 //!   meridian-request-id    1 to 128 bytes; a write with this id is applied at most once
 //!   meridian-reason        reason for the audit trail; the first 1,024 bytes
 //!   meridian-ticket        ticket for the audit trail; the first 1,024 bytes
+//!   meridian-propose       a write of a secret or rotation becomes the waiting change with this name
+//!   meridian-break-glass: true  such a write is an emergency change
 //!   hasleader: true        reject the request if there is no leader
 //!   client-api-version     must be text
 //!   grpc-timeout           the caller's timeout; limited by the request timeout of the member
@@ -52,6 +54,10 @@ const COUNTS_KEY: &str = "meridian-counts";
 pub const REASON_KEY: &str = "meridian-reason";
 /// The ticket, for the audit trail.
 pub const TICKET_KEY: &str = "meridian-ticket";
+/// The name of the waiting change that a write of a secret or rotation becomes.
+const PROPOSE_KEY: &str = "meridian-propose";
+/// Makes a write of a secret or rotation an emergency change.
+const BREAK_GLASS_KEY: &str = "meridian-break-glass";
 /// The claimed user of a request without authentication.
 pub const AS_KEY: &str = "meridian-as";
 /// The name of the instance that watches a document, if it reports what it uses.
@@ -191,6 +197,8 @@ impl Pipeline {
             reason: text_header(headers, REASON_KEY),
             ticket: text_header(headers, TICKET_KEY),
             claimed_name: claimed_name.into(),
+            propose: find_header(headers, PROPOSE_KEY).map(|_| text_header(headers, PROPOSE_KEY)),
+            break_glass: find_header(headers, BREAK_GLASS_KEY).is_some_and(|value| value == "true"),
             fixed_ms: None,
         })
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use meridian_domain::access::Principal;
+use meridian_domain::access::reach::GuardOptions;
 use meridian_domain::audit::record::{TEXT_BYTES_MAX, truncate};
 use meridian_domain::change::set::ChangeSet;
 use meridian_domain::config::name::ChangeId;
@@ -44,6 +45,10 @@ pub struct RequestContext {
     pub ticket: Box<str>,
     /// See [`Call::claimed_name`]. Always empty in production mode.
     pub claimed_name: Box<str>,
+    /// See [`GuardOptions::propose`] (metadata `meridian-propose`).
+    pub propose: Option<Box<str>>,
+    /// See [`GuardOptions::break_glass`] (metadata `meridian-break-glass`).
+    pub break_glass: bool,
     /// The time for plans and answers; `None`: the clock of this member. See [`RequestContext::at`].
     pub fixed_ms: Option<u64>,
 }
@@ -52,7 +57,13 @@ impl RequestContext {
     /// What a plan or an answer knows about this request.
     pub fn call<'a>(&'a self, view: &'a dyn View, principal: &'a Principal) -> Call<'a> {
         let now_ms = self.fixed_ms.unwrap_or_else(unix_ms);
-        Call { view, principal, claimed_name: &self.claimed_name, now_ms }
+        let guard = GuardOptions {
+            reason: &self.reason,
+            ticket: &self.ticket,
+            propose: self.propose.as_deref(),
+            break_glass: self.break_glass,
+        };
+        Call { view, principal, claimed_name: &self.claimed_name, now_ms, guard }
     }
 
     /// Plans and answers at a given time: that of the cluster, or one from which the caller computes something else, too.

@@ -11,6 +11,7 @@ use meridian_data_plane::service::Answer;
 use meridian_data_plane::service::audience::ask;
 use meridian_data_plane::service::instances::running::add_running_revisions;
 use meridian_domain::change::credentials::has_candidates;
+use meridian_domain::change::guard::uses::ReviewException;
 use meridian_domain::change::plan::read_waiting;
 use meridian_domain::change::review::AddRemark;
 use meridian_domain::change::set::ChangeSet;
@@ -39,7 +40,7 @@ use meridian_proto::api::v1::{
     RebaseChangeResponse, SearchChangesRequest, WaitingPlansRequest, WithdrawChangeRequest,
     WithdrawChangeResponse, plan_change_request,
 };
-use meridian_proto::api::{change as wire, v1};
+use meridian_proto::api::{change as wire, effect, v1};
 use tonic::{Request, Response};
 
 use crate::pipeline::{Consistency, Pipeline};
@@ -250,6 +251,11 @@ impl ChangeService for Changes {
                 self.read(&ctx, query::Waiting { change }).await?
             }
             Some(plan_change_request::Change::Set(set)) => self.preview(&ctx, &set).await?,
+            Some(plan_change_request::Change::Applied(name)) => {
+                let had =
+                    self.read(&ctx, query::AppliedEffect { change: parse_id(&name)? }).await?;
+                return Ok(Response::new(config_result(wire::write_plan(&had))?));
+            }
             None => {
                 return Err(RequestError::from(Rejection::from(ConfigRejection::Incomplete {
                     what: "a change",
@@ -417,5 +423,24 @@ impl ChangeService for Changes {
     ) -> Answer<ChangeHistoryResponse> {
         let ctx = self.pipeline.context(&request)?;
         self.past_changes(&ctx, request.into_inner()).await
+    }
+
+    async fn exceptions(
+        &self,
+        request: Request<v1::ListExceptionsRequest>,
+    ) -> Answer<v1::ListExceptionsResponse> {
+        let all = self.pipeline.read_for(&request, query::OpenExceptions).await?;
+        Ok(Response::new(effect::write_exceptions(&all, request.get_ref())))
+    }
+
+    async fn review(
+        &self,
+        request: Request<v1::ReviewExceptionRequest>,
+    ) -> Answer<v1::ReviewExceptionResponse> {
+        let v1::ReviewExceptionRequest { id, text } = request.get_ref();
+        let ctx = self.pipeline.voters_context(&request)?.with_remark(text);
+        let review = ReviewException { change: parse_id(id)?, text: text.as_str().into() };
+        let revision = self.pipeline.write(&ctx, Intent::feature(review)).await?.revision;
+        Ok(Response::new(v1::ReviewExceptionResponse { revision }))
     }
 }

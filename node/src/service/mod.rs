@@ -21,6 +21,7 @@ mod cost;
 mod delegate;
 pub mod drift;
 pub mod encryption;
+mod exchange;
 mod experiments;
 mod flag;
 pub mod flag_usage;

@@ -75,7 +75,19 @@ impl Secrets {
             .pipeline
             .write_sealed(ctx, &name, value, |sealed| wire::put(request, sealed))
             .await?;
-        Ok(PutSecretResponse { version: written.content, revision: written.revision })
+        let environments = self.served_environments(ctx, &name);
+        Ok(PutSecretResponse { version: written.content, revision: written.revision, environments })
+    }
+
+    /// The environments that get a secret that was just written. The write has succeeded, so nothing here may fail it.
+    fn served_environments(&self, ctx: &RequestContext, name: &SecretName) -> Vec<String> {
+        let found = self.pipeline.store.tenant_named(ctx.tenant.as_str()).and_then(|tenant| {
+            let view = tenant.view();
+            let principal = self.pipeline.authn.principal(&view, &ctx.requester).ok()?;
+            meridian_domain::secret::write::served_environments(ctx.call(&view, &principal), name)
+                .ok()
+        });
+        found.iter().flatten().map(ToString::to_string).collect()
     }
 
     async fn write(
@@ -238,17 +250,21 @@ impl SecretService for Secrets {
             ..PutSecretRequest::default()
         };
         let written = self.store(&ctx, &put).await;
-        let PutSecretResponse { version, revision } = written.map_err(|error| match error {
-            RequestError::Rejection(rejection)
-                if current.is_none()
-                    && matches!(rejection.feature(), Some(SecretRejection::Conflict { .. })) =>
-            {
-                let name = name.to_string();
-                rejected(SecretRejection::NotFound { name })
-            }
-            other => other,
-        })?;
-        Ok(Response::new(RotateSecretResponse { version, revision }))
+        let PutSecretResponse { version, revision, environments } =
+            written.map_err(|error| match error {
+                RequestError::Rejection(rejection)
+                    if current.is_none()
+                        && matches!(
+                            rejection.feature(),
+                            Some(SecretRejection::Conflict { .. })
+                        ) =>
+                {
+                    let name = name.to_string();
+                    rejected(SecretRejection::NotFound { name })
+                }
+                other => other,
+            })?;
+        Ok(Response::new(RotateSecretResponse { version, revision, environments }))
     }
 
     async fn rollback(
@@ -272,7 +288,11 @@ impl SecretService for Secrets {
         let operation = SecretOperation::Rollback { number: version };
         let written = self.pipeline.write_secret(&ctx, &name, operation).await?;
         let (version, revision) = (written.content, written.revision);
-        Ok(Response::new(RollbackSecretResponse { version, revision }))
+        Ok(Response::new(RollbackSecretResponse {
+            version,
+            revision,
+            environments: self.served_environments(&ctx, &name),
+        }))
     }
 
     async fn delete(&self, request: Request<DeleteSecretRequest>) -> Answer<DeleteSecretResponse> {

@@ -176,6 +176,30 @@ impl Tenants {
         }
     }
 
+    async fn exchange(
+        &self,
+        ctx: &RequestContext,
+        request: &SwapTenantsRequest,
+        intent: Intent,
+    ) -> Result<(), RequestError> {
+        self.pipeline.reject_on_learner()?;
+        let first = self.tenant_named(&TenantName::new(&request.name)?)?;
+        let second = self.tenant_named(&TenantName::new(&request.other)?)?;
+        super::exchange::check_unprotected([&first, &second])?;
+        let has_configuration =
+            wire::swap_ranges(request).iter().any(|(space, _)| *space != Space::RAW);
+        if has_configuration && first.id() != second.id() {
+            return super::exchange::with_configuration(
+                &self.pipeline,
+                ctx,
+                [&first, &second],
+                intent,
+            )
+            .await;
+        }
+        self.pipeline.write(ctx, intent).await.map(drop)
+    }
+
     /// Converts a tenant to a protobuf message. The revisions are those that this member has applied.
     fn tenant_message(&self, record: &TenantRecord, usage: Usage) -> Tenant {
         let Some(tenant) = self.pipeline.store.tenant(record.id) else {
@@ -293,7 +317,7 @@ impl TenantService for Tenants {
         self.check_shreds(&names)?;
         let next_key = self.check_size(&request)?;
         if !request.only_compare {
-            self.write(&ctx, intent).await?;
+            self.exchange(&ctx, &request, intent).await?;
         }
         let shown = |name: &str| -> Result<Tenant, RequestError> {
             let tenant = self.tenant_named(&TenantName::new(name)?)?;

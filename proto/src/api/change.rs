@@ -4,6 +4,7 @@ use bytes::Bytes;
 use meridian_domain::change::blast::Effect;
 use meridian_domain::change::diff::{self, Difference};
 use meridian_domain::change::history::{ChangedRow, HistoryEntry};
+use meridian_domain::change::lines::Line;
 use meridian_domain::change::review::{Remark, Verdict};
 use meridian_domain::change::set::secret::SecretEdit;
 use meridian_domain::change::set::{ChangeSet, Edit, Scope};
@@ -23,10 +24,11 @@ use meridian_domain::config::row::{
     ApplicationState, EnvironmentState, FreezeState, RetentionState,
 };
 use meridian_domain::config::value::Value;
+use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::VALUE_BYTES_MAX;
 
-use super::{schema, v1};
+use super::{effect, schema, v1};
 use crate::timestamp::format_utc;
 
 /// Converts a layer from its message.
@@ -225,6 +227,16 @@ fn edit(edit: &v1::ConfigEdit) -> Result<Edit, ConfigRejection> {
         Wire::BindKeys(bind) => Edit::Schema(schema::bind_keys(bind)?),
         Wire::UnbindKeys(keys) => Edit::Schema(schema::unbind_keys(keys)?),
         Wire::SetSecret(set) => Edit::SetSecret(secret(set)?),
+        Wire::RefuseExceptions(refusals) => effect::refusals(refusals)?,
+        Wire::AllowExchange(tenant) => {
+            let invalid = |_| ConfigRejection::InvalidName {
+                what: "tenant",
+                name: tenant.chars().take(80).collect(),
+            };
+            Edit::AllowExchange {
+                tenant: TenantName::new(tenant).map_err(invalid)?.as_str().into(),
+            }
+        }
         // It is a property of the change.
         Wire::Owner(_) => return Err(ConfigRejection::Incomplete { what: "an edit" }),
     })
@@ -287,12 +299,16 @@ fn when(restore: &v1::Restore) -> Result<When, ConfigRejection> {
     Err(ConfigRejection::Incomplete { what: "a revision, a time or a label to restore" })
 }
 
-pub(super) fn difference(difference: &Difference, shown: Disclosure) -> v1::ChangeDifference {
+/// Converts a difference to its message, with as many details as `shown` allows.
+pub fn difference(difference: &Difference, shown: Disclosure) -> v1::ChangeDifference {
     let value = |value: &Value| match shown {
         Disclosure::Full => json::write(value),
         Disclosure::PathsOnly | Disclosure::Hidden => String::new(),
     };
+    let lines = if shown == Disclosure::Full { difference.lines() } else { vec![] };
+    let line = |line: Line| v1::DifferenceLine { mark: line.mark.sign().into(), text: line.text };
     v1::ChangeDifference {
+        lines: lines.into_iter().map(line).collect(),
         path: difference.pointer.to_string(),
         before: difference.before.as_ref().map(value),
         after: difference.after.as_ref().map(value),
@@ -379,13 +395,12 @@ fn remark(remark: &Remark) -> v1::ChangeRemark {
 pub fn write_plan(planned: &ChangePreview) -> Result<v1::PlanChangeResponse, ConfigRejection> {
     let waiting = planned.waiting.as_ref();
     let approvals = waiting.map_or(&[][..], |waiting| &waiting.approvals);
-    let approval_count = approvals.len();
     let mut needs = vec![];
     for (environment, needed) in &planned.restrictions.approvals {
         let needed = in_words(*needed);
-        needs.push(format!(
-            "{needed} by others for environment {environment}, has {approval_count}"
-        ));
+        let reached = planned.environments.iter().find(|reached| reached.name == *environment);
+        let given = reached.map_or(0, |reached| reached.given);
+        needs.push(format!("{needed} by others for environment {environment}, has {given}"));
     }
     for freeze in &planned.restrictions.freezes {
         let window = &freeze.window;
@@ -401,7 +416,7 @@ pub fn write_plan(planned: &ChangePreview) -> Result<v1::PlanChangeResponse, Con
     let effects = planned.effects.iter().zip(&planned.effects_shown);
     let effects = effects.filter(|(_, shown)| **shown != Disclosure::Hidden);
     let effects: Vec<_> = effects.map(|(document, shown)| effect(document, *shown)).collect();
-    Ok(v1::PlanChangeResponse {
+    let mut plan = v1::PlanChangeResponse {
         id: planned.set.id.to_string(),
         hash: planned.hash.clone(),
         items: items?,
@@ -419,7 +434,9 @@ pub fn write_plan(planned: &ChangePreview) -> Result<v1::PlanChangeResponse, Con
         ticket: planned.set.ticket.to_string(),
         // The member adds the instances: only members know their followers.
         ..v1::PlanChangeResponse::default()
-    })
+    };
+    effect::add_to_plan(planned, &mut plan);
+    Ok(plan)
 }
 
 /// Converts a waiting change to its message.
@@ -449,7 +466,7 @@ pub fn write_done_change(
     let values = if values { Disclosure::Full } else { Disclosure::Hidden };
     let items: Result<Vec<_>, ConfigRejection> =
         record.items.iter().map(|row| item(row, values)).collect();
-    Ok(v1::DoneChange {
+    let mut done = v1::DoneChange {
         id: past.change.to_string(),
         author: record.author.to_string(),
         applied_by: record.applied_by.to_string(),
@@ -461,7 +478,12 @@ pub fn write_done_change(
         bypassed: record.bypassed.iter().map(ToString::to_string).collect(),
         items: items?,
         owner: record.owner.to_string(),
-    })
+        ..v1::DoneChange::default()
+    };
+    if let Some(used) = &past.exception {
+        effect::add_to_record(used, &mut done);
+    }
+    Ok(done)
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ pub mod compliance;
 pub mod config;
 pub mod cost;
 pub mod drift;
+pub mod effect;
 pub mod experiment;
 pub mod export;
 pub mod flag;

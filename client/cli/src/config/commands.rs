@@ -386,6 +386,7 @@ fn show_differences(
 ) -> Result<(), Failure> {
     use meridian_domain::change::diff::diff;
     use meridian_domain::config::format::json;
+    use meridian_domain::config::query::Disclosure;
     let read = |body: Option<&[u8]>| {
         let value = body.map(json::read).transpose();
         value.map_err(|fault| Failure::general(format!("the response is invalid: {fault}")))
@@ -393,11 +394,7 @@ fn show_differences(
     let (before, after) = (read(before)?, read(after)?);
     let all: Vec<api::ChangeDifference> = diff(before.as_ref(), after.as_ref())
         .iter()
-        .map(|difference| api::ChangeDifference {
-            path: difference.pointer.to_string(),
-            before: difference.before.as_ref().map(json::write),
-            after: difference.after.as_ref().map(json::write),
-        })
+        .map(|found| meridian_proto::api::change::difference(found, Disclosure::Full))
         .collect();
     if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
         let all: Vec<_> = all.iter().map(show::difference_json).collect();

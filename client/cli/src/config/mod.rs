@@ -3,6 +3,7 @@
 mod arguments;
 mod commands;
 mod edits;
+pub(crate) mod effect;
 mod excerpt;
 mod history;
 mod masks;
@@ -26,12 +27,12 @@ pub(super) use self::commands::{
     set_json_content,
 };
 pub(super) use self::plan::{
-    effective_document_name, plan, plan_json, remarks_json, violation, violations,
+    effective_document_name, effects, plan, plan_json, remarks_json, violation, violations,
 };
 pub(super) use self::secret_files::SecretFiles;
 pub(super) use self::show::{
-    difference_json, differences, layer, show_changes, submit_change, submit_edits, submit_files,
-    time,
+    changes_json, difference_json, differences, layer, show_changes, submit_change, submit_edits,
+    submit_files, time,
 };
 pub(super) use self::source::Sources;
 

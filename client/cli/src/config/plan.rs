@@ -4,7 +4,7 @@ use meridian_client::config::api;
 use serde_json::{Value, json};
 
 use super::show::{difference_json, differences, items_json, time};
-use super::{excerpt, on_call};
+use super::{effect, excerpt, on_call};
 use crate::failure::Failure;
 use crate::out::{Out, OutputFormat, plain};
 
@@ -20,6 +20,12 @@ pub(crate) fn plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), 
         out.line(plain(&item.what))?;
         differences(out, &item.differences)?;
     }
+    effects(out, plan)?;
+    rest_of_plan(out, plan)
+}
+
+/// Prints what environments get: documents, secrets, and where the change does not arrive.
+pub(crate) fn effects(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Failure> {
     let affected = plan.effects.len() as u64 + plan.effects_hidden;
     if affected > 0 {
         let s = if affected == 1 { "" } else { "s" };
@@ -35,6 +41,15 @@ pub(crate) fn plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), 
     if plan.effects_hidden > 0 {
         out.line(format!("and {} that you may not read", plan.effects_hidden))?;
     }
+    effect::secrets(out, &plan.secrets)?;
+    for note in effect::notes(plan) {
+        out.line(out.colour(&plain(&format!("note: {note}")), false))?;
+    }
+    Ok(())
+}
+
+/// Prints who would notice a change, and what it needs.
+fn rest_of_plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Failure> {
     instances(out, plan)?;
     running_revisions(out, plan)?;
     reassigned_users(out, plan)?;
@@ -70,7 +85,12 @@ pub(crate) fn plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), 
         _ => format!("approved by {}", approvers.join(", ")),
     };
     out.line(plain(&format!("proposed by {}, {approved}", plan.author)))?;
-    Ok(out.line(format!("change {} hash {}", plan.id, plan.hash))?)
+    Ok(out.line(format!("change {} hash {}", plan.id, reviewed_hash(plan)))?)
+}
+
+/// The hash that stands for everything in a plan. Earlier versions have only that of the edits.
+fn reviewed_hash(plan: &api::PlanChangeResponse) -> &str {
+    if plan.effect_hash.is_empty() { &plan.hash } else { &plan.effect_hash }
 }
 
 /// Prints violations. A mistake that several environments, regions or labels inherit is one line.
@@ -314,7 +334,7 @@ pub(crate) fn plan_json(plan: &api::PlanChangeResponse) -> Value {
         json!({"document": one.document, "target": one.target, "path": one.path, "layer": one.layer,
             "rule": one.rule, "value": one.value})
     });
-    json!({
+    let mut shown = json!({
         "id": plan.id,
         "hash": plan.hash,
         "items": items_json(&plan.items),
@@ -339,7 +359,11 @@ pub(crate) fn plan_json(plan: &api::PlanChangeResponse) -> Value {
         "approvals": plan.approvals.iter().map(|one| &one.who).collect::<Vec<_>>(),
         "reason": plan.reason,
         "ticket": plan.ticket,
-    })
+    });
+    if let Some(object) = shown.as_object_mut() {
+        object.extend(effect::as_json(plan).map(|(name, value)| (name.to_owned(), value)));
+    }
+    shown
 }
 
 #[cfg(test)]

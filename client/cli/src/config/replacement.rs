@@ -81,6 +81,7 @@ mod tests {
             path: format!("/{n}"),
             before: Some(n.to_string()),
             after: (n % 2 == 1).then(|| "0".into()),
+            lines: vec![],
         };
         api::ChangeItem {
             what: "shop/f at defaults".into(),

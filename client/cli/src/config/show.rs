@@ -5,7 +5,7 @@ use meridian_client::config::api;
 use serde_json::{Value, json};
 
 use super::arguments::{ChangeMode, ChangeOptions};
-use super::excerpt;
+use super::effect;
 use super::plan::plan;
 use super::replacement::{self, Replacement};
 use super::source::Sources;
@@ -123,19 +123,24 @@ pub(crate) fn leaves(out: &mut Out, all: &[api::ConfigLeaf]) -> Result<(), Failu
     Ok(out.table(&header, rows)?)
 }
 
-/// A difference on one line. Long values are shortened; `-o json` contains them completely.
-fn difference_line(difference: &api::ChangeDifference) -> String {
+/// The lines of a difference, each with whether it shows something that is removed.
+fn difference_lines(difference: &api::ChangeDifference) -> Vec<(String, bool)> {
     let path = &difference.path;
-    let line = match (&difference.before, &difference.after) {
-        (None, Some(after)) => format!("  + {path} {}", excerpt::shorten(readable(after))),
-        (Some(before), None) => format!("  - {path} {}", excerpt::shorten(readable(before))),
+    let (mark, values) = match (&difference.before, &difference.after) {
+        (None, Some(after)) => ('+', format!(" {}", readable(after))),
+        (Some(before), None) => ('-', format!(" {}", readable(before))),
         (Some(before), Some(after)) => {
-            let (before, after) = excerpt::shorten_both(readable(before), readable(after));
-            format!("  ~ {path} {before} -> {after}")
+            ('~', format!(" {} -> {}", readable(before), readable(after)))
         }
-        (None, None) => format!("  ~ {path}"),
+        (None, None) => ('~', String::new()),
     };
-    plain(&line)
+    let values = if difference.lines.is_empty() { &values } else { "" };
+    let mut lines = vec![(plain(&format!("  {mark} {path}{values}")), mark == '-')];
+    let below = difference.lines.iter();
+    lines.extend(
+        below.map(|line| (plain(&format!("    {} {}", line.mark, line.text)), line.mark == "-")),
+    );
+    lines
 }
 
 /// The edits of a change with their values, for a table cell of at most `lines_max` lines.
@@ -143,7 +148,7 @@ fn edits_cell(items: &[api::ChangeItem], lines_max: usize) -> String {
     let mut lines = vec![];
     for item in items {
         lines.push(plain(&item.what));
-        lines.extend(item.differences.iter().map(difference_line));
+        lines.extend(item.differences.iter().flat_map(difference_lines).map(|(line, _)| line));
     }
     if lines.len() > lines_max {
         let kept = lines_max.saturating_sub(1);
@@ -164,12 +169,10 @@ pub(crate) fn difference_json(difference: &api::ChangeDifference) -> Value {
     })
 }
 
-/// Prints one line for each changed value.
+/// Prints the changed values completely.
 pub(crate) fn differences(out: &mut Out, all: &[api::ChangeDifference]) -> Result<(), Failure> {
-    for difference in all {
-        let line = difference_line(difference);
-        let good = !line.starts_with("  -");
-        out.line(out.colour(&line, good))?;
+    for (line, is_removed) in all.iter().flat_map(difference_lines) {
+        out.line(out.colour(&line, !is_removed))?;
     }
     Ok(())
 }
@@ -186,7 +189,7 @@ pub(super) fn items_json(items: &[api::ChangeItem]) -> Vec<Value> {
 }
 
 /// Applied changes as JSON.
-pub(super) fn changes_json(all: &[api::DoneChange]) -> Vec<Value> {
+pub(crate) fn changes_json(all: &[api::DoneChange]) -> Vec<Value> {
     let each = all.iter().map(|change| {
         json!({
             "id": change.id,
@@ -198,10 +201,22 @@ pub(super) fn changes_json(all: &[api::DoneChange]) -> Vec<Value> {
             "ticket": change.ticket,
             "approvals": change.approvals.iter().map(|approval| &approval.who).collect::<Vec<_>>(),
             "bypassed": change.bypassed,
+            "exception": Some(&change.exception).filter(|name| !name.is_empty()),
+            "review": change.review.as_ref().map(|review| json!({"who": review.who, "at": time(review.unix_ms), "text": review.text})),
             "items": items_json(&change.items),
         })
     });
     each.collect()
+}
+
+/// The exception that a change has used, and its review.
+fn exception(change: &api::DoneChange) -> String {
+    if change.bypassed.is_empty() {
+        return String::new();
+    }
+    let name = if change.exception.is_empty() { "break-glass" } else { &change.exception };
+    let review = change.review.as_ref().map(|review| format!("; reviewed by {}", review.who));
+    format!(" [{name}: {}{}]", change.bypassed.join(", "), review.unwrap_or_default())
 }
 
 /// Prints applied changes. In a table with several changes, each has at most `LINES_MAX` lines.
@@ -222,10 +237,7 @@ pub(crate) fn show_changes(out: &mut Out, all: &[api::DoneChange]) -> Result<(),
         }
         OutputFormat::Table => {
             let rows = all.iter().map(|change| {
-                let mut reason = plain(&change.reason);
-                if !change.bypassed.is_empty() {
-                    reason += &format!(" [break-glass: {}]", change.bypassed.join(", "));
-                }
+                let reason = plain(&format!("{}{}", change.reason, exception(change)));
                 vec![
                     change.revision.to_string(),
                     change.id.clone(),
@@ -284,6 +296,10 @@ async fn submit(
 ) -> Result<(), Failure> {
     let edits = set.edits.len();
     let replacement = replacement::of(&set);
+    let has_values = set.edits.iter().any(|edit| {
+        use api::Edit::{SetContent, SetFlatContent, SetPath, UnsetPath};
+        matches!(edit.edit, Some(SetContent(_) | SetFlatContent(_) | SetPath(_) | UnsetPath(_)))
+    });
     let mut lost = vec![];
     let (mut shown, line, warnings) = match mode {
         ChangeMode::DryRun => {
@@ -310,7 +326,13 @@ async fn submit(
         }
         ChangeMode::Commit => {
             let request = api::CommitChangeRequest { change: Some(set) };
-            let committed = client.change_commit(request).await?;
+            let mut committed = client.change_commit(request).await?;
+            if !committed.unchanged && has_values {
+                let had = effect::of_applied(client, &committed.id).await;
+                committed
+                    .warnings
+                    .extend(had.iter().flat_map(effect::notes).map(|note| plain(note)));
+            }
             let revision = committed.revision;
             let line = if committed.unchanged {
                 format!(

@@ -147,6 +147,7 @@ mod tests {
         let leaf = |path: &str, before: Option<&str>| api::ChangeDifference {
             path: path.into(),
             before: before.map(Into::into),
+            lines: vec![],
             after: None,
         };
         let whole = value_before(&[leaf("/a/b", Some("1.50")), leaf("/c", Some("[1,{}]"))]);

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::Name;
 use crate::confirmation::{confirm, confirm_undoable};
 use crate::failure::Failure;
+use crate::guard::DirectOptions;
 use crate::out::{Out, OutputFormat};
 use crate::time::rfc3339;
 
@@ -23,7 +24,7 @@ impl Name {
 pub(super) async fn delete(
     client: &Client,
     out: &mut Out,
-    name: &Name,
+    (name, guard): (&Name, &DirectOptions),
     yes: bool,
 ) -> Result<(), Failure> {
     let full = name.full();
@@ -33,7 +34,7 @@ pub(super) async fn delete(
     let replaced = name.env.as_ref().filter(|_| is_used).map(|env| {
         format!("documents in {env} get the value of a parent environment or for all environments")
     });
-    if !yes {
+    if !yes && !guard.proposes() {
         let versions = found.map_or(0, |found| found.secret.versions.len());
         let mut what = format!("This deletes the secret {full}");
         if versions > 1 {
@@ -44,7 +45,10 @@ pub(super) async fn delete(
         }
         confirm_undoable(&what)?;
     }
-    let revision = client.secret_delete(&full).await?;
+    let revision = guard.client(client).secret_delete(&full).await?;
+    if guard.show_proposal(client, out).await? {
+        return Ok(());
+    }
     let application = name.secret.split('/').next().unwrap_or_default();
     let deleted = client.secrets_deleted(application).await.unwrap_or_default();
     let until = deleted.into_iter().find(|deleted| deleted.name == full);
@@ -67,14 +71,17 @@ pub(super) async fn delete(
 pub(super) async fn destroy(
     client: &Client,
     out: &mut Out,
-    name: &Name,
+    (name, guard): (&Name, &DirectOptions),
     yes: bool,
 ) -> Result<(), Failure> {
     let full = name.full();
-    if !yes {
+    if !yes && !guard.proposes() {
         confirm(&format!("this deletes all values of the secret {full}"), &full)?;
     }
-    let revision = client.secret_destroy(&full).await?;
+    let revision = guard.client(client).secret_destroy(&full).await?;
+    if guard.show_proposal(client, out).await? {
+        return Ok(());
+    }
     match out.format_or(OutputFormat::Simple) {
         OutputFormat::Json => out.json(&json!({"revision": revision}))?,
         _ => out.line(format!("{full} deleted for good"))?,
@@ -82,9 +89,16 @@ pub(super) async fn destroy(
     Ok(())
 }
 
-pub(super) async fn restore(client: &Client, out: &mut Out, name: &Name) -> Result<(), Failure> {
+pub(super) async fn restore(
+    client: &Client,
+    out: &mut Out,
+    (name, guard): (&Name, &DirectOptions),
+) -> Result<(), Failure> {
     let full = name.full();
-    let restored = client.secret_undelete(&full).await?;
+    let restored = guard.client(client).secret_undelete(&full).await?;
+    if guard.show_proposal(client, out).await? {
+        return Ok(());
+    }
     let (version, revision) = (restored.version, restored.revision);
     match out.format_or(OutputFormat::Simple) {
         OutputFormat::Json => {

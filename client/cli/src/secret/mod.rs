@@ -14,7 +14,8 @@ use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::config::api::ListApplicationsRequest;
 use meridian_client::secret::{
-    PutSecretRequest, Secret, SecretDescription, SecretMask, SecretValue, SecretWritten,
+    PutSecretRequest, Replacement, Secret, SecretDescription, SecretMask, SecretValue,
+    SecretWritten,
 };
 use serde_json::{Map, Value, json};
 
@@ -23,6 +24,7 @@ use self::keys::KeyVerb;
 use self::tokens::{GivenTokens, Kind};
 use self::value::{read_exact_value, read_value};
 use crate::failure::Failure;
+use crate::guard::DirectOptions;
 use crate::out::{Out, OutputFormat};
 use crate::time::rfc3339;
 
@@ -54,6 +56,8 @@ enum Verb {
         /// The person to whom the value belongs: `meridian subject erase` deletes it
         #[arg(long, value_name = "NAME")]
         subject: Option<String>,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// Print a value
     Get {
@@ -88,6 +92,8 @@ enum Verb {
         /// The number of characters
         #[arg(long, default_value_t = 32, value_parser = clap::value_parser!(u32).range(16..=1024))]
         length: u32,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// Make an older version current again
     Rollback {
@@ -96,6 +102,8 @@ enum Verb {
         /// The number of the version; without it, the previous one
         #[arg(default_value_t = 0, hide_default_value = true)]
         version: u32,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// Delete a secret with all versions; it can be restored for seven days
     ///
@@ -109,11 +117,15 @@ enum Verb {
         /// Delete it for good, also if it was deleted before
         #[arg(long)]
         permanently: bool,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// Restore a deleted secret with all versions
     Restore {
         #[command(flatten)]
         name: Name,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// List secrets
     List {
@@ -174,6 +186,8 @@ enum Verb {
         /// The environment, including those below it; without it, all others
         #[arg(long, short, value_name = "NAME", default_value = "", hide_default_value = true)]
         env: String,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// Manage the keys that encrypt the secrets of the tenant
     #[command(subcommand)]
@@ -203,7 +217,7 @@ impl Name {
 impl Secrets {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         match &self.verb {
-            Verb::Put { name, file, exact, expect, subject } => {
+            Verb::Put { name, file, exact, expect, subject, guard } => {
                 let read = if *exact { read_exact_value } else { read_value };
                 let request = PutSecretRequest {
                     name: name.full(),
@@ -211,11 +225,9 @@ impl Secrets {
                     expected_version: *expect,
                     subject: subject.clone().unwrap_or_default(),
                 };
-                let written = client.secret_put_with(request).await?;
-                if written.version == 1 {
+                if replace(client, out, (name, guard), Replacement::Put(request)).await? == 1 {
                     warn_of_unknown_application(client, &name.secret).await;
                 }
-                show_written(out, &name.full(), written)?;
             }
             Verb::Get { name, version, label, masked } => {
                 let value = match version {
@@ -229,21 +241,21 @@ impl Secrets {
             Verb::Versions { name } => {
                 show_versions(out, &client.secret_show(name.full()).await?.secret)?;
             }
-            Verb::Rotate { name, length } => {
-                let written = client.secret_rotate(name.full(), *length).await?;
-                show_written(out, &name.full(), written)?;
+            Verb::Rotate { name, length, guard } => {
+                let how = Replacement::Rotate { name: name.full(), length: *length };
+                replace(client, out, (name, guard), how).await?;
             }
-            Verb::Rollback { name, version } => {
-                let written = client.secret_rollback(name.full(), *version).await?;
-                show_written(out, &name.full(), written)?;
+            Verb::Rollback { name, version, guard } => {
+                let how = Replacement::Rollback { name: name.full(), version: *version };
+                replace(client, out, (name, guard), how).await?;
             }
-            Verb::Delete { name, yes, permanently: false } => {
-                deletion::delete(client, out, name, *yes).await?;
+            Verb::Delete { name, yes, permanently: false, guard } => {
+                deletion::delete(client, out, (name, guard), *yes).await?;
             }
-            Verb::Delete { name, yes, permanently: true } => {
-                deletion::destroy(client, out, name, *yes).await?;
+            Verb::Delete { name, yes, permanently: true, guard } => {
+                deletion::destroy(client, out, (name, guard), *yes).await?;
             }
-            Verb::Restore { name } => deletion::restore(client, out, name).await?,
+            Verb::Restore { name, guard } => deletion::restore(client, out, (name, guard)).await?,
             Verb::List { application, deleted: true } => {
                 deletion::show_list(out, &client.secrets_deleted(application).await?)?;
             }
@@ -266,12 +278,8 @@ impl Secrets {
                 let (changes, documents) = client.secret_clean_history(name.full()).await?;
                 show_cleaned(out, changes, &documents)?;
             }
-            Verb::Detection { mode, env } => {
-                if let Some(mode) = mode {
-                    let mode = if mode == "default" { "" } else { mode.as_str() };
-                    client.secret_detection_set(env, mode).await?;
-                }
-                show_detection(out, &client.secret_detection().await?)?;
+            Verb::Detection { mode, env, guard } => {
+                detection(client, out, (mode.as_deref(), env), guard).await?;
             }
             Verb::Key(verb) => verb.run(client, out).await?,
         }
@@ -316,15 +324,43 @@ async fn warn_of_unknown_application(client: &Client, secret: &str) {
     }
 }
 
-fn show_written(out: &mut Out, name: &str, written: SecretWritten) -> Result<(), Failure> {
-    let SecretWritten { version, revision } = written;
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            out.json(&json!({"name": name, "version": version, "revision": revision}))?;
-        }
-        _ => out.line(format!("{name}: version {version} is current"))?,
+/// Makes another version current, and names the environments that get it. Returns its number; zero if it only waits for approval.
+async fn replace(
+    client: &Client,
+    out: &mut Out,
+    (name, guard): (&Name, &DirectOptions),
+    how: Replacement,
+) -> Result<u32, Failure> {
+    let (written, environments) = guard.client(client).secret_replace(how).await?;
+    if guard.show_proposal(client, out).await? {
+        return Ok(0);
     }
-    Ok(())
+    let (SecretWritten { version, revision }, name) = (written, name.full());
+    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+        out.json(&json!({"name": name, "version": version, "revision": revision, "environments": environments}))?;
+        return Ok(version);
+    }
+    out.line(format!("{name}: version {version} is current"))?;
+    if !environments.is_empty() {
+        eprintln!("meridian: these environments get it now: {}", environments.join(", "));
+    }
+    Ok(version)
+}
+
+async fn detection(
+    client: &Client,
+    out: &mut Out,
+    (mode, environment): (Option<&str>, &str),
+    guard: &DirectOptions,
+) -> Result<(), Failure> {
+    if let Some(mode) = mode {
+        let mode = if mode == "default" { "" } else { mode };
+        guard.client(client).secret_detection_set(environment, mode).await?;
+        if guard.show_proposal(client, out).await? {
+            return Ok(());
+        }
+    }
+    show_detection(out, &client.secret_detection().await?)
 }
 
 /// Prints exactly the value, so that it can be written to a file. Only a terminal receives a line break.

@@ -12,6 +12,7 @@ use clap::{Args, Subcommand};
 use meridian_client::{Client, Quota, Retention, Tenant as Record};
 use serde_json::{Value, json};
 
+use super::config::{ChangeOptions, submit_edits};
 use super::confirmation::confirm;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
@@ -76,13 +77,25 @@ enum Verb {
     /// Tenants that differ in more than 10,000 keys are exchanged in parts: first the configuration, then one part of the keys
     /// after the other. Readers see each part at once, but some parts before others.
     Swap(SwapTenants),
+    /// Agree to an exchange of the configuration, for an hour; a tenant with protected or frozen environments needs this
+    ///
+    /// The agreement is a change of the tenant that needs the approvals of all its environments. `meridian tenant diff` shows what
+    /// the exchange would change.
+    AllowSwap {
+        /// Name of the tenant that agrees
+        name: String,
+        /// Name of the other tenant
+        other: String,
+        #[command(flatten)]
+        options: ChangeOptions,
+    },
     /// Delete all data of a tenant: request it, or confirm the request of another administrator
     ///
     /// After the confirmation, the cluster waits for three days. Then it destroys the keys of the tenant, deletes all its data,
     /// and issues a signed certificate (`meridian subject certificates`), which lists the copies that still exist, for example in
     /// backups. The access rules, the audit trail and the certificates of the tenant stay until the tenant is deleted.
     Shred(ShredTenant),
-    /// Protect a tenant: it cannot be deleted until one of its own administrators removes the protection
+    /// Protect a tenant: it cannot be deleted or exchanged until one of its own administrators removes the protection
     Protect {
         /// Name of the tenant
         name: String,
@@ -181,6 +194,10 @@ impl Tenant {
                 diff::run(&first, &second, out).await?;
             }
             Verb::Shred(shred) => shred.run(global, out).await?,
+            Verb::AllowSwap { name, other, options } => {
+                let edit = meridian_client::config::api::Edit::AllowExchange(other.clone());
+                submit_edits(&global.client_for_tenant(name)?, out, options, vec![edit]).await?;
+            }
             Verb::Protect { name, off } => {
                 global.client_for_tenant(name)?.tenant_protect(!off).await?;
                 match out.format_or(OutputFormat::Simple) {
@@ -196,7 +213,11 @@ impl Tenant {
 
     async fn manage(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         match &self.verb {
-            Verb::Restore(_) | Verb::Diff { .. } | Verb::Shred(_) | Verb::Protect { .. } => {}
+            Verb::Restore(_)
+            | Verb::Diff { .. }
+            | Verb::Shred(_)
+            | Verb::Protect { .. }
+            | Verb::AllowSwap { .. } => {}
             Verb::Create { name, admin, rules } => {
                 let quota = rules.quota(Quota::default());
                 let retention = rules.retention(Retention::default());

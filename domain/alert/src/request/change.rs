@@ -1,6 +1,7 @@
 //! The writes of users: acknowledgements, silences, and sending a notification again.
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Required};
 use meridian_configuration::change::plan::author;
 use meridian_configuration::name::Application;
@@ -106,6 +107,10 @@ impl FeatureWrite for AcknowledgeAlert {
         on_row(view, &self.id, |alert: &Alert| &alert.scope.application)
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let mut tables = Tables { alerts: Table::read(call.view)?, ..Tables::default() };
         let (id, alert) = find(&tables.alerts, "alert", &self.id)?;
@@ -135,6 +140,10 @@ impl FeatureWrite for CreateSilence {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let required = on_alerts(Verb::Write, &self.application);
         Ok(Requirements::from_iter([required]))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -204,6 +213,10 @@ impl FeatureWrite for EndSilence {
         on_row(view, &self.id, |silence: &Silence| &silence.application)
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let mut tables = Tables { silences: Table::read(call.view)?, ..Tables::default() };
         let (id, silence) = find(&tables.silences, "silence", &self.id)?;
@@ -231,6 +244,10 @@ fn outdated(event: Event, group: Option<&Group>) -> Option<&'static str> {
 impl FeatureWrite for ResendNotification {
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         on_row(view, &self.id, |notification: &Notification| &notification.scope.application)
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -323,6 +340,10 @@ impl FeatureWrite for TestReceiver {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let required = on_alerts(Verb::Write, &self.scope.application);
         Ok(Requirements::from_iter([required]))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::Range;
@@ -133,6 +134,10 @@ impl Read for FiringAlerts {
 impl FeatureWrite for AdvanceAlerts {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chrono::DateTime;
 use meridian_access::decide::decide;
 use meridian_access::principal::{Caller, Principal};
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
 use meridian_configuration::key::Key;
 use meridian_configuration::name::{Application, Environment};
@@ -375,6 +376,10 @@ impl FeatureWrite for ReceiveAlerts {
         let applications = applications.iter();
         let required = applications.map(|application| on_alerts(Verb::Write, application));
         Ok(required.collect())
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

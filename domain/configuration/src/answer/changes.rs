@@ -13,18 +13,20 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use super::only;
+use crate::change::guard::uses;
 use crate::change::history::{self, ChangedRow, HistoryEntry};
 use crate::change::plan::{self, dry_run, read_waiting_row};
 use crate::change::problems::problems;
 use crate::change::set::ChangeSet;
-use crate::change::{WaitingChange, permissions, standing, waiting};
+use crate::change::{WaitingChange, applied, permissions, waiting};
 use crate::key::{Key, RowKind};
-use crate::name::{Application, ChangeId, Document};
+use crate::layer::Target;
+use crate::name::{Application, ChangeId, Document, Environment};
 use crate::paths::any_key;
 use crate::query::{self, ChangePreview};
 use crate::reader::{RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
-use crate::visibility::Visibility;
+use crate::visibility::{Disclosure, Visibility};
 
 impl Read for query::DryRun {
     type Answer = ChangePreview;
@@ -36,7 +38,7 @@ impl Read for query::DryRun {
 
     fn answer(&self, call: Call<'_>) -> Result<ChangePreview, Rejection> {
         let dry = dry_run(call, &self.set)?;
-        preview(call.view, call.principal, &self.set, dry, None, vec![])
+        preview(Visibility::of(call.principal), &self.set, dry)
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {
@@ -67,16 +69,16 @@ impl Read for query::Waiting {
     fn answer(&self, call: Call<'_>) -> Result<ChangePreview, Rejection> {
         let Call { view, principal, .. } = call;
         let reader = RowReader::of(view);
-        let (held, mut waiting) = read_waiting_row(&reader, &self.change)?;
+        let (_, mut waiting) = read_waiting_row(&reader, &self.change)?;
         let conflicts = waiting::conflicts(&reader, &waiting)?;
         let dry = dry_run(call, &waiting.set)?;
         // Others are among the problems.
-        waiting.approvals = standing::of_approvers(view, &held, &waiting, call.now_ms)?.0;
+        waiting.approvals.clone_from(&dry.tally.approvals);
         let mut problems = problems(call, &self.change, true)?;
+        problems.extend_from_slice(&dry.tally.problems);
         problems.retain(|problem| !conflicts.iter().any(|conflict| conflict.ends_with(problem)));
-        let set = waiting.set.clone();
-        let preview = preview(view, principal, &set, dry, Some(waiting), conflicts)?;
-        Ok(ChangePreview { problems, ..preview })
+        let preview = preview(reviewer(view, principal, &waiting.author)?, &waiting.set, dry)?;
+        Ok(ChangePreview { waiting: Some(waiting), conflicts, problems, ..preview })
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {
@@ -224,7 +226,7 @@ impl Read for query::History {
         if self.limit > 0 {
             found.truncate(self.limit);
         }
-        Ok(found)
+        found.into_iter().map(|past| with_exception(call.view, past)).collect()
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {
@@ -255,23 +257,75 @@ impl Read for query::AppliedChange {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<HistoryEntry, Rejection> {
-        history::find(&RowReader::of(call.view), &self.change)
+        with_exception(call.view, history::find(&RowReader::of(call.view), &self.change)?)
     }
 }
 
-fn preview(
+fn with_exception(view: &dyn View, mut past: HistoryEntry) -> Result<HistoryEntry, Rejection> {
+    if !past.record.bypassed.is_empty() {
+        past.exception = uses::find(&RowReader::of(view), &past.change, past.at_ms)?;
+    }
+    Ok(past)
+}
+
+impl Read for query::AppliedEffect {
+    type Answer = ChangePreview;
+
+    /// As for [`query::AppliedChange`]. The answer only has the effective documents that the caller may see.
+    fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
+        query::AppliedChange { change: self.change.clone() }.required_permissions(view, caller)
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<ChangePreview, Rejection> {
+        let past = history::find(&RowReader::of(call.view), &self.change)?;
+        let blast = applied::blast(call.view, &past)?;
+        let visibility = reviewer(call.view, call.principal, &past.record.author)?;
+        let history::Record { reason, ticket, items, .. } = past.record;
+        let set = ChangeSet { reason, ticket, ..ChangeSet::new(past.change, vec![]) };
+        preview(visibility, &set, plan::DryRun::of_applied(items, blast))
+    }
+
+    fn takes_turn(&self, _: &dyn View) -> bool {
+        true
+    }
+}
+
+/// What the caller may see of a change by `author`.
+fn reviewer<'p>(
     view: &dyn View,
-    principal: &Principal,
+    principal: &'p Principal,
+    author: &str,
+) -> Result<Visibility<'p>, Rejection> {
+    let visibility = Visibility::of(principal);
+    Ok(match principal {
+        Principal::Caller(caller) if is_by_another(view, author, caller)? => visibility.in_review(),
+        _ => visibility,
+    })
+}
+
+/// The part of a dry run that the caller may see.
+fn preview(
+    visibility: Visibility<'_>,
     set: &ChangeSet,
-    dry: plan::DryRun,
-    waiting: Option<WaitingChange>,
-    conflicts: Vec<String>,
+    mut dry: plan::DryRun,
 ) -> Result<ChangePreview, Rejection> {
-    let mut visibility = Visibility::of(principal);
-    if let (Some(waiting), Principal::Caller(caller)) = (&waiting, principal)
-        && is_by_another(view, &waiting.author, caller)?
-    {
-        visibility = visibility.in_review();
+    dry.blast.secrets.retain(|secret| {
+        let key = Key::Secret(secret.name.at(secret.environment.clone()));
+        visibility.row_disclosure(&key) != Disclosure::Hidden
+    });
+    dry.environments.retain(|it| it.needed > 0 || it.is_frozen || visibility.environment(&it.name));
+    let mut notes = vec![];
+    for (note, environments) in dry.blast.notes.all {
+        let shown = |environment: &Option<Environment>| {
+            let target = Target { environment: environment.clone(), ..Target::default() };
+            visibility.effective(&note.application, &note.document, &target)
+        };
+        let visible = environments.into_iter().filter(|name| shown(name) != Disclosure::Hidden);
+        let visible: Vec<_> = visible.collect();
+        let shows_values = visible.iter().all(|name| shown(name) == Disclosure::Full);
+        if !visible.is_empty() {
+            notes.push((note, visible, shows_values));
+        }
     }
     let mut items_shown = vec![];
     for item in &dry.items {
@@ -292,8 +346,13 @@ fn preview(
         documents: dry.blast.documents,
         violations: dry.blast.violations,
         restrictions: dry.restrictions,
-        waiting,
-        conflicts,
+        secrets: dry.blast.secrets,
+        notes,
+        has_more_notes: dry.blast.notes.is_incomplete,
+        environments: dry.environments,
+        effect_hash: dry.effect_hash,
+        waiting: None,
+        conflicts: vec![],
         problems: vec![],
     })
 }

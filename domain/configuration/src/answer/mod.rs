@@ -5,6 +5,7 @@
 
 mod changes;
 mod documents;
+mod exceptions;
 mod explained;
 mod flags;
 mod layers;

@@ -13,13 +13,13 @@
 //!
 //! Documents that refer to an affected document, directly or indirectly, are affected too.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 
 use crate::binding::rows::{BindingState, SchemaRef};
-use crate::change::secret;
+use crate::change::reached::{self, SecretEffect};
 use crate::key::{self, Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::name::{Application, Document, Environment, SecretName};
@@ -37,8 +37,6 @@ pub(super) struct AffectedDocuments {
     pub(super) targets: BTreeSet<DocumentTarget>,
     /// The subset of [`Self::targets`] to which other schemas would apply.
     pub(super) with_other_schemas: BTreeSet<DocumentTarget>,
-    /// The environments to which other versions of secrets would apply.
-    pub(super) with_other_secrets: BTreeSet<Option<Environment>>,
 }
 
 impl AffectedDocuments {
@@ -47,16 +45,13 @@ impl AffectedDocuments {
         draft: &Draft<'_, '_>,
         before: &Resolver<'r>,
         after: &Resolver<'r>,
+        secrets: &[SecretEffect],
     ) -> Result<Self, Rejection> {
         let mut search = Search { draft, before, after, found: Self::default() };
-        let mut secrets = BTreeSet::new();
         for (bytes, _) in draft.changed() {
             let Some(key) = Key::decode(bytes) else {
                 return Err(ConfigRejection::Unreadable { what: "a key" }.into());
             };
-            if let Key::Secret(name) = &key {
-                secrets.insert(name.at(None));
-            }
             search.add_row(&key)?;
         }
         search.add_secrets(secrets)?;
@@ -82,12 +77,14 @@ struct Search<'a, 'r> {
 
 impl Search<'_, '_> {
     /// Adds the documents that refer to changed secrets. Reads the whole configuration once, however many secrets there are.
-    fn add_secrets(&mut self, names: BTreeSet<SecretName>) -> Result<(), Rejection> {
-        if names.is_empty() {
+    fn add_secrets(&mut self, secrets: &[SecretEffect]) -> Result<(), Rejection> {
+        if secrets.is_empty() {
             return Ok(());
         }
-        let resolvers = (self.before, self.after);
-        let affected = secret::affected_environments(self.draft, resolvers, names)?;
+        let mut affected: BTreeMap<&SecretName, Vec<Option<Environment>>> = BTreeMap::new();
+        for secret in secrets {
+            affected.entry(&secret.name).or_default().push(secret.environment.clone());
+        }
         for (key, held) in self.draft.peek(&RowKind::Content.prefix(), true)? {
             let Key::Content(layer) = key else {
                 continue;
@@ -105,8 +102,6 @@ impl Search<'_, '_> {
             let targets = targets.filter(|(_, _, environment)| environments.contains(environment));
             self.found.targets.extend(targets);
         }
-        let environments = affected.into_values().flatten();
-        self.found.with_other_secrets.extend(environments);
         Ok(())
     }
 
@@ -175,6 +170,10 @@ impl Search<'_, '_> {
             | Key::SchemaVersion(..)
             | Key::Secret(_)
             | Key::Detection(_)
+            | Key::Refusals(_)
+            | Key::Exception { .. }
+            | Key::Exchange
+            | Key::Setting { .. }
             | Key::Reference { .. } => {}
         }
         Ok(())
@@ -205,12 +204,7 @@ impl Search<'_, '_> {
     }
 
     fn all_environments(&self) -> Result<Vec<Option<Environment>>, Rejection> {
-        let mut found = BTreeSet::from([None]);
-        for resolver in [self.before, self.after] {
-            let names = resolver.environments()?.into_iter();
-            found.extend(names.map(|(name, _)| Some(name)));
-        }
-        Ok(found.into_iter().collect())
+        Ok(reached::all_environments((self.before, self.after))?.into_iter().collect())
     }
 
     fn descendants(&self, name: &Environment) -> Result<Vec<Option<Environment>>, Rejection> {

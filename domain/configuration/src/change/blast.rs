@@ -1,4 +1,4 @@
-//! Blast radius: the effective documents that a change affects, before and after the change.
+//! The effect of a write: what each environment gets before and after it. Plans, the guard and the history use this one result.
 //!
 //! `affected_documents` finds the documents. Each is compared and validated for all regions and label combinations of its
 //! layers, and without them. If the change is not limited to environments, the target without an environment is checked, too.
@@ -16,8 +16,9 @@ use crate::binding::narrowing::ComparisonCache;
 use crate::change::affected::{DocumentVariants, Variants};
 use crate::change::affected_documents::{AffectedDocuments, too_many_documents};
 use crate::change::diff::{Difference, diff};
-use crate::key::Key;
-use crate::layer::{Place, Target};
+use crate::change::notes::{Collector, Notes};
+use crate::change::reached::{self, SecretEffect, Sides};
+use crate::layer::Target;
 use crate::name::{Application, Document, Environment};
 use crate::reader::Draft;
 use crate::rejection::{ConfigRejection, Violation};
@@ -65,10 +66,15 @@ pub struct Blast {
     pub violations: Vec<Violation>,
     /// The affected documents with their variants.
     pub documents: DocumentVariants,
-    /// The environments in which other schemas would apply to existing documents, even if no value changes.
-    pub with_other_schemas: BTreeSet<Environment>,
-    /// The environments to which other versions of secrets would apply. `None`: readers without an environment.
-    pub with_other_secrets: BTreeSet<Option<Environment>>,
+    /// The secrets of which environments would get another version.
+    pub secrets: Vec<SecretEffect>,
+    /// The environments in which something changes: a document, a secret, a schema or a setting. `None`: readers without an
+    /// environment.
+    pub reached: BTreeSet<Option<Environment>>,
+    /// The new environments among them that get nothing but what their parent gets.
+    pub copies: BTreeSet<Environment>,
+    /// Only from [`blast_with_notes`].
+    pub notes: Notes,
     /// The affected raw keys.
     pub raw: raw_keys::AffectedKeys,
 }
@@ -90,6 +96,11 @@ pub fn blast(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Blast, Reject
     blast_within(draft, may_see, AFFECTED_VALUES_MAX)
 }
 
+/// As [`blast`], for a plan that people read.
+pub fn blast_with_notes(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Blast, Rejection> {
+    compare(draft, may_see, AFFECTED_VALUES_MAX, Some(Collector::new(draft)?))
+}
+
 /// As [`blast`], with another limit for the values in the affected documents. If the change adds none, they may have twice as many:
 /// a document for all applications reaches the limit with each new application, and must remain editable.
 pub fn blast_within(
@@ -97,14 +108,20 @@ pub fn blast_within(
     may_see: MaySee<'_>,
     values_max: usize,
 ) -> Result<Blast, Rejection> {
+    compare(draft, may_see, values_max, None)
+}
+
+fn compare(
+    draft: &Draft<'_, '_>,
+    may_see: MaySee<'_>,
+    values_max: usize,
+    notes: Option<Collector>,
+) -> Result<Blast, Rejection> {
     let before = Resolver::new(draft.stored()).with_values_max(values_max.saturating_mul(2));
     let after = Resolver::new(draft).with_values_max(values_max.saturating_mul(2));
-    let affected = AffectedDocuments::find(draft, &before, &after)?;
-    let mut found = Blast {
-        with_other_secrets: affected.with_other_secrets,
-        raw: raw_keys::affected_keys(draft)?,
-        ..Blast::default()
-    };
+    let mut found = Blast::of_rows(draft, (&before, &after))?;
+    let affected = AffectedDocuments::find(draft, &before, &after, &found.secrets)?;
+    found.raw = raw_keys::affected_keys(draft)?;
     let stored = raw_keys::check_stored(draft.stored().view(), &after, &found.raw, &|key| {
         may_see(ViolationSource::Key(key))
     })?;
@@ -121,6 +138,7 @@ pub fn blast_within(
         may_see,
         narrowing: ComparisonCache::new(),
         flags: FlagCheck::default(),
+        notes,
         found,
     };
     for document_target in affected.targets {
@@ -135,10 +153,25 @@ pub fn blast_within(
     if after.values() > values_max.max(before.values()) {
         return Err(too_many_values(values_max));
     }
-    Ok(comparison.found)
+    let notes = comparison.notes.map(|collector| collector.notes).unwrap_or_default();
+    Ok(Blast { notes, ..comparison.found })
 }
 
 impl Blast {
+    /// The effect of a draft that only changes secrets and settings, without the documents that refer to the secrets. These reach no
+    /// further environments, and the replacement of a leaked secret must not depend on their number.
+    pub fn without_documents(draft: &Draft<'_, '_>) -> Result<Self, Rejection> {
+        Self::of_rows(draft, (&Resolver::new(draft.stored()), &Resolver::new(draft)))
+    }
+
+    fn of_rows(draft: &Draft<'_, '_>, sides: Sides<'_, '_>) -> Result<Self, Rejection> {
+        let secrets = reached::secret_effects(draft, sides)?;
+        let mut reached = reached::by_rows(draft, sides)?;
+        reached.extend(secrets.iter().map(|secret| secret.environment.clone()));
+        let copies = reached::without_own_rows(draft, &secrets)?;
+        Ok(Self { secrets, reached, copies, ..Self::default() })
+    }
+
     fn push_violation(&mut self, violation: Violation) {
         if self.violations.len() < limits::VIOLATIONS_SHOWN_MAX {
             self.violations.push(violation);
@@ -154,6 +187,7 @@ struct Comparison<'c, 'r> {
     may_see: MaySee<'c>,
     narrowing: ComparisonCache,
     flags: FlagCheck,
+    notes: Option<Collector>,
     found: Blast,
 }
 
@@ -214,11 +248,11 @@ impl Comparison<'_, '_> {
             None => (&target, old.as_ref()),
         };
         self.validate((application, document), &target, known, new.as_ref())?;
-        if has_other_schemas
-            && new.is_some()
-            && let Some(environment) = &target.environment
-        {
-            self.found.with_other_schemas.insert(environment.clone());
+        if has_other_schemas && new.is_some() && target.environment.is_some() {
+            self.found.reached.insert(target.environment.clone());
+        }
+        if let Some(notes) = &mut self.notes {
+            notes.add((application, document), &target, old.as_ref(), new.as_ref());
         }
         let (before, after) = compared_values(old, new);
         let effect = Effect {
@@ -229,6 +263,7 @@ impl Comparison<'_, '_> {
             after,
         };
         if effect.is_changed() {
+            self.found.reached.insert(effect.target.environment.clone());
             self.found.effects.push(effect);
         }
         Ok(())
@@ -400,21 +435,3 @@ fn document_or_violation(
 
 /// Replaces the error of a reference in a document that the caller may not read.
 const REFERENCE: &str = "a reference in this document cannot be resolved";
-
-/// The environments whose rows, layers or bindings a draft edits, even if no effective value changes.
-pub fn edited_environments(draft: &Draft<'_, '_>) -> Result<BTreeSet<Environment>, Rejection> {
-    let mut found = BTreeSet::new();
-    for (bytes, _) in draft.changed() {
-        match Key::decode(bytes) {
-            Some(Key::Environment(name)) => drop(found.insert(name)),
-            Some(Key::Content(layer) | Key::Binding(layer)) => {
-                if let Place::Environment(name) = layer.place {
-                    found.insert(name);
-                }
-            }
-            Some(_) => {}
-            None => return Err(ConfigRejection::Unreadable { what: "a key" }.into()),
-        }
-    }
-    Ok(found)
-}

@@ -8,8 +8,10 @@ use crate::name::Profile;
 use crate::pointer::Pointer;
 use crate::rejection::ConfigRejection;
 use crate::row::{
-    ApplicationState, EnvironmentState, FreezeState, LabelState, RetentionState, RowState,
+    ApplicationState, EnvironmentState, ExchangeState, FreezeState, LabelState, RefusalState,
+    RetentionState, RowState,
 };
+use crate::secret::detection::DetectionMode;
 use crate::secret::resolve::masked_version;
 use crate::value::{Object, Value};
 
@@ -50,7 +52,7 @@ pub fn diff(before: Option<&Value>, after: Option<&Value>) -> Vec<Difference> {
 pub fn state_as_value(key: &Key, state: &[u8]) -> Result<Option<Value>, ConfigRejection> {
     let mut found = Object::default();
     match key {
-        Key::Content(_) => return Value::decode(state).map(Some),
+        Key::Content(_) | Key::Setting { .. } => return Value::decode(state).map(Some),
         Key::Application(_) => {
             let state = ApplicationState::decode(state)?;
             found.set("description", Value::text(&state.description));
@@ -109,14 +111,23 @@ pub fn state_as_value(key: &Key, state: &[u8]) -> Result<Option<Value>, ConfigRe
             let shown = current.map(|number| Value::text(&masked_version(number)));
             found.set("value", shown.unwrap_or_default());
         }
+        Key::Detection(_) => drop(found.set("mode", DetectionMode::decode(state)?.name().into())),
+        Key::Refusals(_) => {
+            let refused = RefusalState::decode(state)?.exceptions.into_iter();
+            let names = refused.map(|exception| Value::text(exception.name()));
+            found.set("refuses", Value::List(names.collect()));
+        }
+        Key::Exchange => {
+            let state = ExchangeState::decode(state)?;
+            found.set("tenant", Value::text(&state.tenant));
+            found.set("until_unix_ms", Value::Number(state.until_ms.into()));
+        }
         Key::History { .. }
+        | Key::Exception { .. }
         | Key::Waiting(_)
         | Key::Rollout(_)
         | Key::EndedRollout { .. }
-        | Key::Reference { .. }
-        | Key::Detection(_) => {
-            return Ok(None);
-        }
+        | Key::Reference { .. } => return Ok(None),
     }
     Ok(Some(Value::Object(found)))
 }

@@ -10,6 +10,8 @@ use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
+use crate::change::guard::exchange::AGREEMENT_MS;
+use crate::change::guard::refusals;
 use crate::change::plan::read_waiting;
 use crate::change::reapply::SamePath;
 use crate::change::set::Edit;
@@ -21,7 +23,7 @@ use crate::pointer::Pointer;
 use crate::reader::{DecodedRow, Draft, RowReader, Rows};
 use crate::reference;
 use crate::rejection::ConfigRejection;
-use crate::row::{self, LabelState, ReferenceState, Row, RowState, WriteStamp};
+use crate::row::{self, ExchangeState, LabelState, ReferenceState, Row, RowState, WriteStamp};
 use crate::secret::usage;
 use crate::value::Value;
 
@@ -121,6 +123,15 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
         }
         Edit::Schema(edit) => schema_edit::apply(draft, edit, now),
         Edit::SetSecret(edit) => secret::set(draft, edit, now),
+        Edit::RefuseExceptions { environment, state } => {
+            refusals::edit(draft, environment, state, now)
+        }
+        Edit::AllowExchange { tenant } => {
+            let until_ms = now.at_ms.saturating_add(AGREEMENT_MS);
+            let state = ExchangeState { tenant: tenant.clone(), until_ms };
+            set(draft, &Key::Exchange, Some(state.encode()), now)
+        }
+        Edit::Prepared(write) => write.edit(draft, now),
     }
 }
 
@@ -368,7 +379,8 @@ fn remove_environment(
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
     let key = Key::Environment(name.clone());
-    remove(draft, &key, "environment", name.as_str(), now)
+    remove(draft, &key, "environment", name.as_str(), now)?;
+    set(draft, &Key::Refusals(name.clone()), None, now)
 }
 
 fn remove_application(

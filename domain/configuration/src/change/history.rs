@@ -13,11 +13,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use meridian_core::codec::{Encoding, Reader, Writer};
+use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
-use meridian_core::{encoding, limits};
 
+use crate::change::guard::uses::ExceptionUse;
 use crate::change::reapply::has_same_parents;
 use crate::change::set::encoding::owner;
 use crate::change::{Approval, WaitingChange};
@@ -29,6 +30,8 @@ use crate::rejection::ConfigRejection;
 use crate::row::{LabelState, RetentionState, RowState, WriteStamp};
 use crate::time::When;
 use crate::value::Value;
+
+pub use crate::row::ChangedRow;
 
 /// The history record of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,14 +53,6 @@ pub struct Record {
     pub not_before_ms: u64,
 }
 
-/// A changed row, with its states before and after; none if the row did not exist.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ChangedRow {
-    pub key: Bytes,
-    pub before: Option<Bytes>,
-    pub after: Option<Bytes>,
-}
-
 /// A history record with its change, time and revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryEntry {
@@ -66,10 +61,8 @@ pub struct HistoryEntry {
     pub at_ms: u64,
     pub revision: Revision,
     pub record: Record,
-}
-
-encoding! {
-    struct ChangedRow { key, before, after }
+    /// The exception that it used. Only the answers of reads have it.
+    pub exception: Option<ExceptionUse>,
 }
 
 /// Earlier versions cannot read the last two fields, so they are omitted if they are empty.
@@ -279,6 +272,7 @@ fn decode_entry(key: &Key, held: &DecodedRow) -> Result<HistoryEntry, Rejection>
         at_ms: *at_ms,
         revision: held.written_at(),
         record: held.state()?,
+        exception: None,
     })
 }
 

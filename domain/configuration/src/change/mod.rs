@@ -18,16 +18,21 @@
 //! | `flat_names` | values and names below them in different layers |
 //! | `affected_documents` | the documents that the edits affect |
 //! | [`blast`] | their values before and after, and violations |
+//! | [`reached`] | the environments that it reaches by secrets and settings |
+//! | [`notes`] | where it does not arrive, and what becomes empty |
+//! | [`diff`], [`lines`], `rule_words` | the comparison of two values, and how people read it |
+//! | `applied` | the same effect for a change of the history |
 //! | [`affected`] | the live instances that would receive another value |
 //! | `inherited` | single values below an inherited list |
 //! | `revert` | reverting changes and restoring old states |
 //! | `reapply` | repeating an edit on content that others have edited since then |
 //! | `waiting` | applying a waiting change to the present rows |
 //! | [`review`] | declining a waiting change, and commenting on it |
-//! | [`protection`] | approvals and freeze windows |
+//! | [`protection`] | the approvals and freeze windows of environments |
+//! | [`guard`] | whether a write may take effect; exceptions |
 //! | [`permissions`] | the permissions that changes require |
 //! | [`standing`] | whether authors and approvers still have their permissions |
-//! | [`history`] | records of applied changes |
+//! | [`history`], `record` | records of applied changes |
 //! | [`clean`] | removing secrets from these records |
 //! | [`secret`] | new versions of secrets |
 //! | [`plan`] | all steps in order, for dry runs and for commits |
@@ -41,6 +46,7 @@ pub mod set;
 
 pub mod affected;
 mod affected_documents;
+pub(crate) mod applied;
 pub mod blast;
 pub mod budget;
 pub mod clean;
@@ -49,28 +55,36 @@ pub mod credentials;
 pub mod diff;
 pub mod draft;
 mod flat_names;
+pub mod guard;
 pub mod history;
 mod inherited;
+pub mod lines;
+pub mod notes;
 mod parent_secrets;
 pub mod permissions;
 pub mod plan;
 pub mod problems;
 pub mod protection;
+pub mod reached;
 mod reapply;
+mod record;
 mod revert;
 pub mod review;
+mod rule_words;
 mod schema_edit;
 pub mod secret;
 pub mod standing;
 pub(crate) mod waiting;
 
+use meridian_core::codec::{Encoding, Reader, Writer};
 use meridian_core::encoding;
 use meridian_core::revision::Revision;
 
 use crate::name::ChangeId;
 use crate::row::{RowState, WriteStamp, sized};
 
-use review::{Remark, remarks};
+use guard::approvals::SeenEffect;
+use review::Remark;
 use set::ChangeSet;
 
 /// A write of configuration, with data from the member that receives it.
@@ -122,6 +136,8 @@ pub struct WaitingChange {
     pub approvals: Vec<Approval>,
     /// What others have said about it, oldest first.
     pub remarks: Vec<Remark>,
+    /// What each approver has seen. Empty below the level [`GUARD_RECORDS`](meridian_core::level::GUARD_RECORDS).
+    pub seen: Vec<SeenEffect>,
 }
 
 impl WaitingChange {
@@ -138,7 +154,45 @@ impl WaitingChange {
 
 encoding! {
     struct Approval { approver, at_ms }
-    struct WaitingChange { author, at_ms, set as sized, bases, approvals, remarks as remarks }
+}
+
+/// Earlier versions cannot read the last two fields, so they are omitted if they are empty.
+impl Encoding for WaitingChange {
+    fn write(&self, row: &mut Writer) {
+        row.text(&self.author);
+        row.number(self.at_ms);
+        sized::write(&self.set, row);
+        self.bases.write(row);
+        self.approvals.write(row);
+        if !self.remarks.is_empty() || !self.seen.is_empty() {
+            self.remarks.write(row);
+        }
+        if !self.seen.is_empty() {
+            self.seen.write(row);
+        }
+    }
+
+    fn read(row: &mut Reader<'_>) -> Option<Self> {
+        let mut waiting = Self {
+            author: row.text()?,
+            at_ms: row.number()?,
+            set: sized::read(row)?,
+            bases: Encoding::read(row)?,
+            approvals: Encoding::read(row)?,
+            remarks: vec![],
+            seen: vec![],
+        };
+        if row.is_at_end() {
+            return Some(waiting);
+        }
+        // Empty fields have one encoding: none.
+        waiting.remarks = Encoding::read(row)?;
+        if row.is_at_end() {
+            return (!waiting.remarks.is_empty()).then_some(waiting);
+        }
+        waiting.seen = Encoding::read(row)?;
+        (!waiting.seen.is_empty()).then_some(waiting)
+    }
 }
 
 impl RowState for WaitingChange {

@@ -172,7 +172,7 @@ impl ApplyPermissions {
 }
 
 /// Whether a rule denies one of the requirements explicitly, instead of not granting it.
-fn has_deny_grant(rights: &CompiledRights, required: &[Requirement]) -> bool {
+pub(super) fn has_deny_grant(rights: &CompiledRights, required: &[Requirement]) -> bool {
     required.iter().any(|one| {
         let decision = decide(rights, slice::from_ref(one), |_| vec![]);
         matches!(decision, Decision::Denied { why: DenialReason::DenyGrant { .. }, .. })
@@ -266,7 +266,7 @@ pub(crate) fn applied_change(
     required.extend(keys.filter_map(|key| {
         // The record has the versions of a secret, but no values.
         let verb = match (&key, verb) {
-            (Key::Secret(_), Verb::Read) => Verb::ReadMeta,
+            (Key::Secret(_) | Key::Setting { .. }, Verb::Read) => Verb::ReadMeta,
             _ => verb,
         };
         Some(path(verb, row_path(&key)?))
@@ -339,6 +339,7 @@ fn edits(
             }
             Edit::KeepHistory { .. } => {
                 required.push(path(verb_or(Verb::Delete), "history".into()));
+                required.extend(part.is_author().then(|| path(Verb::Destroy, "history".into())));
             }
             Edit::SetLabel { name, .. } => {
                 required.push(path(verb_or(Verb::Write), format!("label/{name}")));
@@ -353,6 +354,16 @@ fn edits(
             Edit::Schema(edit) => schema(edit, part, required),
             Edit::SetSecret(edit) => {
                 required.push(path(verb_or(Verb::Write), secret_path(&edit.name)));
+            }
+            Edit::RefuseExceptions { environment, .. } => {
+                required.push(path(verb_or(Verb::Write), format!("environment/{environment}")));
+            }
+            Edit::AllowExchange { .. } => required.push(everything(verb_or(Verb::Write))),
+            // Its author had the permissions of the direct write.
+            Edit::Prepared(write) => {
+                let paths = write.keys().filter_map(|key| row_path(&key));
+                required.push(any_key(verb_or(Verb::Write)));
+                required.extend(paths.map(|at| path(verb_or(Verb::Write), at)));
             }
         }
     }
@@ -487,6 +498,7 @@ fn restored(
                 let after = after.state::<ApplicationState>()?;
                 included_profiles(&before.profiles, &after.profiles, required);
             }
+            Key::Retention => required.push(path(Verb::Destroy, "history".into())),
             _ => {}
         }
     }

@@ -8,6 +8,7 @@ use meridian_access::document;
 use meridian_access::duties::may_approve;
 use meridian_access::permissions::keys;
 use meridian_access::principal::Principal;
+use meridian_access::reach::Exception;
 use meridian_access::request::Call;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::level;
@@ -18,10 +19,13 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::binding::rows::KeyBindingState;
-use crate::change::blast::{Blast, Effect, MaySee, ViolationSource, blast};
+use crate::change::blast::{Blast, Effect, MaySee, ViolationSource, blast, blast_with_notes};
+use crate::change::guard::approvals::{self, Tally};
+use crate::change::guard::{self, Claim, uses};
 use crate::change::history::{self, ChangedRow, Record};
 use crate::change::protection::{self, Restrictions};
 use crate::change::reapply::SamePath;
+use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
 use crate::change::standing::{self, Lapse};
 use crate::change::{
@@ -29,7 +33,7 @@ use crate::change::{
     review, secret, waiting,
 };
 use crate::key::{Key, KeySelector};
-use crate::name::ChangeId;
+use crate::name::{ChangeId, Environment};
 use crate::paths::{effective_path, path};
 use crate::reader::{DecodedRow, Draft, RowReader, Rows};
 use crate::rejection::ConfigRejection;
@@ -48,6 +52,40 @@ pub struct DryRun {
     pub blast: Blast,
     /// The required approvals and open freeze windows.
     pub restrictions: Restrictions,
+    /// The approvals that a waiting change has.
+    pub tally: Tally,
+    /// The reached environments, protected and frozen ones first.
+    pub environments: Vec<ReachedEnvironment>,
+    /// See [`approvals::effect_hash`].
+    pub effect_hash: String,
+}
+
+/// An environment that a change reaches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReachedEnvironment {
+    pub name: Environment,
+    /// The numbers of approvals that it demands, and that count for it.
+    pub needed: u32,
+    pub given: u32,
+    pub is_frozen: bool,
+}
+
+impl DryRun {
+    /// The same result for a change that has taken effect. It needs nothing any more.
+    pub(crate) fn of_applied(items: Vec<ChangedRow>, blast: Blast) -> Self {
+        let names = blast.reached.iter().flatten().cloned();
+        let each =
+            names.map(|name| ReachedEnvironment { name, needed: 0, given: 0, is_frozen: false });
+        Self {
+            hash: String::new(),
+            items,
+            restrictions: Restrictions::default(),
+            tally: Tally::default(),
+            environments: each.collect(),
+            effect_hash: String::new(),
+            blast,
+        }
+    }
 }
 
 /// The author of a write: the authenticated caller or, while authentication is disabled, `as:` and the claimed name.
@@ -72,7 +110,8 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
             let by = CommitContext {
                 author: &caller,
                 applied_by: "",
-                approvals: &[],
+                principal,
+                exception: Exception::EmergencyChange,
                 now_ms,
                 may_see: &may_see,
             };
@@ -97,7 +136,7 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
             if *principal == Principal::System {
                 check_schedule(&reader, change, now_ms)?;
             }
-            Ok(apply(&reader, change, &caller, now_ms, &may_see)?.txn)
+            Ok(apply(&reader, change, (principal, &caller), now_ms, &may_see)?.txn)
         }
         ChangeOperation::Withdraw { change } => withdraw(view, change),
     }
@@ -119,7 +158,7 @@ pub fn apply_rolled_out(
 ) -> Result<PlannedCommit, Rejection> {
     let Call { view, principal, now_ms, .. } = call;
     let may_see = |source: ViolationSource<'_>| may_see(view, principal, source);
-    apply(&RowReader::of(view), change, applied_by, now_ms, &may_see)
+    apply(&RowReader::of(view), change, (principal, applied_by), now_ms, &may_see)
 }
 
 /// Checks that the author of a scheduled change may still apply it. Nobody else is responsible for it.
@@ -139,7 +178,7 @@ fn check_schedule(reader: &RowReader<'_>, change: &ChangeId, now_ms: u64) -> Res
 fn apply(
     reader: &RowReader<'_>,
     change: &ChangeId,
-    caller: &str,
+    (principal, caller): (&Principal, &str),
     now_ms: u64,
     may_see: MaySee<'_>,
 ) -> Result<PlannedCommit, Rejection> {
@@ -149,15 +188,15 @@ fn apply(
     }
     // A comment also writes the row.
     revert::check_labels(reader, &waiting.set, held.written_at())?;
-    let (approvals, _) = standing::of_approvers(reader.view(), &held, &waiting, now_ms)?;
     let by = CommitContext {
         author: &waiting.author,
         applied_by: caller,
-        approvals: &approvals,
+        principal,
+        exception: Exception::EmergencyChange,
         now_ms,
         may_see,
     };
-    commit(reader, &waiting.set, &by, Some(&waiting))
+    commit(reader, &waiting.set, &by, Some((&held, &waiting)))
 }
 
 /// Returns an error if instances already use the change, because only its rollout may replace or end it.
@@ -193,7 +232,8 @@ pub fn commit_for(
     let by = CommitContext {
         author,
         applied_by: Principal::System.name(),
-        approvals: &[],
+        principal: &Principal::System,
+        exception: Exception::EmergencyChange,
         now_ms,
         may_see: &|_| false,
     };
@@ -226,37 +266,54 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
     let reader = RowReader::of(view);
     let mut draft = Draft::over(&reader);
     let now = stamp(&author(call)?, now_ms, &set.id);
-    match reader.state::<WaitingChange>(&Key::Waiting(set.id.clone()))? {
+    let stored = read_waiting_row(&reader, &set.id).ok().filter(|(_, waiting)| waiting.set == *set);
+    if let Some((_, waiting)) = &stored {
         // Where others have changed the same paths, the plan shows what the change would do after `rebase`.
-        Some(waiting) if waiting.set == *set => {
-            waiting::apply(&mut draft, &waiting, SamePath::IsReplaced, &now)?;
-        }
-        _ => {
-            draft::apply_edits(&mut draft, &set.edits, &now)?;
-            inherited::check(&draft, &set.edits)?;
-        }
+        waiting::apply(&mut draft, waiting, SamePath::IsReplaced, &now)?;
+    } else {
+        draft::apply_edits(&mut draft, &set.edits, &now)?;
+        inherited::check(&draft, &set.edits)?;
     }
-    let mut blast = blast(&draft, &|source| may_see(view, principal, source))?;
+    let mut blast = blast_with_notes(&draft, &|source| may_see(view, principal, source))?;
     blast.violations.extend(credentials::violations(&reader, &set.edits)?);
-    Ok(DryRun {
-        hash: set.hash(),
-        items: changed_rows(&draft)?,
-        restrictions: protection::restrictions(&draft, &blast, now_ms)?,
-        blast,
-    })
+    let restrictions = protection::restrictions(&draft, &blast, now_ms)?;
+    let (tally, effect_hash) = match &stored {
+        Some((held, waiting)) => (
+            Tally::of(&draft, &blast, &restrictions, (held, waiting), now_ms)?,
+            approvals::effect_hash(set, &blast, &restrictions),
+        ),
+        None => (Tally::default(), String::new()),
+    };
+    let mut environments = vec![];
+    for name in blast.reached.iter().flatten() {
+        let own = restrictions.of(&draft, name, now_ms)?;
+        environments.push(ReachedEnvironment {
+            name: name.clone(),
+            needed: own.approvals.first().map_or(0, |(_, needed)| *needed),
+            given: tally.count(name),
+            is_frozen: !own.freezes.is_empty(),
+        });
+    }
+    environments.sort_by_key(|reached| reached.needed == 0 && !reached.is_frozen);
+    let (hash, items) = (set.hash(), changed_rows(&draft)?);
+    Ok(DryRun { hash, items, blast, restrictions, tally, environments, effect_hash })
 }
 
 /// The transaction of a commit, and what it does to the effective documents.
 pub struct PlannedCommit {
     pub txn: Txn,
     pub effects: Vec<Effect>,
+    /// The operation of the transaction that stores the use of an exception. A rollout changes what instances get before it commits.
+    pub exception: Option<Op>,
 }
 
 /// The people behind a commit, its time, and what the caller may see.
 struct CommitContext<'a> {
     author: &'a str,
     applied_by: &'a str,
-    approvals: &'a [Approval],
+    principal: &'a Principal,
+    /// The exception that the change uses if it [breaks the glass](ChangeSet::break_glass).
+    exception: Exception,
     now_ms: u64,
     may_see: MaySee<'a>,
 }
@@ -282,7 +339,7 @@ fn commit(
     reader: &RowReader<'_>,
     set: &ChangeSet,
     by: &CommitContext<'_>,
-    waiting: Option<&WaitingChange>,
+    waiting: Option<(&DecodedRow, &WaitingChange)>,
 ) -> Result<PlannedCommit, Rejection> {
     set.check()?;
     set.check_level(reader.view().cluster().level(), false)?;
@@ -292,7 +349,7 @@ fn commit(
     let key_guards = secret::key_guards(reader.view(), set, waiting.is_some())?;
     let mut draft = Draft::over(reader);
     let now = stamp(by.author, by.now_ms, &set.id);
-    if let Some(waiting) = waiting {
+    if let Some((_, waiting)) = waiting {
         waiting::apply(&mut draft, waiting, SamePath::Conflicts, &now)?;
     } else {
         draft::apply_edits(&mut draft, &set.edits, &now)?;
@@ -304,47 +361,47 @@ fn commit(
         let all = blast.violations;
         return Err(ConfigRejection::Violations { all }.into());
     }
-    let objections = waiting.map(review::check).transpose()?.unwrap_or_default();
-    let restrictions = protection::restrictions(&draft, &blast, by.now_ms)?;
-    let mut bypassed = protection::check(&restrictions, by.author, by.approvals, set.break_glass)?;
-    bypassed.extend(objections);
+    let exception = set.break_glass.then_some(by.exception);
+    let claim = Claim { principal: by.principal, waiting, exception, now_ms: by.now_ms };
+    let passage = guard::decide(&draft, &blast, &claim)?;
     let items = changed_rows(&draft)?;
     let mut ops = row_ops(reader, &draft)?;
-    ops.extend(secret::value_ops(reader, &draft, set)?);
+    let (more_guards, more_ops) = match set.prepared() {
+        Some(write) => write.rest(),
+        None => (key_guards, secret::value_ops(reader, &draft, set)?),
+    };
+    ops.extend(more_ops);
     if waiting.is_some() {
         ops.push(delete(&Key::Waiting(set.id.clone())));
-    } else if reader.get(&Key::Waiting(set.id.clone()))?.is_some() {
+    } else if reader.get(&Key::Waiting(set.id.clone()))?.is_some()
+        // Otherwise reviewers would be shown the later change.
+        || uses::is_open(reader.view(), &set.id)?
+    {
         return Err(already_exists(&set.id).into());
     }
     if items.is_empty() && waiting.is_none() {
         // The configuration already has the requested state.
-        return Ok(PlannedCommit { txn: Txn::default(), effects: blast.effects });
+        return Ok(PlannedCommit { txn: Txn::default(), effects: blast.effects, exception: None });
     }
     let has_schedule =
         waiting.is_some() && reader.view().cluster().level() >= level::SCHEDULES_IN_HISTORY;
     let record = Record {
-        author: by.author.into(),
         applied_by: if by.applied_by == by.author { "".into() } else { by.applied_by.into() },
         reason: set.reason.clone(),
         ticket: set.ticket.clone(),
-        approvals: by.approvals.to_vec(),
-        bypassed,
-        items,
         owner: set.owner.clone(),
         not_before_ms: if has_schedule { set.not_before_ms } else { 0 },
+        ..Record::of(by.author, &passage, items)
     };
-    ops.push(put_record(&record, now));
-    if let Some(keep) = draft.state(&Key::Retention)? {
-        let expired = history::expired(reader, &keep, by.now_ms)?;
-        ops.extend(expired.iter().map(delete));
-    }
+    let exception = uses::put(reader.view(), &record, &passage, &now);
+    ops.extend(record::ops(&draft, &record, &passage, now)?);
     if blast.raw.bindings_changed {
         ops.push(Op::put(Space::ACCESS, raw_keys::marker(), set.id.as_str().to_owned().into()));
     }
     let mut txn = guarded_txn(reader, ops, &blast.raw.keys)?;
-    txn.compares.extend(key_guards);
+    txn.compares.extend(more_guards);
     segment::mark_used(&draft, by.now_ms, &mut txn)?;
-    Ok(PlannedCommit { txn, effects: blast.effects })
+    Ok(PlannedCommit { txn, effects: blast.effects, exception })
 }
 
 /// The operations that write the rows of a draft.
@@ -361,30 +418,6 @@ fn row_ops(reader: &RowReader<'_>, draft: &Draft<'_, '_>) -> Result<Vec<Op>, Rej
         }
     }
     Ok(ops)
-}
-
-/// The operation that adds a change to the history.
-fn put_record(record: &Record, now: WriteStamp) -> Op {
-    let key = Key::History { at_ms: now.at_ms, change: now.change.clone() };
-    let row = Row { state: record.encode(), stamps: vec![now], blame: vec![] };
-    put(&key, &row)
-}
-
-/// The rows whose state a draft changes, without reference rows.
-fn changed_rows(draft: &Draft<'_, '_>) -> Result<Vec<ChangedRow>, Rejection> {
-    let mut found = vec![];
-    for (bytes, held) in draft.changed() {
-        let key = Key::decode(bytes).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
-        if matches!(key, Key::Reference { .. }) {
-            continue;
-        }
-        let before = draft.stored().get(&key)?.map(|held| held.row.state.clone());
-        let after = held.map(|held| held.row.state.clone());
-        if before != after {
-            found.push(ChangedRow { key: bytes.clone(), before, after });
-        }
-    }
-    Ok(found)
 }
 
 fn not_yet(set: &ChangeSet, now_ms: u64) -> Rejection {
@@ -487,6 +520,7 @@ fn propose(
         bases,
         approvals: vec![],
         remarks,
+        seen: vec![],
     };
     let row = Row { state: waiting.encode(), stamps: vec![now], blame: vec![] };
     let mut txn = guarded_txn(reader, vec![put(&key, &row)], &[])?;
@@ -516,16 +550,24 @@ fn approve(
     let (held, mut waiting) = read_waiting_row(reader, change)?;
     let view = reader.view();
     let approver = check_approver(view, principal, &waiting.author, caller)?;
-    waiting.check_hash(hash)?;
+    let seen = approvals::seen_by(reader, &waiting, (principal, caller), hash, now_ms)?;
     // Somebody with the name of a deleted user can approve, too.
     let (valid, _) = standing::of_approvers(view, &held, &waiting, now_ms)?;
     waiting.approvals = valid;
+    let mut earlier = None;
     for approval in &waiting.approvals {
         // A person counts only once, even with different credentials.
         if person(view, &approval.approver)? == approver {
-            return Ok(Txn::default());
+            earlier = Some(approval.approver.clone());
         }
     }
+    if earlier.is_some() && seen.as_ref().is_none_or(|seen| waiting.seen.contains(seen)) {
+        return Ok(Txn::default());
+    }
+    waiting.approvals.retain(|approval| Some(&approval.approver) != earlier.as_ref());
+    let approvals = &waiting.approvals;
+    waiting.seen.retain(|seen| approvals.iter().any(|it| it.approver == seen.approver));
+    waiting.seen.extend(seen);
     waiting.approvals.push(Approval { approver: caller.into(), at_ms: now_ms });
     review::settle(view, &mut waiting, &approver)?;
     let mut stamps = vec![stamp(caller, now_ms, change)];

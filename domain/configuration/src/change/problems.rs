@@ -51,9 +51,8 @@ pub(crate) fn problems(
             }
         }));
     } else {
-        found.extend(
-            review::check(&waiting).err().map(|rejection| sentence(&rejection.to_string())),
-        );
+        let objection = waiting.objections().next().filter(|_| !waiting.set.break_glass);
+        found.extend(objection.map(|it| sentence(&review::declined(&waiting, it).to_string())));
         let conflicts = waiting::conflicts(&reader, &waiting)?;
         if is_visible {
             found.extend(conflicts.iter().map(|conflict| sentence(conflict)));

@@ -1,23 +1,20 @@
 //! Protection of environments: approvals and freeze windows.
 //!
-//! A change affects an environment if it edits the environment's row or layers, or if any effective document in it
-//! changes, wherever the edit was made: a new default that is visible in `prod` is a change of `prod`. A new schema for
-//! existing documents and a new version of a secret count as well. An error budget that is used up has the same effect
-//! for one application ([`budget`]). The protection before the change applies, including
-//! that of all parents: an environment cannot be less protected than those it inherits from.
+//! A write has the restrictions of all environments that it [reaches](Blast::reached), wherever the edit was made: a new default that
+//! is visible in `prod` is a change of `prod`. An error budget that is used up has the same effect for one application ([`budget`]).
+//! The protection before the change applies, including that of all parents before and after it: an environment cannot be less
+//! protected than those it inherits from. [`crate::change::guard`] decides with these restrictions.
 
 use std::collections::BTreeSet;
 
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 
-use crate::change::Approval;
-use crate::change::blast::{Blast, edited_environments};
+use crate::change::blast::Blast;
 use crate::change::budget::{self, BudgetRestriction, Restriction};
 use crate::key::{Key, RowKind};
 use crate::name::Environment;
-use crate::reader::{Draft, Rows};
-use crate::rejection::ConfigRejection;
+use crate::reader::{Draft, RowReader, Rows, state};
 use crate::row::{EnvironmentState, FreezeState};
 
 /// The required approvals and the open freeze windows of a change.
@@ -46,19 +43,14 @@ pub fn restrictions(
     blast: &Blast,
     now_ms: u64,
 ) -> Result<Restrictions, Rejection> {
-    let mut affected: BTreeSet<Option<Environment>> =
-        edited_environments(draft)?.into_iter().map(Some).collect();
-    affected.extend(blast.effects.iter().map(|effect| effect.target.environment.clone()));
-    affected.extend(blast.with_other_schemas.iter().cloned().map(Some));
-    affected.extend(blast.with_other_secrets.iter().cloned());
     let mut found = Restrictions::default();
-    for environment in affected.iter().flatten() {
+    for environment in blast.reached.iter().flatten().filter(|name| !blast.copies.contains(name)) {
         let needed = required_approvals(draft, environment)?;
         if needed > 0 {
             found.approvals.push((environment.clone(), needed));
         }
     }
-    found.freezes = open_freezes(draft, &affected, now_ms)?;
+    found.freezes = open_freezes(draft, &blast.reached, now_ms)?;
     for (environment, used_up) in budget::of_effects(draft.stored().view(), &blast.effects)? {
         match used_up.restriction {
             Restriction::Freeze => {
@@ -75,6 +67,41 @@ pub fn restrictions(
         }
     }
     Ok(found)
+}
+
+impl Restrictions {
+    /// Those that apply to one of the reached environments.
+    pub fn of(
+        &self,
+        draft: &Draft<'_, '_>,
+        environment: &Environment,
+        now_ms: u64,
+    ) -> Result<Self, Rejection> {
+        let approvals = self.approvals.iter().filter(|(name, _)| name == environment);
+        // A window names only one of its environments; an error budget is no window.
+        let named = self.freezes.iter().filter(|freeze| freeze.environment == environment.as_str());
+        let mut freezes: Vec<Freeze> = named.cloned().collect();
+        if freezes.is_empty() && !self.freezes.is_empty() {
+            freezes = open_freezes(draft, &BTreeSet::from([Some(environment.clone())]), now_ms)?;
+        }
+        Ok(Self { approvals: approvals.cloned().collect(), freezes })
+    }
+}
+
+/// Whether any environment demands approvals, or any freeze window is open. Most tenants have neither.
+pub(super) fn has_restrictions(reader: &RowReader<'_>, now_ms: u64) -> Result<bool, Rejection> {
+    for (_, held) in reader.peek(&RowKind::Environment.prefix(), true)? {
+        if held.state::<EnvironmentState>()?.approvals > 0 {
+            return Ok(true);
+        }
+    }
+    for (_, held) in reader.peek(&RowKind::Freeze.prefix(), true)? {
+        let window: FreezeState = held.state()?;
+        if (window.from_ms..window.until_ms).contains(&now_ms) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 impl Freeze {
@@ -119,7 +146,7 @@ pub fn open_freezes(
             let is_inside = match (&window.environment, environment) {
                 (None, _) => true,
                 (Some(frozen), Some(environment)) => {
-                    ancestors(draft, environment)?.iter().any(|(name, _)| name == frozen)
+                    lineage(draft, environment)?.iter().any(|(name, _)| name == frozen)
                 }
                 (Some(_), None) => false,
             };
@@ -143,113 +170,43 @@ pub fn open_freezes(
     Ok(found)
 }
 
-/// An environment and its ancestors, before the change.
-fn ancestors(
+/// An environment and its ancestors before and after the change, nearest first, each with the approvals that it demands before it.
+pub(super) fn lineage(
     draft: &Draft<'_, '_>,
     environment: &Environment,
-) -> Result<Vec<(Environment, EnvironmentState)>, Rejection> {
-    let mut found = vec![];
-    let mut next = Some(environment.clone());
-    while let Some(name) = next {
+) -> Result<Vec<(Environment, u32)>, Rejection> {
+    let mut found: Vec<(Environment, u32)> = vec![];
+    for rows in [draft.stored() as &dyn Rows, draft] {
+        let mut next = Some(environment.clone());
         // The depth was checked when the environments were written.
-        if found.len() >= limits::ENVIRONMENT_DEPTH_MAX {
-            break;
+        for _ in 0..limits::ENVIRONMENT_DEPTH_MAX {
+            let Some(name) = next else { break };
+            let key = Key::Environment(name.clone());
+            next = state::<EnvironmentState>(rows.get(&key)?.as_ref())?.and_then(|it| it.parent);
+            if found.iter().all(|(known, _)| *known != name) {
+                let before: Option<EnvironmentState> = draft.stored().state(&key)?;
+                found.push((name, before.map_or(0, |state| state.approvals)));
+            }
         }
-        let key = Key::Environment(name.clone());
-        let Some(state) = draft.stored().state::<EnvironmentState>(&key)? else {
-            break;
-        };
-        let parent = state.parent.clone();
-        found.push((name, state));
-        next = parent;
     }
     Ok(found)
 }
 
 fn required_approvals(draft: &Draft<'_, '_>, environment: &Environment) -> Result<u32, Rejection> {
-    let all = ancestors(draft, environment)?;
-    Ok(all.iter().map(|(_, state)| state.approvals).max().unwrap_or(0))
+    Ok(lineage(draft, environment)?.iter().map(|(_, approvals)| *approvals).max().unwrap_or(0))
 }
 
-/// Checks approvals and freeze windows. Approvals by the author do not count. With `break_glass`, it returns
-/// descriptions of the bypassed checks instead of an error.
-pub fn check(
-    restrictions: &Restrictions,
-    author: &str,
-    approvals: &[Approval],
-    break_glass: bool,
-) -> Result<Vec<Box<str>>, ConfigRejection> {
-    let others: BTreeSet<&str> = approvals.iter().map(|approval| &*approval.approver).collect();
-    let approvals = others.iter().filter(|approver| **approver != author).count() as u32;
-    let mut bypassed: Vec<Box<str>> = vec![];
-    for (environment, needed) in &restrictions.approvals {
-        if approvals >= *needed {
-            continue;
+/// The environments that demand approvals, themselves or by a parent.
+pub(super) fn protected_environments(
+    draft: &Draft<'_, '_>,
+) -> Result<BTreeSet<Environment>, Rejection> {
+    let mut found = BTreeSet::new();
+    for (key, _) in draft.stored().scan(&RowKind::Environment.prefix())? {
+        if let Key::Environment(name) = key
+            && required_approvals(draft, &name)? > 0
+        {
+            found.insert(name);
         }
-        if !break_glass {
-            return Err(ConfigRejection::ApprovalNeeded {
-                environment: environment.to_string(),
-                needed: *needed,
-                have: approvals,
-            });
-        }
-        bypassed.push(
-            format!("{approvals} of {needed} approvals for environment {environment}").into(),
-        );
     }
-    for freeze in &restrictions.freezes {
-        if !break_glass {
-            return Err(ConfigRejection::Frozen {
-                environment: freeze.environment.clone(),
-                window: freeze.window.clone(),
-                seconds: freeze.seconds,
-                reason: freeze.reason.to_string(),
-            });
-        }
-        bypassed.push(format!("freeze window {}", freeze.window).into());
-    }
-    Ok(bypassed)
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-
-    use super::*;
-
-    fn by(names: &[&str]) -> Vec<Approval> {
-        let of = |name: &&str| Approval { approver: (*name).into(), at_ms: 1 };
-        names.iter().map(of).collect()
-    }
-
-    #[test]
-    fn each_person_except_the_author_can_approve_once() {
-        let restrictions = Restrictions {
-            approvals: vec![(Environment::new("prod").unwrap(), 2)],
-            freezes: vec![],
-        };
-        assert!(check(&restrictions, "ann", &by(&["bob", "bob", "ann"]), false).is_err());
-        assert_eq!(check(&restrictions, "ann", &by(&["bob", "eve"]), false), Ok(vec![]));
-        let broken = check(&restrictions, "ann", &by(&["bob"]), true).unwrap();
-        assert_eq!(&*broken[0], "1 of 2 approvals for environment prod");
-        assert_eq!(check(&Restrictions::default(), "ann", &[], false), Ok(vec![]));
-    }
-
-    #[test]
-    fn a_freeze_applies_despite_approvals() {
-        let restrictions = Restrictions {
-            approvals: vec![],
-            freezes: vec![Freeze {
-                window: "holidays".into(),
-                environment: "prod".into(),
-                seconds: 5,
-                reason: "".into(),
-            }],
-        };
-        assert!(matches!(
-            check(&restrictions, "ann", &by(&["bob"]), false),
-            Err(ConfigRejection::Frozen { .. })
-        ));
-        assert_eq!(check(&restrictions, "ann", &[], true).unwrap().len(), 1);
-    }
+    Ok(found)
 }

@@ -51,6 +51,10 @@ pub(super) fn revert(
         before.insert(key.clone(), item.before);
         after.insert(key, item.after);
     }
+    if before.keys().any(|key| matches!(key, Key::Setting { .. })) {
+        let state = "no change of configuration: undo it with the command that made it";
+        return Err(ConfigRejection::ChangeState { id: change.to_string(), state }.into());
+    }
     let is_value = |key: &Key| matches!(key, Key::Content(_) | Key::Secret(_));
     let has_values = before.keys().any(is_value);
     for (key, state) in &before {
@@ -157,7 +161,16 @@ pub(super) fn restore(
     }
     for (key, state) in &before {
         let is_selected = match (key, application) {
-            (Key::Freeze(_) | Key::Retention | Key::Label(_) | Key::Secret(_), _) => false,
+            (
+                Key::Freeze(_)
+                | Key::Retention
+                | Key::Label(_)
+                | Key::Secret(_)
+                | Key::Detection(_)
+                | Key::Exchange
+                | Key::Setting { .. },
+                _,
+            ) => false,
             (Key::Content(_), None) => true,
             (Key::Content(layer), Some(name)) => layer.application.as_ref() == Some(name),
             (_, None) => scope == Scope::Settings,

@@ -10,6 +10,7 @@
 
 use meridian_access::decide::is_allowed;
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
@@ -19,6 +20,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_core::{encoding, level, limits};
 
+use crate::change::guard::approvals;
 use crate::change::plan::{author, check_approver, person, read_waiting_row};
 use crate::change::{WaitingChange, permissions};
 use crate::key::Key;
@@ -54,26 +56,6 @@ encoding! {
     enum Verdict { 0 => Comment, 1 => Declined, 2 => Settled }
 }
 
-/// Earlier versions cannot read this field, so it is omitted if it is empty.
-pub(super) mod remarks {
-    use meridian_core::codec::{Encoding as _, Reader, Writer};
-
-    use super::Remark;
-
-    pub fn write(remarks: &[Remark], row: &mut Writer) {
-        if !remarks.is_empty() {
-            row.list(remarks, |row, remark| remark.write(row));
-        }
-    }
-
-    pub fn read(row: &mut Reader<'_>) -> Option<Vec<Remark>> {
-        if row.is_at_end() {
-            return Some(vec![]);
-        }
-        row.list(Remark::read).filter(|remarks| !remarks.is_empty())
-    }
-}
-
 /// Adds a remark to a waiting change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddRemark {
@@ -101,6 +83,10 @@ impl FeatureWrite for AddRemark {
         Ok(approving)
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         view.cluster().require_level(level::VERSION_0_1_1)?;
@@ -109,7 +95,7 @@ impl FeatureWrite for AddRemark {
         let caller = author(call)?;
         if let Some(hash) = &self.declined {
             let reviewer = check_approver(view, call.principal, &waiting.author, &caller)?;
-            waiting.check_hash(hash)?;
+            approvals::seen_by(&reader, &waiting, (call.principal, &caller), hash, call.now_ms)?;
             let mut valid = vec![];
             for approval in waiting.approvals {
                 if person(view, &approval.approver)? != reviewer {
@@ -192,18 +178,10 @@ pub(super) fn of_earlier_proposal(mut remarks: Vec<Remark>) -> Vec<Remark> {
     remarks
 }
 
-/// Rejects a declined change. An emergency change bypasses the objections: returns their descriptions for the history.
-pub(super) fn check(waiting: &WaitingChange) -> Result<Vec<Box<str>>, ConfigRejection> {
-    let mut bypassed = vec![];
-    for remark in waiting.objections() {
-        let (who, text) = (remark.author.to_string(), remark.text.to_string());
-        if !waiting.set.break_glass {
-            let id = waiting.set.id.to_string();
-            return Err(ConfigRejection::Declined { id, who, text });
-        }
-        bypassed.push(format!("declined by {who}: {text}").into());
-    }
-    Ok(bypassed)
+/// The rejection of a change because of an objection.
+pub(super) fn declined(waiting: &WaitingChange, objection: &Remark) -> ConfigRejection {
+    let (who, text) = (objection.author.to_string(), objection.text.to_string());
+    ConfigRejection::Declined { id: waiting.set.id.to_string(), who, text }
 }
 
 impl WaitingChange {

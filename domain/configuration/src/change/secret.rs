@@ -10,7 +10,7 @@
 //! when the change is committed ([`value_ops`]). Reverting a change moves the label CURRENT back, because the earlier versions
 //! are still stored.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use meridian_core::rejection::Rejection;
@@ -27,12 +27,10 @@ use crate::change::draft::{self, conflict};
 use crate::change::set::ChangeSet;
 use crate::change::set::secret::SecretEdit;
 use crate::key::{Key, RowKind};
-use crate::name::{Environment, SecretName};
+use crate::name::SecretName;
 use crate::reader::{Draft, RowReader, Rows as _, state};
 use crate::rejection::ConfigRejection;
-use crate::resolve::Resolver;
 use crate::row::{RowState, WriteStamp};
-use crate::secret::resolve::{Candidate, candidates, nearest};
 use crate::secret::{SecretRejection, rows};
 
 /// Adds a new version to the draft and makes it CURRENT.
@@ -187,54 +185,4 @@ pub fn keys_in_use(view: &dyn View) -> Result<Vec<KeyNumber>, Rejection> {
         found.extend(sealed.map(|value| value.key));
     }
     Ok(found)
-}
-
-/// For each changed secret, the environments to which another version applies; `None` is for readers without an environment.
-///
-/// Programs can read a secret directly, so a change affects these environments even if no document refers to it.
-pub(super) fn affected_environments(
-    draft: &Draft<'_, '_>,
-    (before, after): (&Resolver<'_>, &Resolver<'_>),
-    names: BTreeSet<SecretName>,
-) -> Result<BTreeMap<SecretName, BTreeSet<Option<Environment>>>, Rejection> {
-    let mut environments = BTreeSet::from([None]);
-    for resolver in [before, after] {
-        let all = resolver.environments()?.into_iter();
-        environments.extend(all.map(|(name, _)| Some(name)));
-    }
-    let mut places = vec![];
-    for environment in environments {
-        let old = lineage(before, environment.as_ref())?;
-        let new = lineage(after, environment.as_ref())?;
-        places.push((environment, old, new));
-    }
-    let mut found = BTreeMap::new();
-    for name in names {
-        let old = candidates(draft.stored(), &name)?;
-        let new = candidates(draft, &name)?;
-        let affected = places.iter().filter(|(_, before, after)| {
-            applied(&old, before.as_deref()) != applied(&new, after.as_deref())
-        });
-        let affected = affected.map(|(environment, ..)| environment.clone());
-        found.insert(name, affected.collect());
-    }
-    Ok(found)
-}
-
-/// The version that applies to an environment with this lineage.
-fn applied(candidates: &[Candidate], lineage: Option<&[Environment]>) -> Option<VersionId> {
-    let (_, versions, _) = nearest(candidates, lineage?)?;
-    let current = versions.find(Selector::Label(Label::Current));
-    current.ok().map(|version| version.id)
-}
-
-/// The environments from which secrets are inherited. `None` if the environment does not exist.
-fn lineage(
-    resolver: &Resolver<'_>,
-    environment: Option<&Environment>,
-) -> Result<Option<Vec<Environment>>, Rejection> {
-    match resolver.lineage(environment) {
-        Err(rejection) if ConfigRejection::is_missing(&rejection, "environment") => Ok(None),
-        found => found.map(Some),
-    }
 }

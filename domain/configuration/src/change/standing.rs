@@ -141,6 +141,17 @@ pub fn of_applicant(
     of_person(view, actor, since, &|rights| permissions.is_allowed(rights), now_ms)
 }
 
+/// Whether somebody who has proposed or approved a waiting change still counts, and has certain permissions.
+pub(super) fn has_rights(
+    view: &dyn View,
+    held: &DecodedRow,
+    actor: &str,
+    permits: Permits<'_>,
+    now_ms: u64,
+) -> Result<bool, Rejection> {
+    Ok(of_person(view, actor, acted_at(held, actor), permits, now_ms)?.is_none())
+}
+
 /// Whether permissions are enough for what a person has begun.
 type Permits<'p> = &'p dyn Fn(&CompiledRights) -> bool;
 

@@ -35,7 +35,7 @@ pub(super) fn apply(
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
     let moved = MovedRows::of(draft.stored(), waiting)?;
-    if moved.rows.is_empty() {
+    if moved.rows.is_empty() || waiting.set.prepared().is_some() {
         return apply_edits(draft, &waiting.set.edits, now);
     }
     let repetition = Repetition::of(draft.stored(), &moved, waiting, now)?;
@@ -93,6 +93,9 @@ pub(crate) fn conflicts(
     reader: &RowReader<'_>,
     waiting: &WaitingChange,
 ) -> Result<Vec<String>, Rejection> {
+    if let Some(write) = waiting.set.prepared() {
+        return Ok(write.check(reader.view()).err().iter().map(ToString::to_string).collect());
+    }
     let moved = MovedRows::of(reader, waiting)?;
     if moved.rows.is_empty() {
         return Ok(vec![]);

@@ -1,6 +1,7 @@
 //! Changes of experiments by users, and by the leader if a guardrail is violated.
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_configuration::name::ChangeId;
 use meridian_core::level;
@@ -196,6 +197,10 @@ impl FeatureWrite for ChangeExperiment {
         Ok(required)
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         match &self.operation {
             Operation::Create(definition) => self.create(call, definition),
@@ -210,6 +215,10 @@ impl FeatureWrite for ChangeExperiment {
 impl FeatureWrite for HaltExperiment {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
@@ -28,6 +29,10 @@ pub struct CountEvents {
 impl FeatureWrite for CountEvents {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Write))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -8,6 +8,7 @@
 //! ```
 
 use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::plan::{
     self, author, check_approver, commit_for, propose_for, read_waiting,
@@ -353,6 +354,10 @@ impl FeatureWrite for StartRun {
         Ok(required)
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         view.cluster().require_level(level::INCIDENTS)?;
@@ -444,6 +449,10 @@ impl FeatureWrite for ConfirmStep {
         Ok(run_permission(view, caller, self.run))
     }
 
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         check_note(&self.note)?;
         let stored = existing(call.view, self.run)?;
@@ -457,6 +466,10 @@ impl FeatureWrite for ConfirmStep {
 impl FeatureWrite for StopRun {
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(run_permission(view, caller, self.run))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -522,6 +535,10 @@ impl AdvanceRun {
 impl FeatureWrite for AdvanceRun {
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Apply))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Change
     }
 
     fn is_allowed_for_system(&self) -> bool {

@@ -7,6 +7,7 @@ mod certificates;
 pub mod configuration;
 pub mod credentials;
 mod etcdctl;
+mod guard;
 pub mod jwt;
 mod logins;
 mod methods;

@@ -497,6 +497,8 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
     ("meridian.v1.ChangeService/Comment", AllowedCallers::Permitted, r#"{"id":"none","text":"x"}"#),
     ("meridian.v1.ChangeService/Apply", AllowedCallers::Permitted, r#"{"id":"none"}"#),
     ("meridian.v1.ChangeService/Withdraw", AllowedCallers::Permitted, r#"{"id":"none"}"#),
+    ("meridian.v1.ChangeService/Exceptions", AllowedCallers::Permitted, "{}"),
+    ("meridian.v1.ChangeService/Review", AllowedCallers::Permitted, r#"{"id":"none"}"#),
     ("meridian.v1.ChangeService/Waiting", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.ChangeService/WaitingPlans", AllowedCallers::Permitted, r#"{"plans":20}"#),
     ("meridian.v1.ChangeService/History", AllowedCallers::Permitted, "{}"),

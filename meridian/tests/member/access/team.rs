@@ -4,7 +4,7 @@ use super::configuration::{run, run_all};
 use super::{SecuredMember, user, with};
 
 /// Adds a user with some roles, and returns their session.
-async fn join(secured: &SecuredMember, name: &str, assignments: &[&str]) -> String {
+pub(super) async fn join(secured: &SecuredMember, name: &str, assignments: &[&str]) -> String {
     secured.auth().await.user_add(with(&secured.root, user(name))).await.unwrap();
     for assignment in assignments {
         run_all(secured, &[&format!("access bind add {name} {assignment}")]).await;
@@ -13,7 +13,7 @@ async fn join(secured: &SecuredMember, name: &str, assignments: &[&str]) -> Stri
 }
 
 /// Runs commands, each with the session of its user and a part of its output. The first word is `ok` or `no`.
-async fn expect(secured: &SecuredMember, steps: &[(&str, &str, &str)]) {
+pub(super) async fn expect(secured: &SecuredMember, steps: &[(&str, &str, &str)]) {
     for (session, line, expected) in steps {
         let (succeeded, output) = run(secured, session, line).await;
         let (result, text) = expected.split_once(' ').unwrap_or((expected, ""));
@@ -22,7 +22,7 @@ async fn expect(secured: &SecuredMember, steps: &[(&str, &str, &str)]) {
     }
 }
 
-async fn start() -> SecuredMember {
+pub(super) async fn start() -> SecuredMember {
     let secured = SecuredMember::start().await;
     let furnish = [
         "env create prod",

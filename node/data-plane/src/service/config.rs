@@ -376,7 +376,10 @@ impl ConfigService for Configuration {
         request: Request<ListEnvironmentsRequest>,
     ) -> Answer<ListEnvironmentsResponse> {
         let all = self.lock_queue.pipeline.read_for(&request, query::Environments).await?;
+        let refusals = self.lock_queue.pipeline.read_for(&request, query::Refusals).await?;
+        let refused = |name| refusals.get(name).into_iter().flat_map(|state| &state.exceptions);
         let each = all.iter().map(|(name, state, stamp)| ListedEnvironment {
+            refused_exceptions: refused(name).map(|exception| exception.name().into()).collect(),
             name: name.to_string(),
             state: Some(change::write_environment(state)),
             revision: stamp.revision,

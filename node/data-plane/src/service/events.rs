@@ -67,10 +67,12 @@ const SOURCES: &[(Space, &str, Topic)] = &[
     (Space::CONFIG, "e", Topic::Config),
     (Space::CONFIG, "f", Topic::Config),
     (Space::CONFIG, "m", Topic::Config),
+    (Space::CONFIG, "n", Topic::Config),
     (Space::CONFIG, "s", Topic::Config),
     (Space::CONFIG, "h", Topic::Changes),
     (Space::CONFIG, "o", Topic::Changes),
     (Space::CONFIG, "p", Topic::Changes),
+    (Space::CONFIG, "u", Topic::Changes),
 ];
 
 const TOPICS: [Topic; 7] = [

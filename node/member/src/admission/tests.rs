@@ -23,6 +23,8 @@ fn ctx() -> RequestContext {
         reason: Box::default(),
         ticket: Box::default(),
         claimed_name: "".into(),
+        propose: None,
+        break_glass: false,
         fixed_ms: None,
     }
 }

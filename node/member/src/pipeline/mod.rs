@@ -222,6 +222,8 @@ impl Pipeline {
             reason: "".into(),
             ticket: "".into(),
             claimed_name: "".into(),
+            propose: None,
+            break_glass: false,
             fixed_ms: None,
         }
     }

@@ -34,6 +34,9 @@ encoding! {
         16 => Revert { change; scope: Scope::Settings },
         17 => Restore { to, application; scope: Scope::Settings },
         18 => SetSecret(edit),
+        19 => RefuseExceptions { environment, state as sized },
+        20 => AllowExchange { tenant },
+        21 => Prepared(write),
     }
     enum When { 0 => Now, 1 => Revision(revision), 2 => Time(at_ms), 3 => Label(name) }
 }

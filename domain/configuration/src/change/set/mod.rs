@@ -10,13 +10,16 @@ use meridian_core::revision::Revision;
 use meridian_core::{level, limits};
 use sha2::{Digest, Sha256};
 
+use crate::change::guard::prepared::PreparedWrite;
 use crate::change::history;
 use crate::layer::Layer;
 use crate::name::{Application, ChangeId, Environment, FreezeName, RevisionLabel};
 use crate::pointer::Pointer;
 use crate::reader::Rows;
 use crate::rejection::ConfigRejection;
-use crate::row::{ApplicationState, EnvironmentState, FreezeState, RetentionState, RowState};
+use crate::row::{
+    ApplicationState, EnvironmentState, FreezeState, RefusalState, RetentionState, RowState,
+};
 use crate::time::When;
 use crate::value::Value;
 
@@ -84,6 +87,12 @@ pub enum Edit {
     Schema(SchemaEdit),
     /// Stores a new version of a secret. Documents of the same change can refer to it, in any order.
     SetSecret(SecretEdit),
+    /// Replaces the exceptions that an environment refuses.
+    RefuseExceptions { environment: Environment, state: RefusalState },
+    /// Agrees for some time to an exchange of the configuration with that of another tenant.
+    AllowExchange { tenant: Box<str> },
+    /// A direct write. Only the guard creates this edit, as the only one of a waiting change.
+    Prepared(PreparedWrite),
 }
 
 /// What a revert or a restore includes.
@@ -127,7 +136,10 @@ impl Edit {
             | Self::Schema(
                 SchemaEdit::Put { .. } | SchemaEdit::Bind { .. } | SchemaEdit::BindKeys { .. },
             )
-            | Self::SetSecret(_) => false,
+            | Self::SetSecret(_)
+            | Self::RefuseExceptions { .. }
+            | Self::AllowExchange { .. }
+            | Self::Prepared(_) => false,
         }
     }
 
@@ -148,6 +160,9 @@ impl Edit {
                 level::CONFIGURATION
             }
             Self::SetSecret(_) => level::SECRETS,
+            Self::RefuseExceptions { .. } | Self::AllowExchange { .. } | Self::Prepared(_) => {
+                level::GUARD_RECORDS
+            }
             _ => level::FIRST,
         }
     }
@@ -190,6 +205,14 @@ impl ChangeSet {
             Edit::SetSecret(edit) => Some(edit),
             _ => None,
         })
+    }
+
+    /// The direct write that waits as this change, if it is one.
+    pub fn prepared(&self) -> Option<&PreparedWrite> {
+        match self.edits.as_slice() {
+            [Edit::Prepared(write)] => Some(write),
+            _ => None,
+        }
     }
 
     /// Whether the change gets another hash when it begins to wait: secrets are sealed, and points in time become revisions.

@@ -37,7 +37,8 @@ const FETCH_MODE: &str = "sec-fetch-mode";
 const ALLOWED_METHODS: HeaderValue = HeaderValue::from_static("POST, GET, OPTIONS, PUT, DELETE");
 const ALLOWED_HEADERS: HeaderValue = HeaderValue::from_static(
     "accept, content-type, authorization, x-api-key, if-match, if-none-match, last-event-id, meridian-tenant, \
-     meridian-request-id, meridian-reason, meridian-ticket, flagd-selector, connect-protocol-version, connect-timeout-ms",
+     meridian-request-id, meridian-reason, meridian-ticket, meridian-propose, meridian-break-glass, flagd-selector, \
+     connect-protocol-version, connect-timeout-ms",
 );
 /// Headers of responses that pages of other origins may read.
 const EXPOSED_HEADERS: HeaderValue = HeaderValue::from_static("etag, retry-after");

@@ -209,6 +209,13 @@ pub const ROUTES: &[Route] = &[
     Route::post("/v1/changes/{change}/revert", COMMIT)
         .path(&[("change", "change.edits.0.revert")])
         .query(&[&[("reason", "change.reason"), ("ticket", "change.ticket")]]),
+    Route::get("/v1/changes/{change}/effect", ("ChangeService", "Plan"))
+        .path(&[("change", "applied")]),
+    Route::get("/v1/exceptions", ("ChangeService", "Exceptions"))
+        .query(&[&[("limit", "limit"), ("before", "before_revision")]]),
+    Route::post("/v1/exceptions/{change}/review", ("ChangeService", "Review"))
+        .path(&[("change", "id")])
+        .body(Body::Message("")),
     Route::post("/v1/plan", ("ChangeService", "Plan")).body(Body::Message("set")),
     Route::get("/v1/waiting", ("ChangeService", "WaitingPlans")).query(&[&[("plans", "plans")]]),
     Route::post("/v1/waiting", ("ChangeService", "Propose")).body(Body::Message("change")),

@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use meridian_core::key::{KeyRange, Space};
-use meridian_core::kv::{KeyValue, LeaseId, Range, RangeReply};
-use meridian_core::rejection::Rejection;
-use meridian_core::revision::Revision;
-use meridian_core::tenant::{TenantRecord, Usage};
-use meridian_core::txn::Op;
-use meridian_core::view::{ClusterView, LeaseView, View};
+
+use crate::key::{KeyRange, Space};
+use crate::kv::{KeyValue, LeaseId, Range, RangeReply};
+use crate::rejection::Rejection;
+use crate::revision::Revision;
+use crate::tenant::{TenantRecord, Usage};
+use crate::txn::Op;
+use crate::view::{ClusterView, LeaseView, View};
 
 /// A view with planned operations. It answers reads of the present state in key order.
-pub(crate) struct After<'v> {
+pub struct After<'v> {
     view: &'v dyn View,
     /// Written values by space and key.
     rows: BTreeMap<(u8, Bytes), Bytes>,
@@ -20,7 +21,7 @@ pub(crate) struct After<'v> {
 }
 
 impl<'v> After<'v> {
-    pub(crate) fn new(view: &'v dyn View, ops: &[Op]) -> Self {
+    pub fn new(view: &'v dyn View, ops: &[Op]) -> Self {
         let mut after = Self { view, rows: BTreeMap::new(), deleted: vec![] };
         for op in ops {
             match op {
@@ -45,13 +46,13 @@ impl<'v> After<'v> {
     }
 
     /// The keys of a space that the transaction writes.
-    pub(crate) fn written(&self, space: Space) -> impl Iterator<Item = &Bytes> {
+    pub fn written(&self, space: Space) -> impl Iterator<Item = &Bytes> {
         let rows = self.rows.keys().filter(move |(other, _)| *other == space.0);
         rows.map(|(_, key)| key)
     }
 
     /// Whether the transaction deletes something of a space.
-    pub(crate) fn deletes(&self, space: Space) -> bool {
+    pub fn deletes(&self, space: Space) -> bool {
         self.deleted.iter().any(|(other, _)| *other == space)
     }
 
@@ -86,8 +87,9 @@ impl View for After<'_> {
         if self.written(space).next().is_none() && !self.deletes(space) {
             return self.view.range(range);
         }
-        let own = self.rows.iter();
-        let own = own.filter(|((other, key), _)| *other == space.0 && range.range.contains(key));
+        let own = self.rows.range((space.0, range.range.start.clone())..);
+        let own =
+            own.take_while(|((other, key), _)| *other == space.0 && range.range.contains(key));
         // Rows that the transaction hides must not count for the limit.
         let all = Range { limit: 0, count_only: false, ..range.clone() };
         let mut rows: BTreeMap<Bytes, KeyValue> = BTreeMap::new();

@@ -1,0 +1,85 @@
+//! `meridian change exceptions` and `change review`: what has changed protected environments without their approvals.
+
+use meridian_client::Client;
+use meridian_client::config::api;
+use serde_json::json;
+
+use crate::config::time;
+use crate::failure::Failure;
+use crate::out::{Out, OutputFormat, plain};
+
+/// All uses of exceptions that nobody has reviewed, newest first.
+async fn open(client: &Client) -> Result<Vec<api::OpenException>, Failure> {
+    let (mut found, mut before_revision) = (vec![], 0);
+    loop {
+        let request = api::ListExceptionsRequest { limit: u32::MAX, before_revision };
+        let page = client.change_exceptions(request).await?;
+        found.extend(page.exceptions);
+        if page.next == 0 {
+            return Ok(found);
+        }
+        before_revision = page.next;
+    }
+}
+
+pub(crate) async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
+    let all = open(client).await?;
+    match out.format_or(OutputFormat::Table) {
+        OutputFormat::Json => {
+            let each = all.iter().map(|one| {
+                json!({"id": one.id, "exception": one.exception, "author": one.author, "at": time(one.unix_ms),
+                    "revision": one.revision, "reason": one.reason, "environments": one.environments,
+                    "bypassed": one.bypassed, "may_review": one.may_review})
+            });
+            out.json(&json!({"exceptions": each.collect::<Vec<_>>()}))?;
+        }
+        OutputFormat::Simple => all.iter().try_for_each(|one| out.line(&one.id))?,
+        OutputFormat::Table => {
+            let rows = all.into_iter().map(|one| {
+                let (at, environments) = (time(one.unix_ms), one.environments.join(", "));
+                vec![
+                    one.id,
+                    one.exception,
+                    environments,
+                    plain(&one.author),
+                    at,
+                    plain(&one.reason),
+                ]
+            });
+            let header = ["CHANGE", "EXCEPTION", "ENVIRONMENTS", "AUTHOR", "TIME", "REASON"];
+            out.table(&header, rows.collect())?;
+        }
+    }
+    Ok(())
+}
+
+/// Reviews changes by name, and all uses of the exception `all` that the caller may review.
+pub(crate) async fn review(
+    client: &Client,
+    out: &mut Out,
+    (ids, all): (&[String], Option<&String>),
+    text: &str,
+) -> Result<(), Failure> {
+    let mut ids = ids.to_vec();
+    if let Some(exception) = all {
+        let open = open(client).await?.into_iter();
+        ids.extend(
+            open.filter(|one| one.may_review && one.exception == *exception).map(|one| one.id),
+        );
+    }
+    let is_json = out.format_or(OutputFormat::Simple) == OutputFormat::Json;
+    for id in &ids {
+        client
+            .change_review(api::ReviewExceptionRequest { id: id.clone(), text: text.into() })
+            .await?;
+        if !is_json {
+            out.line(format!("change {id} is reviewed"))?;
+        }
+    }
+    if is_json {
+        out.json(&json!({"reviewed": ids}))?;
+    } else if ids.is_empty() {
+        out.line("there is nothing of this kind that you may review")?;
+    }
+    Ok(())
+}

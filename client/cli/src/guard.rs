@@ -1,0 +1,76 @@
+//! The options with which commands for secrets and rotations pass approvals and freeze windows.
+
+use clap::Args;
+use meridian_client::config::api;
+use meridian_client::{Client, GuardOptions};
+use serde_json::json;
+
+use crate::config::plan;
+use crate::failure::Failure;
+use crate::out::{Out, OutputFormat};
+
+#[derive(Clone, Debug, Default, Args)]
+pub(crate) struct DirectOptions {
+    /// Reason; recorded on the audit trail, and in the history if a protected environment changes
+    #[arg(long, short = 'm', value_name = "TEXT", default_value = "", hide_default_value = true)]
+    reason: String,
+    /// Ticket; recorded like the reason
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    ticket: String,
+    /// Bypass approvals and freeze windows; requires --reason and is recorded
+    #[arg(long)]
+    break_glass: bool,
+    /// Create a change that waits for approval instead; without a name, one is generated
+    #[arg(long, value_name = "CHANGE", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "", value_parser = change_name)]
+    propose: Option<String>,
+}
+
+fn change_name(given: &str) -> Result<String, String> {
+    Ok(match given {
+        "" => format!("c-{:012x}", rand::random::<u64>() >> 16),
+        name => name.to_owned(),
+    })
+}
+
+impl DirectOptions {
+    /// The client for the write.
+    pub(crate) fn client(&self, client: &Client) -> Client {
+        let mut options = GuardOptions::default();
+        options.reason.clone_from(&self.reason);
+        options.ticket.clone_from(&self.ticket);
+        options.propose.clone_from(&self.propose);
+        options.break_glass = self.break_glass;
+        client.with_guard(options)
+    }
+
+    /// Whether the write only becomes a waiting change.
+    pub(crate) fn proposes(&self) -> bool {
+        self.propose.is_some()
+    }
+
+    /// Prints the waiting change with its effect, if the write has become one. Returns whether it has.
+    pub(crate) async fn show_proposal(
+        &self,
+        client: &Client,
+        out: &mut Out,
+    ) -> Result<bool, Failure> {
+        let Some(id) = &self.propose else { return Ok(false) };
+        let change = Some(api::Planned::Waiting(id.clone()));
+        // The author may not be allowed to read it.
+        let planned = client.change_plan(api::PlanChangeRequest { change }).await;
+        let planned = match planned {
+            Err(error) if matches!(error.kind(), meridian_client::Kind::Denied) => None,
+            planned => Some(planned?),
+        };
+        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+            out.json(&json!({"id": id, "hash": planned.map(|planned| planned.hash)}))?;
+            return Ok(true);
+        }
+        if let Some(planned) = &planned {
+            plan(out, planned)?;
+        }
+        out.line(format!("change {id} is waiting"))?;
+        Ok(true)
+    }
+}

@@ -1,0 +1,143 @@
+//! What a write declares about its effect, and the table of all exceptions from approvals and freeze windows.
+//!
+//! Every [`FeatureWrite`](crate::request::FeatureWrite) returns a [`Reach`]. The guard in `meridian_configuration` compares it with
+//! the planned transaction, so a wrong declaration rejects the write. `docs/guard.md` has the same table for users.
+
+use meridian_core::encoding;
+use meridian_core::verb::Verb;
+
+/// How a write can change what programs in an environment get.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reach {
+    /// Not at all.
+    Nothing,
+    /// With a change of configuration, which passes the guard while it is planned.
+    Change,
+    /// With rows of its own. The guard computes the effect from the transaction.
+    Direct(DirectWrite),
+    /// It deletes all data of the tenant, history included, after two administrators have agreed and three days have passed.
+    Shred,
+}
+
+/// A write that is no change of configuration.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DirectWrite {
+    /// What it does, for the history: "delete the secret shop/db".
+    pub summary: String,
+    /// The exception that it uses if it reaches a protected or frozen environment. `None`: it needs the approvals.
+    pub exception: Option<Exception>,
+    /// What it changes outside the rows of configuration.
+    pub setting: Option<Setting>,
+}
+
+/// A setting that decides what programs get, and that a feature stores in its own space.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Setting {
+    /// Its name in plans: "rotation of shop/db".
+    pub what: String,
+    /// Its permission path. With that of a secret, it reaches the environments that get this secret; otherwise all.
+    pub path: String,
+    /// The properties before the write, as names and texts.
+    pub before: Vec<(&'static str, String)>,
+    pub after: Vec<(&'static str, String)>,
+}
+
+impl Reach {
+    /// A direct write whose whole effect follows from its rows.
+    pub fn direct(summary: impl Into<String>, exception: Option<Exception>) -> Self {
+        Self::Direct(DirectWrite { summary: summary.into(), exception, setting: None })
+    }
+}
+
+/// What the caller of a [`DirectWrite`] asks of the guard. A change of configuration has the same fields.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct GuardOptions<'a> {
+    pub reason: &'a str,
+    pub ticket: &'a str,
+    /// Instead of taking effect, the write becomes the waiting change with this name.
+    pub propose: Option<&'a str>,
+    /// The write is an [emergency change](Exception::EmergencyChange).
+    pub break_glass: bool,
+}
+
+/// A way to change a protected or frozen environment without its approvals. Each use is recorded, and waits for a review.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Exception {
+    /// Any change with `break_glass` and a reason.
+    EmergencyChange,
+    /// An emergency change that only switches feature flags off.
+    KillSwitch,
+    /// Another version of a secret becomes current, so that a leaked one can be replaced at any time.
+    SecretReplacement,
+    /// The leader rotates a secret. The settings of the rotation have passed the guard.
+    ScheduledRotation,
+    /// A chaos experiment undoes its own change, which has passed the guard.
+    ChaosRollback,
+    /// Secrets become unreadable, because a data subject is erased or keys are destroyed.
+    Erasure,
+    /// Secrets that do not exist are restored from a backup.
+    SecretRestore,
+    /// The configuration is exchanged with that of another tenant, to which a change of this tenant has agreed.
+    TenantExchange,
+}
+
+encoding! {
+    enum Exception {
+        0 => EmergencyChange,
+        1 => KillSwitch,
+        2 => SecretReplacement,
+        3 => ScheduledRotation,
+        4 => ChaosRollback,
+        5 => Erasure,
+        6 => SecretRestore,
+        7 => TenantExchange,
+    }
+}
+
+/// A row of the table of exceptions.
+#[derive(Clone, Copy, Debug)]
+pub struct ExceptionRule {
+    /// The name in the API, in commands and in the history.
+    pub name: &'static str,
+    /// The permission that it needs. It cannot be used for an environment in which this permission is denied.
+    pub permission: Verb,
+    /// Whether an environment can refuse it. The others must stay possible: they end an outage, finish what was approved, or
+    /// fulfil a legal duty.
+    pub is_refusable: bool,
+}
+
+impl Exception {
+    pub const ALL: [Self; 8] = [
+        Self::EmergencyChange,
+        Self::KillSwitch,
+        Self::SecretReplacement,
+        Self::ScheduledRotation,
+        Self::ChaosRollback,
+        Self::Erasure,
+        Self::SecretRestore,
+        Self::TenantExchange,
+    ];
+
+    /// The table of exceptions.
+    pub const fn rule(self) -> ExceptionRule {
+        let (name, permission, is_refusable) = match self {
+            Self::EmergencyChange => ("emergency-change", Verb::Bypass, false),
+            Self::KillSwitch => ("kill-switch", Verb::Bypass, false),
+            Self::SecretReplacement => ("secret-replacement", Verb::Write, true),
+            Self::ScheduledRotation => ("scheduled-rotation", Verb::RotationRun, false),
+            Self::ChaosRollback => ("chaos-rollback", Verb::Write, false),
+            Self::Erasure => ("erasure", Verb::KeysShred, false),
+            Self::SecretRestore => ("secret-restore", Verb::BackupRestore, false),
+            Self::TenantExchange => ("tenant-exchange", Verb::BackupRestore, false),
+        };
+        ExceptionRule { name, permission, is_refusable }
+    }
+
+    pub const fn name(self) -> &'static str {
+        self.rule().name
+    }
+
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|exception| exception.name() == name)
+    }
+}

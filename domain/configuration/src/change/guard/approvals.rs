@@ -1,0 +1,247 @@
+//! Which approvals count for an environment.
+//!
+//! An approval counts if its approver may approve everything that changes there, and if this is what the approver has seen. The edits
+//! of a waiting change are fixed, but its effect is not: another change can remove an override, or alter a document that it refers to.
+//! So each approval is stored with a digest of the effect for each environment. Earlier values are not part of the digest: the steps of
+//! a scheduled plan replace one another's values.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use meridian_access::principal::Principal;
+use meridian_core::codec::{Encoding as _, Writer};
+use meridian_core::hex::hex;
+use meridian_core::rejection::Rejection;
+use meridian_core::verb::Verb;
+use meridian_core::{encoding, level};
+use meridian_secret_value::MASK;
+use sha2::{Digest as _, Sha256};
+
+use super::rights::Scope;
+use crate::change::blast::{Blast, Effect, blast};
+use crate::change::diff::Difference;
+use crate::change::protection::{Restrictions, lineage, protected_environments, restrictions};
+use crate::change::reapply::SamePath;
+use crate::change::set::{ChangeSet, Edit};
+use crate::change::{Approval, WaitingChange, standing, waiting};
+use crate::format::json;
+use crate::layer::{Labels, Target};
+use crate::name::{Environment, Region};
+use crate::pointer::Pointer;
+use crate::reader::{DecodedRow, Draft, RowReader};
+use crate::rejection::ConfigRejection;
+
+/// The beginning of a SHA-256 hash of the differences in an environment.
+type Digest = [u8; 16];
+
+/// What an approver has seen.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SeenEffect {
+    /// As in [`Approval::approver`].
+    pub approver: Box<str>,
+    /// The environments that were reached or protected. `None`: the approver may not approve there. Only the request had the groups of
+    /// a person from an identity provider, so this cannot be decided later.
+    environments: BTreeMap<Environment, Option<Digest>>,
+}
+
+encoding! {
+    struct SeenEffect { approver, environments }
+}
+
+/// What a caller approves with a hash from the plan or the list of changes. `None` while earlier versions could not read it.
+pub(in crate::change) fn seen_by(
+    reader: &RowReader<'_>,
+    waiting: &WaitingChange,
+    (principal, approver): (&Principal, &str),
+    hash: &str,
+    now_ms: u64,
+) -> Result<Option<SeenEffect>, Rejection> {
+    // The approval records the effect, so it need not depend on the rows from which the effect follows.
+    let reader = RowReader::of(reader.view());
+    let mut draft = Draft::over(&reader);
+    let planned = waiting::apply(&mut draft, waiting, SamePath::IsReplaced, &waiting.stamp())
+        .and_then(|()| blast(&draft, &|_| false));
+    let seen = if let Ok(blast) = planned {
+        let present = effect_hash(&waiting.set, &blast, &restrictions(&draft, &blast, now_ms)?);
+        if hash != present && hash != waiting.set.hash() {
+            let id = waiting.set.id.to_string();
+            return Err(ConfigRejection::ChangeModified { id, found: present }.into());
+        }
+        SeenEffect::of((&draft, &blast), &waiting.set, principal, approver)?
+    } else {
+        // The change does not fit the configuration, and has no plan.
+        waiting.check_hash(hash)?;
+        SeenEffect { approver: approver.into(), environments: BTreeMap::new() }
+    };
+    Ok((reader.view().cluster().level() >= level::GUARD_RECORDS).then_some(seen))
+}
+
+impl SeenEffect {
+    fn of(
+        (draft, blast): (&Draft<'_, '_>, &Blast),
+        set: &ChangeSet,
+        principal: &Principal,
+        approver: &str,
+    ) -> Result<Self, Rejection> {
+        let mut names = protected_environments(draft)?;
+        names.extend(blast.reached.iter().flatten().cloned());
+        let mut environments = BTreeMap::new();
+        for name in names {
+            let is_permitted = match principal {
+                Principal::Caller(caller) => {
+                    Scope::of(draft, blast, &name)?.is_allowed(&caller.rights, Verb::Approve)
+                }
+                Principal::Anonymous | Principal::System => true,
+            };
+            let seen = is_permitted.then(|| digest(blast, set, &name));
+            environments.insert(name, seen);
+        }
+        Ok(Self { approver: approver.into(), environments })
+    }
+}
+
+/// The approvals of a waiting change for each environment that demands some.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// Those that count for at least one environment, or all valid ones if none is needed.
+    pub approvals: Vec<Approval>,
+    counts: BTreeMap<Environment, u32>,
+    /// Why an approval does not count for an environment.
+    pub problems: Vec<String>,
+}
+
+impl Tally {
+    pub fn of(
+        draft: &Draft<'_, '_>,
+        blast: &Blast,
+        restrictions: &Restrictions,
+        (held, waiting): (&DecodedRow, &WaitingChange),
+        now_ms: u64,
+    ) -> Result<Self, Rejection> {
+        let view = draft.stored().view();
+        let (mut valid, _) = standing::of_approvers(view, held, waiting, now_ms)?;
+        let mut known = BTreeSet::from([waiting.author.clone()]);
+        valid.retain(|approval| known.insert(approval.approver.clone()));
+        if valid.is_empty() || restrictions.approvals.is_empty() {
+            return Ok(Self { approvals: valid, ..Self::default() });
+        }
+        let (mut tally, mut counted) = (Self::default(), BTreeSet::new());
+        for (environment, _) in &restrictions.approvals {
+            let scope = Scope::of(draft, blast, environment)?;
+            let present = digest(blast, &waiting.set, environment);
+            let parents = lineage(draft, environment)?;
+            for Approval { approver, .. } in &valid {
+                // Approvals of earlier versions have no digest. An environment that was created since then has that of its parent.
+                let seen = waiting.seen.iter().find(|seen| seen.approver == *approver);
+                let seen = seen.map_or(Some(Some(present)), |seen| {
+                    parents.iter().find_map(|(name, _)| seen.environments.get(name).copied())
+                });
+                let permits = |rights: &_| scope.is_allowed(rights, Verb::Approve);
+                let why = if seen == Some(None)
+                    || !standing::has_rights(view, held, approver, &permits, now_ms)?
+                {
+                    "may not approve everything that changes there"
+                } else if seen != Some(Some(present)) {
+                    "has seen another effect there, and has to approve again"
+                } else {
+                    *tally.counts.entry(environment.clone()).or_default() += 1;
+                    counted.insert(approver.clone());
+                    continue;
+                };
+                tally.problems.push(format!(
+                    "the approval of {approver} does not count for environment {environment}: {approver} {why}"
+                ));
+            }
+        }
+        valid.retain(|approval| counted.contains(&approval.approver));
+        Ok(Self { approvals: valid, ..tally })
+    }
+
+    /// The number of approvals that count for an environment.
+    pub fn count(&self, environment: &Environment) -> u32 {
+        self.counts.get(environment).copied().unwrap_or_default()
+    }
+}
+
+/// A hash of the edits of a change and of its effect on the environments that demand approvals. An approval with it fails if either
+/// has changed since the approver read the plan. It equals [`ChangeSet::hash`] if no approvals are needed.
+pub fn effect_hash(set: &ChangeSet, blast: &Blast, restrictions: &Restrictions) -> String {
+    if restrictions.approvals.is_empty() {
+        return set.hash();
+    }
+    let mut hash = Sha256::new();
+    hash.update(b"meridian effect 1\0");
+    hash.update(set.hash());
+    for (environment, _) in &restrictions.approvals {
+        hash.update([environment.as_str().as_bytes(), b"\0"].concat());
+        hash.update(digest(blast, set, environment));
+    }
+    hex(hash.finalize())
+}
+
+fn digest(blast: &Blast, set: &ChangeSet, environment: &Environment) -> Digest {
+    let is_here = |place: &Option<Environment>| place.as_ref() == Some(environment);
+    let mut found: BTreeMap<_, Vec<&Target>> = BTreeMap::new();
+    for effect in blast.effects.iter().filter(|effect| is_here(&effect.target.environment)) {
+        for Difference { pointer, after, .. } in effect.differences() {
+            if !is_scheduled_value(set, effect, &pointer) {
+                // The number of a new version of a secret is only final when it is stored.
+                let after = after.map(|after| without_versions(&json::write(&after)));
+                let name = (effect.application.clone(), effect.document.clone());
+                found.entry((name, pointer, after)).or_default().push(&effect.target);
+            }
+        }
+    }
+    let mut differences: BTreeSet<(String, Option<String>)> = BTreeSet::new();
+    for ((name, pointer, after), targets) in found {
+        let variants = blast.documents.get(&name).map_or(&[][..], |all| all.as_slice());
+        let (application, document) = name;
+        let at = format!("{application}/{document}{pointer}\0{}", extent(variants, &targets));
+        differences.insert((at, after));
+    }
+    for secret in blast.secrets.iter().filter(|secret| is_here(&secret.environment)) {
+        let after = secret.after.as_ref().map(|applied| applied.name.to_string());
+        differences.insert((format!("secret:{}", secret.name), after));
+    }
+    let mut encoded = Writer::unversioned();
+    differences.write(&mut encoded);
+    let hash = Sha256::digest(encoded.finish());
+    hash.first_chunk().copied().unwrap_or_default()
+}
+
+/// Which regions and labels get a difference, as those that differ from programs without any. So a new layer for other values does not
+/// cancel approvals.
+fn extent(variants: &[(Option<Region>, Labels)], targets: &[&Target]) -> String {
+    let reached: BTreeSet<_> = targets.iter().map(|it| (&it.region, &it.labels)).collect();
+    let is_general = reached.iter().any(|(region, labels)| region.is_none() && labels.is_empty());
+    let special = variants
+        .iter()
+        .filter(|(region, labels)| reached.contains(&(region, labels)) != is_general);
+    let special = special
+        .map(|(region, labels)| format!("{}/{labels}", region.as_ref().map_or("", Region::as_str)));
+    let special: Vec<String> = special.collect::<BTreeSet<_>>().into_iter().collect();
+    format!("{} {}", if is_general { "except" } else { "only" }, special.join(" "))
+}
+
+/// Whether a scheduled change names this path. It can restore a value that an earlier step will replace, so that its plan shows no
+/// difference yet.
+fn is_scheduled_value(set: &ChangeSet, effect: &Effect, at: &Pointer) -> bool {
+    let names_it = |edit: &Edit| match edit {
+        Edit::SetPath { layer, pointer, .. } | Edit::UnsetPath { layer, pointer } => {
+            layer.document == effect.document
+                && layer.application.as_ref().is_none_or(|name| *name == effect.application)
+                && pointer.is_prefix_of(at)
+        }
+        _ => false,
+    };
+    set.not_before_ms != 0 && set.edits.iter().any(names_it)
+}
+
+/// Removes the numbers from `******** (version 3)`.
+fn without_versions(text: &str) -> String {
+    let mark = format!("{MASK} (version ");
+    let mut parts = text.split(&mark);
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| {
+        text + &mark + part.trim_start_matches(|letter: char| letter.is_ascii_digit())
+    })
+}

@@ -1,0 +1,228 @@
+//! Checks the transaction of every write against what the write has declared, and passes direct writes to the guard.
+
+use meridian_access::authorize::authorize;
+use meridian_access::reach::{DirectWrite, Exception, Reach, Setting};
+use meridian_access::request::Call;
+use meridian_core::hex::hex;
+use meridian_core::key::{KeyRange, RangeEnd, Space};
+use meridian_core::level;
+use meridian_core::rejection::Rejection;
+use meridian_core::requirement::Requirements;
+use meridian_core::txn::{Op, Txn};
+use meridian_core::verb::Verb;
+use meridian_core::view::View;
+use sha2::{Digest as _, Sha256};
+
+use super::prepared::PreparedWrite;
+use super::{Claim, decide};
+use crate::change::blast::Blast;
+use crate::change::history::{ChangedRow, Record};
+use crate::change::plan::{self, author};
+use crate::change::set::{ChangeSet, Edit};
+use crate::change::{ChangeOperation, ConfigIntent, protection, record};
+use crate::key::{Key, RowKind};
+use crate::name::ChangeId;
+use crate::paths::{path, row_path};
+use crate::reader::{Draft, RowReader};
+use crate::rejection::ConfigRejection;
+use crate::row::{Row, RowState as _, WriteStamp};
+use crate::value::{Object, Value};
+
+/// Returns the transaction with which a planned write may take effect: the same one, one that also records an exception, or one that
+/// stores the write as a waiting change.
+pub fn enforce(call: Call<'_>, reach: Reach, txn: Txn) -> Result<Txn, Rejection> {
+    if call.guard.propose.is_some() && reach == Reach::Change {
+        // Otherwise a request that was meant as a proposal would take effect.
+        return Err(ConfigRejection::NotProposable.into());
+    }
+    let is_declared = match reach {
+        Reach::Direct(write) => return pass(call, &write, txn),
+        Reach::Nothing => !txn.success.iter().any(has_effect),
+        // Only `record::ops` writes such a row, and it needs the decision of the guard.
+        Reach::Change => txn.success.iter().any(is_record) || !txn.success.iter().any(has_effect),
+        Reach::Shred => true,
+    };
+    if is_declared { Ok(txn) } else { Err(ConfigRejection::UndeclaredEffect.into()) }
+}
+
+/// Whether an operation changes a row that decides what environments get, or removes history.
+fn has_effect(op: &Op) -> bool {
+    /// Rows that only describe changes.
+    const WITHOUT_EFFECT: [RowKind; 5] = [
+        RowKind::Waiting,
+        RowKind::Rollout,
+        RowKind::EndedRollout,
+        RowKind::OpenException,
+        RowKind::ReviewedException,
+    ];
+    let is_effective = |space: Space, key: &[u8]| match (space, key.first()) {
+        (Space::CONFIG, Some(kind)) => !WITHOUT_EFFECT.iter().any(|other| *other as u8 == *kind),
+        // The values of secrets, and their rotations.
+        (Space::SECRET, Some(b'v'))
+        | (Space::ROTATION, Some(b'x'))
+        | (Space::CONFIG | Space::SECRET | Space::ROTATION, None) => true,
+        _ => false,
+    };
+    match op {
+        Op::Put(put) => !is_record(op) && is_effective(put.space, &put.key),
+        Op::Delete(delete) => is_effective(delete.space, &delete.range.start),
+        Op::Txn(inner) => inner.success.iter().chain(&inner.failure).any(has_effect),
+        Op::Range(_) => false,
+    }
+}
+
+fn is_record(op: &Op) -> bool {
+    let history = RowKind::History as u8;
+    matches!(op, Op::Put(put) if put.space == Space::CONFIG && put.key.first() == Some(&history))
+}
+
+/// Passes a direct write to the guard.
+fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection> {
+    let Call { view, principal, now_ms, guard: options, .. } = call;
+    if txn.success.is_empty() && options.propose.is_none() {
+        return Ok(txn);
+    }
+    let reader = RowReader::of(view);
+    let draft = draft_of(&reader, write, &txn)?;
+    if options.propose.is_none() && !protection::has_restrictions(&reader, now_ms)? {
+        return with_more(txn, &reader, vec![]);
+    }
+    let items = record::changed_rows(&draft)?;
+    if options.break_glass {
+        check_emergency(call, &items)?;
+    }
+    if let Some(id) = options.propose {
+        return propose(call, ChangeId::new(id)?, write, &txn);
+    }
+    let exception = options.break_glass.then_some(Exception::EmergencyChange).or(write.exception);
+    let claim = Claim { principal, waiting: None, exception, now_ms };
+    let passage = decide(&draft, &Blast::without_documents(&draft)?, &claim)?;
+    if passage.exception.is_none() {
+        return with_more(txn, &reader, vec![]);
+    }
+    let change = generated_id(view, &write.summary, now_ms)?;
+    let stamp = WriteStamp { revision: 0, author: author(call)?, at_ms: now_ms, change };
+    let record = Record {
+        reason: reason(call, write),
+        ticket: options.ticket.into(),
+        ..Record::of(&stamp.author, &passage, readable_by_all_members(view, items))
+    };
+    let ops = record::ops(&draft, &record, &passage, stamp)?;
+    with_more(txn, &reader, ops)
+}
+
+/// The rows of configuration after a transaction, with the setting of the write.
+fn draft_of<'s, 'v>(
+    reader: &'s RowReader<'v>,
+    write: &DirectWrite,
+    txn: &Txn,
+) -> Result<Draft<'s, 'v>, Rejection> {
+    let decode = |key| Key::decode(key).ok_or(ConfigRejection::UndeclaredEffect);
+    let mut draft = Draft::over(reader);
+    for op in &txn.success {
+        match op {
+            Op::Put(put) if put.space == Space::CONFIG => {
+                let row = Row::decode(put.value.as_deref().unwrap_or_default())?;
+                draft.set(&decode(&put.key)?, Some(row));
+            }
+            Op::Delete(delete) if delete.space == Space::CONFIG => {
+                let KeyRange { start, end: RangeEnd::Single } = &delete.range else {
+                    return Err(ConfigRejection::UndeclaredEffect.into());
+                };
+                draft.set(&decode(start)?, None);
+            }
+            Op::Txn(_) => return Err(ConfigRejection::UndeclaredEffect.into()),
+            Op::Put(_) | Op::Delete(_) | Op::Range(_) => {}
+        }
+    }
+    // Only changes are validated, and compared with their documents.
+    let is_direct =
+        |key: &[u8]| matches!(Key::decode(key), Some(Key::Secret(_) | Key::Detection(_)));
+    if !draft.changed().all(|(key, _)| is_direct(key)) {
+        return Err(ConfigRejection::UndeclaredEffect.into());
+    }
+    if let Some(setting) = &write.setting {
+        draft.add_setting(setting_row(setting));
+    }
+    Ok(draft)
+}
+
+/// A setting as an item of a plan or of the history.
+pub(super) fn setting_row(setting: &Setting) -> ChangedRow {
+    let state = |properties: &[(&str, String)]| {
+        let mut object = Object::default();
+        for (name, text) in properties {
+            object.set(name, Value::text(text));
+        }
+        (!object.is_empty()).then(|| Value::Object(object).encode())
+    };
+    let key =
+        Key::Setting { path: setting.path.as_str().into(), what: setting.what.as_str().into() };
+    ChangedRow { key: key.encode(), before: state(&setting.before), after: state(&setting.after) }
+}
+
+/// The same conditions as for a change with `break_glass`.
+fn check_emergency(call: Call<'_>, items: &[ChangedRow]) -> Result<(), Rejection> {
+    if call.guard.reason.is_empty() {
+        let what = "a reason, which break-glass requires";
+        return Err(ConfigRejection::Incomplete { what }.into());
+    }
+    let paths = items.iter().filter_map(|item| row_path(&Key::decode(&item.key)?));
+    let required: Requirements = paths.map(|at| path(Verb::Bypass, at)).collect();
+    for one in &required {
+        authorize(call.view, call.principal, one)?;
+    }
+    Ok(())
+}
+
+fn propose(call: Call<'_>, id: ChangeId, write: &DirectWrite, txn: &Txn) -> Result<Txn, Rejection> {
+    if txn.success.is_empty() {
+        let state = "not needed: the request changes nothing";
+        return Err(ConfigRejection::ChangeState { id: id.to_string(), state }.into());
+    }
+    let setting = write.setting.as_ref().map(setting_row);
+    let prepared = PreparedWrite::of(call.view, txn, setting)?;
+    let set = ChangeSet {
+        reason: reason(call, write),
+        ticket: call.guard.ticket.into(),
+        break_glass: call.guard.break_glass,
+        ..ChangeSet::new(id, vec![Edit::Prepared(prepared)])
+    };
+    plan::plan(call, &ConfigIntent { operation: ChangeOperation::Propose(set) })
+}
+
+fn reason(call: Call<'_>, write: &DirectWrite) -> Box<str> {
+    match call.guard.reason {
+        "" => write.summary.as_str().into(),
+        given => given.into(),
+    }
+}
+
+/// Earlier versions cannot show a record with a setting.
+pub(super) fn readable_by_all_members(
+    view: &dyn View,
+    mut items: Vec<ChangedRow>,
+) -> Vec<ChangedRow> {
+    if view.cluster().level() < level::GUARD_RECORDS {
+        items.retain(|item| item.key.first() != Some(&(RowKind::Setting as u8)));
+    }
+    items
+}
+
+/// A name for the record of a write that has none. Planning has no random numbers.
+pub(super) fn generated_id(
+    view: &dyn View,
+    summary: &str,
+    now_ms: u64,
+) -> Result<ChangeId, Rejection> {
+    let mut digits = hex(Sha256::digest(format!("{summary}\0{}\0{now_ms}", view.revision())));
+    digits.truncate(12);
+    Ok(ChangeId::new(&format!("c-{digits}"))?)
+}
+
+/// Adds operations to a transaction, and makes it depend on what the guard has read.
+fn with_more(mut txn: Txn, reader: &RowReader<'_>, ops: Vec<Op>) -> Result<Txn, Rejection> {
+    txn.compares.extend(reader.guards()?);
+    txn.success.extend(ops);
+    Ok(Txn::guarded(txn.compares, txn.success))
+}

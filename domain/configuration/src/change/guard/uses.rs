@@ -1,0 +1,203 @@
+//! The records of used exceptions. Each waits until another person who could have approved the write has reviewed it.
+//!
+//! An open record is independent of the history, so that neither its retention nor later changes hide it. A reviewed one is removed
+//! with the record of its change.
+
+use std::collections::BTreeSet;
+
+use meridian_access::principal::Caller;
+use meridian_access::reach::{Exception, Reach};
+use meridian_access::request::{Call, FeatureWrite, Required};
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::rejection::Rejection;
+use meridian_core::requirement::Requirements;
+use meridian_core::txn::{Op, Txn};
+use meridian_core::verb::Verb;
+use meridian_core::view::View;
+use meridian_core::{encoding, level, limits};
+
+use super::Passage;
+use crate::change::history::Record;
+use crate::change::permissions::has_deny_grant;
+use crate::change::plan::{author, check_approver};
+use crate::key::{self, Key};
+use crate::name::{ChangeId, Environment};
+use crate::paths::{any_key, everything, path, row_path};
+use crate::reader::{RowReader, Rows};
+use crate::rejection::ConfigRejection;
+use crate::row::{Row, RowState, WriteStamp};
+
+/// The maximum number of permission paths in a record. The review of a larger change needs `approve` on everything.
+const PATHS_MAX: usize = 64;
+
+/// One use of an exception.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExceptionUse {
+    pub exception: Exception,
+    pub author: Box<str>,
+    /// Empty if it is the author.
+    pub applied_by: Box<str>,
+    pub reason: Box<str>,
+    pub environments: BTreeSet<Environment>,
+    /// See [`Passage::bypassed`].
+    pub bypassed: Vec<Box<str>>,
+    /// The permission paths of what was changed; empty if there are too many.
+    pub paths: BTreeSet<Box<str>>,
+    pub review: Option<Review>,
+}
+
+/// Who has looked at the use of an exception afterwards.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Review {
+    pub reviewer: Box<str>,
+    /// In milliseconds since 1970-01-01T00:00:00Z.
+    pub at_ms: u64,
+    pub text: Box<str>,
+}
+
+encoding! {
+    struct ExceptionUse { exception, author, applied_by, reason, environments, bypassed, paths, review }
+    struct Review { reviewer, at_ms, text }
+}
+
+impl RowState for ExceptionUse {
+    const KIND: &'static str = "the use of an exception";
+}
+
+impl ExceptionUse {
+    /// A verb on everything that was changed.
+    pub fn required(&self, verb: Verb) -> Requirements {
+        if self.paths.is_empty() {
+            return Requirements::from_iter([everything(verb)]);
+        }
+        self.paths.iter().map(|at| path(verb, at.to_string())).collect()
+    }
+
+    /// Checks that a caller who has `approve` on what was changed may review it.
+    pub fn check_reviewer(&self, call: Call<'_>) -> Result<(), Rejection> {
+        let caller = author(call)?;
+        for person in [&self.author, &self.applied_by].into_iter().filter(|name| !name.is_empty()) {
+            check_approver(call.view, call.principal, person, &caller)?;
+        }
+        let meridian_access::Principal::Caller(caller) = call.principal else { return Ok(()) };
+        for environment in &self.environments {
+            let required = [path(Verb::Approve, format!("environment/{environment}"))];
+            if has_deny_grant(&caller.rights, &required) {
+                let environment = environment.to_string();
+                return Err(ConfigRejection::ReviewDenied { environment }.into());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The operation that stores the use of an exception, if the write has needed one.
+pub(in crate::change) fn put(
+    view: &dyn View,
+    record: &Record,
+    passage: &Passage,
+    stamp: &WriteStamp,
+) -> Option<Op> {
+    let exception = passage.exception.filter(|_| view.cluster().level() >= level::GUARD_RECORDS)?;
+    let paths = record.items.iter().filter_map(|item| row_path(&Key::decode(&item.key)?));
+    let paths: BTreeSet<Box<str>> = paths.map(Into::into).collect();
+    let used = ExceptionUse {
+        exception,
+        author: record.author.clone(),
+        applied_by: record.applied_by.clone(),
+        reason: record.reason.clone(),
+        environments: passage.environments.clone(),
+        bypassed: passage.bypassed.clone(),
+        paths: if paths.len() > PATHS_MAX { BTreeSet::new() } else { paths },
+        review: None,
+    };
+    let key =
+        Key::Exception { is_reviewed: false, change: stamp.change.clone(), at_ms: stamp.at_ms };
+    let row = Row { state: used.encode(), stamps: vec![stamp.clone()], blame: vec![] };
+    Some(Space::CONFIG.put(key.encode(), row.encode()))
+}
+
+/// The exception that the change with this record of the history has used.
+pub fn find(
+    rows: &impl Rows,
+    change: &ChangeId,
+    at_ms: u64,
+) -> Result<Option<ExceptionUse>, Rejection> {
+    let key = |is_reviewed| Key::Exception { is_reviewed, change: change.clone(), at_ms };
+    match rows.state(&key(false))? {
+        None => rows.state(&key(true)),
+        open => Ok(open),
+    }
+}
+
+/// Whether a change with this name has used an exception that nobody has reviewed.
+pub(in crate::change) fn is_open(view: &dyn View, change: &ChangeId) -> Result<bool, Rejection> {
+    Ok(Space::CONFIG.count(view, KeyRange::prefix(key::exceptions(false, change)))? > 0)
+}
+
+/// The operation that removes the reviewed uses of a change whose history expires.
+pub(in crate::change) fn remove_reviewed(
+    view: &dyn View,
+    change: &ChangeId,
+) -> Result<Option<Op>, Rejection> {
+    let range = KeyRange::prefix(key::exceptions(true, change));
+    let exists = Space::CONFIG.count(view, range.clone())? > 0;
+    Ok(exists.then(|| Op::delete(Space::CONFIG, range)))
+}
+
+/// Marks the exceptions that a change has used as reviewed. Without effect if they are reviewed already.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReviewException {
+    pub change: ChangeId,
+    pub text: Box<str>,
+}
+
+impl FeatureWrite for ReviewException {
+    fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
+        let mut required = Requirements::from_iter([any_key(Verb::Approve)]);
+        for (_, held) in RowReader::of(view).scan(&key::exceptions(false, &self.change))? {
+            required.extend(held.state::<ExceptionUse>()?.required(Verb::Approve));
+        }
+        Ok(required)
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+        if self.text.len() > limits::REASON_BYTES_MAX {
+            return Err(ConfigRejection::TooLarge {
+                what: "the text of a review".into(),
+                size: self.text.len(),
+                unit: "bytes",
+                limit: limits::REASON_BYTES_MAX,
+            }
+            .into());
+        }
+        let reader = RowReader::of(call.view);
+        let open = reader.scan(&key::exceptions(false, &self.change))?;
+        if open.is_empty() && reader.scan(&key::exceptions(true, &self.change))?.is_empty() {
+            let (what, name) = ("exception of change", self.change.to_string());
+            return Err(ConfigRejection::NotFound { what, name }.into());
+        }
+        let mut ops = vec![];
+        for (key, held) in open {
+            let Key::Exception { change, at_ms, .. } = key.clone() else { continue };
+            let mut used: ExceptionUse = held.state()?;
+            used.check_reviewer(call)?;
+            let text = self.text.trim().into();
+            used.review = Some(Review { reviewer: author(call)?, at_ms: call.now_ms, text });
+            let stamps = held.kept_stamp().into_iter().collect();
+            let row = Row { state: used.encode(), stamps, blame: vec![] };
+            let reviewed = Key::Exception { is_reviewed: true, change, at_ms };
+            ops.push(Space::CONFIG.delete(key.encode()));
+            ops.push(Space::CONFIG.put(reviewed.encode(), row.encode()));
+        }
+        Ok(Txn::guarded(reader.guards()?, ops))
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
+    }
+}

@@ -1,0 +1,195 @@
+//! What the differences of a change do not show: where an edit does not arrive, and what a value that was left empty does.
+//!
+//! Only plans collect notes; commits do not need them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use meridian_core::rejection::Rejection;
+
+use crate::change::diff::{Difference, diff};
+use crate::format::json;
+use crate::key::Key;
+use crate::layer::{Layer, Target};
+use crate::name::{Application, Document, Environment};
+use crate::pointer::Pointer;
+use crate::reader::{Draft, Rows as _};
+use crate::resolve::Effective;
+use crate::value::Value;
+
+/// The maximum number of notes of a change.
+const NOTES_MAX: usize = 200;
+/// The maximum number of removed values that a note names.
+const NAMED_MAX: usize = 10;
+/// The maximum length of a value in a note, in bytes.
+const VALUE_BYTES_MAX: usize = 40;
+
+/// Something about a path of a document that its author may not expect.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Note {
+    pub application: Application,
+    pub document: Document,
+    pub pointer: Pointer,
+    pub kind: NoteKind,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NoteKind {
+    /// A higher layer overrides the edit. `value` stays; `None` if it is long or missing.
+    Overridden { by: Layer, value: Option<Value> },
+    /// A `null` removes these inherited values.
+    RemovesInherited { by: Layer, values: Vec<Pointer>, more: usize },
+    /// A `null` has nothing to remove. Programs get no such key.
+    RemovesNothing { by: Layer },
+    /// Programs get no document, or an empty one.
+    BecomesEmpty,
+}
+
+/// The notes of a change, each with the environments to which it applies.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Notes {
+    pub all: BTreeMap<Note, BTreeSet<Option<Environment>>>,
+    /// Whether there are more than [`NOTES_MAX`].
+    pub is_incomplete: bool,
+}
+
+/// Collects the notes of a draft.
+pub(super) struct Collector {
+    /// The leaves that the draft changes in each layer, and those of them that become `null`.
+    edits: BTreeMap<Layer, (Vec<Difference>, Vec<Pointer>)>,
+    pub(super) notes: Notes,
+}
+
+impl Collector {
+    pub(super) fn new(draft: &Draft<'_, '_>) -> Result<Self, Rejection> {
+        let mut edits = BTreeMap::new();
+        for (key, after) in draft.changed() {
+            let Some(Key::Content(layer)) = Key::decode(key) else { continue };
+            let before = draft.stored().get(&Key::Content(layer.clone()))?;
+            let before = before.map(|held| held.content()).transpose()?;
+            let after = after.map(|held| held.content()).transpose()?;
+            let changed = diff(before.as_deref(), after.as_deref());
+            let nulls = changed.iter().filter(|leaf| leaf.after == Some(Value::Null));
+            let nulls = nulls.map(|leaf| leaf.pointer.clone()).collect();
+            edits.insert(layer, (changed, nulls));
+        }
+        Ok(Self { edits, notes: Notes::default() })
+    }
+
+    /// Looks at one effective document before and after the change.
+    pub(super) fn add(
+        &mut self,
+        (application, document): (&Application, &Document),
+        target: &Target,
+        old: Option<&Effective>,
+        new: Option<&Effective>,
+    ) {
+        let mut note = |pointer: &Pointer, kind| {
+            let (application, document) = (application.clone(), document.clone());
+            let note = Note { application, document, pointer: pointer.clone(), kind };
+            if self.notes.all.len() >= NOTES_MAX && !self.notes.all.contains_key(&note) {
+                self.notes.is_incomplete = true;
+            } else {
+                self.notes.all.entry(note).or_default().insert(target.environment.clone());
+            }
+        };
+        let is_empty =
+            |side: Option<&Effective>| side.is_none_or(|it| *it.template == Value::empty());
+        if is_empty(new) && !is_empty(old) {
+            note(&Pointer::root(), NoteKind::BecomesEmpty);
+        }
+        let Some(new) = new else { return };
+        for (index, edited) in new.layers.iter().enumerate() {
+            let Some((changed, nulls)) = self.edits.get(&edited.layer) else { continue };
+            let (lower, higher) = new.layers.split_at(index);
+            for higher in higher.iter().skip(1).rev() {
+                for leaf in changed.iter().filter(|leaf| hides(&higher.content, &leaf.pointer)) {
+                    let stays = new.template.at(&leaf.pointer);
+                    let was = old.and_then(|old| old.template.at(&leaf.pointer));
+                    if old.is_some() && stays == was && stays != leaf.after.as_ref() {
+                        let value = stays.filter(|value| value.bytes() <= VALUE_BYTES_MAX).cloned();
+                        note(
+                            &leaf.pointer,
+                            NoteKind::Overridden { by: higher.layer.clone(), value },
+                        );
+                    }
+                }
+            }
+            for pointer in nulls.iter().filter(|pointer| new.template.at(pointer).is_none()) {
+                let inherited = lower.iter().filter_map(|lower| lower.content.at(pointer));
+                note(pointer, removal(&edited.layer, inherited.collect()));
+            }
+        }
+    }
+}
+
+/// Whether the content of a layer has a value at a path, or replaces one of its parents.
+fn hides(content: &Value, pointer: &Pointer) -> bool {
+    let mut at = content;
+    for step in pointer.steps() {
+        match at.as_object().map(|object| object.get(step)) {
+            None => return true,
+            Some(None) => return false,
+            Some(Some(below)) => at = below,
+        }
+    }
+    true
+}
+
+/// What a `null` does to the values of lower layers at its path.
+fn removal(by: &Layer, inherited: Vec<&Value>) -> NoteKind {
+    let leaves = inherited.into_iter().flat_map(Value::leaves);
+    let leaves = leaves.filter(|(_, value)| **value != Value::Null).map(|(at, _)| at);
+    let leaves: BTreeSet<Pointer> = leaves.collect();
+    if leaves.is_empty() {
+        return NoteKind::RemovesNothing { by: by.clone() };
+    }
+    let more = leaves.len().saturating_sub(NAMED_MAX);
+    let values = leaves.into_iter().take(NAMED_MAX).collect();
+    NoteKind::RemovesInherited { by: by.clone(), values, more }
+}
+
+impl Note {
+    /// The note as a sentence. `shows_values`: the reader may see the values of the document.
+    pub fn sentence(&self, environments: &[Option<Environment>], shows_values: bool) -> String {
+        let names: Vec<&str> = environments.iter().flatten().map(Environment::as_str).collect();
+        let places = match names.as_slice() {
+            [] => "for programs without an environment".to_owned(),
+            names => format!("in {}", names.join(", ")),
+        };
+        let (at, document) = (&self.pointer, format!("{}/{}", self.application, self.document));
+        match &self.kind {
+            NoteKind::Overridden { by, value } => {
+                let stays = self.stays(&document, value.as_ref().filter(|_| shows_values));
+                format!("{stays} {places}: {} overrides it", by.place)
+            }
+            NoteKind::RemovesInherited { by, values, more } => {
+                let values: Vec<String> =
+                    values.iter().map(|below| format!("{at}{below}")).collect();
+                let more = if *more == 0 { String::new() } else { format!(" and {more} more") };
+                format!(
+                    "{at} has no value at {}, so {document} loses the inherited {}{more} {places}; remove the key to inherit",
+                    by.place,
+                    values.join(", ")
+                )
+            }
+            NoteKind::RemovesNothing { by } => format!(
+                "{at} has no value at {} and removes nothing: {document} has no such key {places}",
+                by.place
+            ),
+            NoteKind::BecomesEmpty => format!("{document} has no values any more {places}"),
+        }
+    }
+
+    fn stays(&self, document: &str, value: Option<&Value>) -> String {
+        let steps: Vec<&str> = self.pointer.steps().iter().map(|step| &**step).collect();
+        let is_flags = self.document.as_str() == meridian_flags::DOCUMENT;
+        match (steps.as_slice(), value) {
+            (["flags", flag, "enabled"], Some(Value::Bool(is_on))) if is_flags => {
+                format!("flag {flag} stays {}", if *is_on { "on" } else { "off" })
+            }
+            (["flags", flag, "rules"], _) if is_flags => format!("flag {flag} keeps its rules"),
+            (_, Some(value)) => format!("{document} {} stays {}", self.pointer, json::write(value)),
+            (_, None) => format!("{document} {} stays as it is", self.pointer),
+        }
+    }
+}

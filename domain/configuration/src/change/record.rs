@@ -1,0 +1,73 @@
+//! What a write adds to the history after it has passed the guard.
+
+use meridian_core::key::Space;
+use meridian_core::rejection::Rejection;
+use meridian_core::txn::Op;
+
+use crate::change::guard::{Passage, uses};
+use crate::change::history::{self, ChangedRow, Record};
+use crate::key::Key;
+use crate::reader::{Draft, Rows as _};
+use crate::rejection::ConfigRejection;
+use crate::row::{Row, RowState as _, WriteStamp};
+
+impl Record {
+    /// A record without reason, ticket, owner and schedule.
+    pub(super) fn of(author: &str, passage: &Passage, items: Vec<ChangedRow>) -> Self {
+        Self {
+            author: author.into(),
+            applied_by: "".into(),
+            reason: "".into(),
+            ticket: "".into(),
+            approvals: passage.approvals.clone(),
+            bypassed: passage.bypassed.clone(),
+            items,
+            owner: "".into(),
+            not_before_ms: 0,
+        }
+    }
+}
+
+/// The rows whose state a draft changes, without reference rows, and its settings.
+pub(super) fn changed_rows(draft: &Draft<'_, '_>) -> Result<Vec<ChangedRow>, Rejection> {
+    let mut found = vec![];
+    for (bytes, held) in draft.changed() {
+        let key = Key::decode(bytes).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
+        if matches!(key, Key::Reference { .. }) {
+            continue;
+        }
+        let before = draft.stored().get(&key)?.map(|held| held.row.state.clone());
+        let after = held.map(|held| held.row.state.clone());
+        if before != after {
+            found.push(ChangedRow { key: bytes.clone(), before, after });
+        }
+    }
+    found.extend_from_slice(draft.settings());
+    Ok(found)
+}
+
+/// The operations that store a record and the use of an exception, and remove expired records.
+pub(super) fn ops(
+    draft: &Draft<'_, '_>,
+    record: &Record,
+    passage: &Passage,
+    stamp: WriteStamp,
+) -> Result<Vec<Op>, Rejection> {
+    let reader = draft.stored();
+    let (view, now_ms) = (reader.view(), stamp.at_ms);
+    let used = uses::put(view, record, passage, &stamp);
+    let key = Key::History { at_ms: now_ms, change: stamp.change.clone() };
+    let row = Row { state: record.encode(), stamps: vec![stamp], blame: vec![] };
+    let mut ops = vec![Space::CONFIG.put(key.encode(), row.encode())];
+    ops.extend(used);
+    let Some(keep) = draft.state(&Key::Retention)? else {
+        return Ok(ops);
+    };
+    for key in history::expired(reader, &keep, now_ms)? {
+        ops.push(Space::CONFIG.delete(key.encode()));
+        if let Key::History { change, .. } = &key {
+            ops.extend(uses::remove_reviewed(view, change)?);
+        }
+    }
+    Ok(ops)
+}

@@ -1,0 +1,78 @@
+//! The guard checks what a write declares, and the manual lists the exceptions of the code.
+
+use meridian_domain::access::reach::{Exception, Reach};
+use meridian_domain::access::required::Requirements;
+use meridian_domain::access::{Caller, Principal};
+use meridian_domain::config::key::Key;
+use meridian_domain::config::name::Environment;
+use meridian_domain::intent::{FeatureWrite, Intent};
+use meridian_domain::key::{KeyRange, Space};
+use meridian_domain::plan::plan;
+use meridian_domain::query::Call;
+use meridian_domain::rejection::Rejection;
+use meridian_domain::txn::{Op, Txn};
+use meridian_domain::view::View;
+
+use crate::test_tenant::TestTenant;
+
+/// The write of a future feature.
+#[derive(Debug)]
+struct Careless(Reach, Op);
+
+impl FeatureWrite for Careless {
+    fn required_permissions(
+        &self,
+        _: &dyn View,
+        _: Option<&Caller>,
+    ) -> Result<Requirements, Rejection> {
+        Ok(Requirements::new())
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        self.0.clone()
+    }
+
+    fn plan(&self, _: Call<'_>) -> Result<Txn, Rejection> {
+        Ok(Txn::single(self.1.clone()))
+    }
+}
+
+#[test]
+fn a_write_that_declares_less_than_it_does_is_rejected() {
+    let tenant = TestTenant::empty();
+    let planned = |reach: &Reach, op: &Op| {
+        let write = Intent::feature(Careless(reach.clone(), op.clone()));
+        plan(tenant.call(&Principal::Anonymous), write).map(drop).map_err(|why| why.code())
+    };
+    let environment =
+        Space::CONFIG.delete(Key::Environment(Environment::new("prod").unwrap()).encode());
+    let with_effect = [
+        environment.clone(),
+        Op::delete(Space::CONFIG, KeyRange::prefix("h".into())),
+        Op::delete(Space::CONFIG, KeyRange::all()),
+        Space::SECRET.put("vshop".into(), "x".into()),
+        Space::ROTATION.delete("xshop".into()),
+    ];
+    for reach in [Reach::Nothing, Reach::Change] {
+        for op in &with_effect {
+            assert_eq!(planned(&reach, op), Err("UNDECLARED_EFFECT"), "{reach:?} {op:?}");
+        }
+        assert_eq!(planned(&reach, &Space::ALERT.delete("a".into())), Ok(()));
+    }
+    assert_eq!(planned(&Reach::direct("x", None), &environment), Err("UNDECLARED_EFFECT"));
+}
+
+#[test]
+fn the_manual_has_the_table_of_exceptions() {
+    let page = include_str!("../../../docs/guard.md");
+    let (_, section) = page.split_once("## Exceptions").unwrap();
+    let rows = section.lines().skip_while(|line| !line.starts_with("| `"));
+    let rows: Vec<&str> = rows.take_while(|line| line.starts_with('|')).collect();
+    assert_eq!(rows.len(), Exception::ALL.len());
+    for (row, exception) in rows.iter().zip(Exception::ALL) {
+        let rule = exception.rule();
+        assert!(row.starts_with(&format!("| `{}` |", rule.name)), "{row}");
+        assert!(row.contains(&format!("| `{}`", rule.permission)), "{row}");
+        assert_eq!(row.contains("can refuse"), rule.is_refusable, "{row}");
+    }
+}
