@@ -52,7 +52,6 @@ mod time;
 mod contender;
 mod deleted_secret;
 mod election;
-mod guard;
 mod keys;
 mod kv;
 mod lease;
@@ -90,6 +89,7 @@ pub use backup::{
 };
 pub use break_glass::{BreakGlassSession, SharesStatus};
 pub use connect::Client;
+pub use connect::GuardOptions;
 pub use deleted_secret::DeletedSecret;
 pub use election::{Election, Leadership, Observe};
 pub use encryption::{
@@ -97,7 +97,6 @@ pub use encryption::{
     Unsealed,
 };
 pub use error::{Error, Kind, Result};
-pub use guard::GuardOptions;
 pub use keys::Keys;
 pub use kv::{
     Compact, Compare, CompareNumber, CompareValue, Delete, DeleteResult, Get, Op, OpAnswer, Order,

@@ -10,7 +10,7 @@ use prost_reflect::{EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor, Me
 const EXCEPTIONS: &str = include_str!("interface-exceptions.txt");
 
 /// Methods with these first words change nothing.
-const READS: [&str; 50] = [
+const READS: [&str; 51] = [
     "Answer",
     "Applications",
     "Bindings",
@@ -30,6 +30,7 @@ const READS: [&str; 50] = [
     "Environments",
     "Erasures",
     "Evaluate",
+    "Exceptions",
     "Explain",
     "Export",
     "Find",

@@ -13,6 +13,7 @@ mod call;
 mod counting;
 mod credentials;
 mod epoch;
+mod guard;
 mod hedge;
 mod http;
 mod member;
@@ -34,6 +35,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 pub(crate) use call::{Call, Destination, service_call, service_change};
 use counting::Counting;
 use credentials::{Credentials, CurrentCredentials, TokenFile};
+pub use guard::GuardOptions;
 pub(crate) use member::Member;
 pub(crate) use pool::{Pool, ServerKind};
 use session::Session;
@@ -54,7 +56,7 @@ use crate::retry::Budget;
 pub struct Client {
     inner: Arc<Inner>,
     /// See [`Client::with_guard`].
-    pub(crate) guard: Option<Arc<crate::guard::GuardOptions>>,
+    guard: Option<Arc<GuardOptions>>,
 }
 
 #[derive(Debug)]

@@ -378,6 +378,8 @@ fn expected_status(operation: &str) -> u16 {
             | "post_rollouts_change_approve" => 403,
             "delete_waiting_change"
             | "post_access_token_revoke"
+            // No environment is protected, so no change has used an exception.
+            | "post_exceptions_change_review"
             // The rotation was removed before, and there are no accounts.
             | "post_rotations_run"
             | "post_accounts_revoke"

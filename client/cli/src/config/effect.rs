@@ -13,6 +13,18 @@ pub(crate) async fn of_applied(client: &Client, id: &str) -> Option<api::PlanCha
     client.change_plan(api::PlanChangeRequest { change }).await.ok()
 }
 
+/// Whether a change edits values, and can therefore have notes.
+pub(super) fn has_values(set: &api::ChangeSet) -> bool {
+    use api::Edit::{SetContent, SetFlatContent, SetPath, UnsetPath};
+    let mut edits = set.edits.iter().filter_map(|edit| edit.edit.as_ref());
+    edits.any(|edit| matches!(edit, SetContent(_) | SetFlatContent(_) | SetPath(_) | UnsetPath(_)))
+}
+
+/// The [`notes`] of a change that was just applied.
+pub(super) async fn notes_of_applied(client: &Client, id: &str) -> Vec<String> {
+    of_applied(client, id).await.iter().flat_map(notes).cloned().collect()
+}
+
 /// Where the change does not arrive, and what it leaves empty.
 pub(super) fn notes(plan: &api::PlanChangeResponse) -> impl Iterator<Item = &String> {
     plan.unreached.iter().map(|value| &value.text).chain(&plan.warnings)

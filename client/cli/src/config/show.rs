@@ -287,6 +287,22 @@ pub(crate) async fn submit_files(
     submitted.map_err(|failure| sources.name_in_error(failure))
 }
 
+async fn dry_run(
+    client: &Client,
+    out: &mut Out,
+    set: api::ChangeSet,
+    sources: &Sources,
+) -> Result<(), Failure> {
+    let request = api::PlanChangeRequest { change: Some(api::Planned::Set(set)) };
+    let mut planned = client.change_plan(request).await?;
+    sources.name_in_plan(out, &mut planned);
+    plan(out, &planned)?;
+    if planned.violations.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::general("the change would be rejected because of these violations"))
+}
+
 async fn submit(
     client: &Client,
     out: &mut Out,
@@ -296,25 +312,9 @@ async fn submit(
 ) -> Result<(), Failure> {
     let edits = set.edits.len();
     let replacement = replacement::of(&set);
-    let has_values = set.edits.iter().any(|edit| {
-        use api::Edit::{SetContent, SetFlatContent, SetPath, UnsetPath};
-        matches!(edit.edit, Some(SetContent(_) | SetFlatContent(_) | SetPath(_) | UnsetPath(_)))
-    });
-    let mut lost = vec![];
+    let (mut lost, mut notes) = (vec![], vec![]);
     let (mut shown, line, warnings) = match mode {
-        ChangeMode::DryRun => {
-            let change = Some(api::Planned::Set(set));
-            let request = api::PlanChangeRequest { change };
-            let mut planned = client.change_plan(request).await?;
-            sources.name_in_plan(out, &mut planned);
-            plan(out, &planned)?;
-            return match planned.violations.len() {
-                0 => Ok(()),
-                _ => Err(Failure::general(
-                    "the change would be rejected because of these violations",
-                )),
-            };
-        }
+        ChangeMode::DryRun => return dry_run(client, out, set, sources).await,
         ChangeMode::Propose => {
             let request = api::ProposeChangeRequest { change: Some(set) };
             let proposed = client.change_propose(request).await?;
@@ -325,13 +325,11 @@ async fn submit(
             )
         }
         ChangeMode::Commit => {
+            let has_values = effect::has_values(&set);
             let request = api::CommitChangeRequest { change: Some(set) };
-            let mut committed = client.change_commit(request).await?;
+            let committed = client.change_commit(request).await?;
             if !committed.unchanged && has_values {
-                let had = effect::of_applied(client, &committed.id).await;
-                committed
-                    .warnings
-                    .extend(had.iter().flat_map(effect::notes).map(|note| plain(note)));
+                notes = effect::notes_of_applied(client, &committed.id).await;
             }
             let revision = committed.revision;
             let line = if committed.unchanged {
@@ -352,21 +350,25 @@ async fn submit(
     for warning in &warnings {
         eprintln!("meridian: {warning}");
     }
-    if let (false, Some(object)) = (warnings.is_empty(), shown.as_object_mut()) {
-        object.insert("warnings".into(), json!(warnings));
-    }
-    if let (false, Some(object)) = (lost.is_empty(), shown.as_object_mut()) {
-        object.insert("items".into(), json!(items_json(&lost)));
-    }
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&shown)?,
-        _ => {
-            out.line(line)?;
-            for item in &lost {
-                out.line(&item.what)?;
-                differences(out, &item.differences)?;
-            }
+    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+        let more = [
+            ("warnings", json!(warnings)),
+            ("items", json!(items_json(&lost))),
+            ("notes", json!(notes)),
+        ];
+        let more = more.into_iter().filter(|(_, list)| *list != json!([]));
+        if let Some(object) = shown.as_object_mut() {
+            object.extend(more.map(|(name, list)| (name.to_owned(), list)));
         }
+        return Ok(out.json(&shown)?);
+    }
+    out.line(line)?;
+    for item in &lost {
+        out.line(&item.what)?;
+        differences(out, &item.differences)?;
+    }
+    for note in &notes {
+        eprintln!("meridian: {}", plain(note));
     }
     Ok(())
 }

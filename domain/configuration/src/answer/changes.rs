@@ -335,8 +335,13 @@ fn preview(
     let effects = dry.blast.effects.iter();
     let shown = effects
         .map(|effect| visibility.effective(&effect.application, &effect.document, &effect.target));
+    let effects_shown: Vec<Disclosure> = shown.collect();
+    // Values could be guessed from their hash.
+    if effects_shown.iter().any(|shown| *shown != Disclosure::Full) {
+        dry.effect_hash.clone_from(&dry.hash);
+    }
     Ok(ChangePreview {
-        effects_shown: shown.collect(),
+        effects_shown,
         items_shown,
         set: set.clone(),
         hash: dry.hash,

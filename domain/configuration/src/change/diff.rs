@@ -105,12 +105,7 @@ pub fn state_as_value(key: &Key, state: &[u8]) -> Result<Option<Value>, ConfigRe
             let state = VersionState::decode(state)?;
             return Ok(Some(Value::decode(state.source.as_bytes())?));
         }
-        Key::Secret(_) => {
-            let state: Versions = RowState::decode(state)?;
-            let current = state.labelled(Label::Current);
-            let shown = current.map(|number| Value::text(&masked_version(number)));
-            found.set("value", shown.unwrap_or_default());
-        }
+        Key::Secret(_) => drop(found.set("value", current_version(state)?)),
         Key::Detection(_) => drop(found.set("mode", DetectionMode::decode(state)?.name().into())),
         Key::Refusals(_) => {
             let refused = RefusalState::decode(state)?.exceptions.into_iter();
@@ -130,6 +125,13 @@ pub fn state_as_value(key: &Key, state: &[u8]) -> Result<Option<Value>, ConfigRe
         | Key::Reference { .. } => return Ok(None),
     }
     Ok(Some(Value::Object(found)))
+}
+
+/// The mask of the current version of a secret.
+fn current_version(state: &[u8]) -> Result<Value, ConfigRejection> {
+    let state: Versions = RowState::decode(state)?;
+    let current = state.labelled(Label::Current);
+    Ok(current.map(|number| Value::text(&masked_version(number))).unwrap_or_default())
 }
 
 fn profile_names(profiles: &[Profile]) -> Value {

@@ -297,11 +297,7 @@ fn edits(
     }
     for edit in &set.edits {
         match edit {
-            Edit::SetContent { layer, content, .. } => {
-                required.push(path(verb_or(Verb::Write), layer_path(layer)));
-                referenced_documents(reader, layer, content, part, required)?;
-            }
-            Edit::SetPath { layer, value, .. } => {
+            Edit::SetContent { layer, content: value, .. } | Edit::SetPath { layer, value, .. } => {
                 required.push(path(verb_or(Verb::Write), layer_path(layer)));
                 referenced_documents(reader, layer, value, part, required)?;
             }
@@ -362,7 +358,6 @@ fn edits(
             // Its author had the permissions of the direct write.
             Edit::Prepared(write) => {
                 let paths = write.keys().filter_map(|key| row_path(&key));
-                required.push(any_key(verb_or(Verb::Write)));
                 required.extend(paths.map(|at| path(verb_or(Verb::Write), at)));
             }
         }

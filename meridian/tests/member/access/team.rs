@@ -23,7 +23,7 @@ pub(super) async fn expect(secured: &SecuredMember, steps: &[(&str, &str, &str)]
 }
 
 pub(super) async fn start() -> SecuredMember {
-    let secured = SecuredMember::start().await;
+    let secured = SecuredMember::with(&[("encryption", "true")]).await;
     let furnish = [
         "env create prod",
         "env create dev",

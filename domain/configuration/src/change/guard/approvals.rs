@@ -28,7 +28,6 @@ use crate::layer::{Labels, Target};
 use crate::name::{Environment, Region};
 use crate::pointer::Pointer;
 use crate::reader::{DecodedRow, Draft, RowReader};
-use crate::rejection::ConfigRejection;
 
 /// The beginning of a SHA-256 hash of the differences in an environment.
 type Digest = [u8; 16];
@@ -62,9 +61,8 @@ pub(in crate::change) fn seen_by(
         .and_then(|()| blast(&draft, &|_| false));
     let seen = if let Ok(blast) = planned {
         let present = effect_hash(&waiting.set, &blast, &restrictions(&draft, &blast, now_ms)?);
-        if hash != present && hash != waiting.set.hash() {
-            let id = waiting.set.id.to_string();
-            return Err(ConfigRejection::ChangeModified { id, found: present }.into());
+        if hash != present {
+            waiting.check_hash(hash)?;
         }
         SeenEffect::of((&draft, &blast), &waiting.set, principal, approver)?
     } else {

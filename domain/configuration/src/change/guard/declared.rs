@@ -92,7 +92,7 @@ fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection>
         check_emergency(call, &items)?;
     }
     if let Some(id) = options.propose {
-        return propose(call, ChangeId::new(id)?, write, &txn);
+        return propose(call, ChangeId::new(id)?, write, (&txn, &items));
     }
     let exception = options.break_glass.then_some(Exception::EmergencyChange).or(write.exception);
     let claim = Claim { principal, waiting: None, exception, now_ms };
@@ -175,9 +175,14 @@ fn check_emergency(call: Call<'_>, items: &[ChangedRow]) -> Result<(), Rejection
     Ok(())
 }
 
-fn propose(call: Call<'_>, id: ChangeId, write: &DirectWrite, txn: &Txn) -> Result<Txn, Rejection> {
-    if txn.success.is_empty() {
-        let state = "not needed: the request changes nothing";
+fn propose(
+    call: Call<'_>,
+    id: ChangeId,
+    write: &DirectWrite,
+    (txn, items): (&Txn, &[ChangedRow]),
+) -> Result<Txn, Rejection> {
+    if txn.success.is_empty() || items.is_empty() {
+        let state = "not needed: the request changes nothing that needs approvals";
         return Err(ConfigRejection::ChangeState { id: id.to_string(), state }.into());
     }
     let setting = write.setting.as_ref().map(setting_row);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 
-use crate::connect::Client;
+use super::Client;
 
 /// How writes of secrets and rotations pass the approvals and freeze windows of the environments that they reach.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub struct GuardOptions {
 }
 
 impl GuardOptions {
-    pub(crate) fn add_to(&self, metadata: &mut MetadataMap) {
+    pub(super) fn add_to(&self, metadata: &mut MetadataMap) {
         let given = |text| Some(text).filter(|text: &&str| !text.is_empty());
         let pairs = [
             ("meridian-reason", given(&self.reason)),
