@@ -31,6 +31,7 @@ use crate::pressure::DiskPressure;
 use crate::propose::Proposer;
 use crate::read_index::ReadIndex;
 use crate::replica::Delegate;
+use crate::replica::member_hosts::MemberHosts;
 use crate::replica::receive::{AcceptedConnections, Rejections};
 use crate::runtime::{self, watch};
 use crate::snapshot::{SharedMachine, Snapshots};
@@ -51,6 +52,7 @@ pub struct Core {
     pub(crate) store: Store,
     pub(crate) peers: Arc<Peers>,
     pub(crate) tls: Option<SharedTls>,
+    pub(super) member_hosts: Arc<MemberHosts>,
     pub(crate) accepted: AcceptedConnections,
     pub(crate) rejections: Rejections,
     pub(crate) contact: LeaderContact,

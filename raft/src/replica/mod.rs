@@ -17,6 +17,7 @@
 
 mod core;
 mod forwarded;
+mod member_hosts;
 mod receive;
 mod serve;
 mod start;

@@ -20,6 +20,7 @@ use futures::stream::{FuturesUnordered, Stream, StreamExt};
 use meridian_proto::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
 use parking_lot::Mutex;
 use prost::Message;
+use rustls_pki_types::CertificateDer;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -149,14 +150,17 @@ async fn serve_connection(
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let handshake = async {
+        let mut certificate = None;
         let (reader, writer): (Reader, Writer) = if let Some(tls) = &core.tls {
             let acceptor = tokio_rustls::TlsAcceptor::from(tls.load().server.clone());
-            dial::split(acceptor.accept(stream).await?)
+            let stream = acceptor.accept(stream).await?;
+            certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).cloned();
+            dial::split(stream)
         } else {
             let (reader, writer) = stream.into_split();
             (Box::new(reader), Box::new(writer))
         };
-        handshake(core, reader, writer, from).await
+        handshake(core, reader, writer, certificate, from).await
     };
     let hello_result = tokio::time::timeout(HELLO_TIMEOUT, handshake).await;
     let Some((hello, mut frames, writer)) = hello_result.map_err(|_| io::ErrorKind::TimedOut)??
@@ -202,6 +206,7 @@ async fn handshake(
     core: &Core,
     reader: Reader,
     mut writer: Writer,
+    certificate: Option<CertificateDer<'static>>,
     from: &(impl Display + Sync),
 ) -> io::Result<Handshake> {
     let mut frames = dial::hello_frames(reader);
@@ -218,6 +223,8 @@ async fn handshake(
             _ => roster.admits(&hello).err(),
         }
     };
+    // This comes last, because a member that was removed or replaced must learn that.
+    let rejection = rejection.or_else(|| check_certificate(core, &hello, certificate.as_ref()));
     let (refusal, reason) = rejection.clone().unwrap_or((HelloRefusal::Unspecified, String::new()));
     let reply = peer::HelloReply {
         ok: rejection.is_none(),
@@ -251,6 +258,24 @@ async fn handshake(
     }
     frames.decoder_mut().set_bytes_max(frame::FRAME_BYTES_MAX);
     Ok(Some((hello, frames, writer)))
+}
+
+/// Rejects a certificate that belongs to no member. There is none if the port does not verify certificates.
+fn check_certificate(
+    core: &Core,
+    hello: &peer::Hello,
+    certificate: Option<&CertificateDer<'_>>,
+) -> Option<(HelloRefusal, String)> {
+    if core.member_hosts.accepts(certificate?) {
+        return None;
+    }
+    // The lists are requested on the join lane, so two members would otherwise keep asking each other.
+    if let Some(tls) = core.tls.as_ref().filter(|_| hello.lane() != Lane::Join) {
+        core.member_hosts.ask_others(tls);
+    }
+    let text = "the certificate is not valid for the host of any known member. Add a new member first (`meridian \
+                member add`), and give it a --peer-cert-file for the host of its peer URL";
+    Some((HelloRefusal::UnknownMember, text.to_owned()))
 }
 
 /// Processes requests until the connection ends.

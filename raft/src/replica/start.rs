@@ -41,6 +41,7 @@ use crate::pending::PendingWrites;
 use crate::pressure::DiskPressure;
 use crate::propose::{self, Proposer};
 use crate::read_index::ReadIndex;
+use crate::replica::member_hosts::MemberHosts;
 use crate::replica::receive::{AcceptedConnections, Rejections};
 use crate::replica::tasks::StatusSenders;
 use crate::replica::{Core, Replica};
@@ -281,6 +282,7 @@ impl Parts {
             leadership: leadership.clone(),
         };
         let roster = self.peers.roster().clone();
+        let member_hosts = MemberHosts::new(roster.clone(), settings.known_urls.clone());
         Core {
             heartbeats: Arc::new(Heartbeats::new(raft.clone())),
             lease: LeaderLease::new(raft.clone(), roster, election_timeout),
@@ -288,6 +290,7 @@ impl Parts {
             store: self.store,
             peers: self.peers,
             tls,
+            member_hosts: Arc::new(member_hosts),
             accepted: AcceptedConnections::default(),
             rejections: Rejections::default(),
             contact: LeaderContact::default(),

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use meridian_proto::peer::{HelloRefusal, Lane};
 use meridian_raft::join;
+use meridian_raft::network::dial::{self, DialError};
 use meridian_raft::network::tls::{PeerTls, SharedTls};
+use meridian_raft::roster::Identity;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
-use crate::harness::{Cluster, eventually};
+use crate::harness::{Cluster, eventually, soon};
 
 /// A CA for members on the loopback interface.
 struct Authority {
@@ -26,8 +29,12 @@ impl Authority {
     }
 
     fn member(&self) -> SharedTls {
+        self.host("127.0.0.1")
+    }
+
+    fn host(&self, host: &str) -> SharedTls {
         let key = KeyPair::generate().unwrap();
-        let params = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap();
+        let params = CertificateParams::new(vec![host.to_owned()]).unwrap();
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
         let chain: Vec<CertificateDer<'static>> = vec![certificate.der().clone()];
         let key = || PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
@@ -110,5 +117,62 @@ async fn a_member_with_an_untrusted_certificate_is_rejected_until_it_has_a_valid
     eventually("the member to be back", || cluster.member(outside).get("a")).await;
     cluster.member(outside).put("b", "1").await.unwrap();
     cluster.converge().await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_certificate_of_the_same_authority_for_another_host_is_rejected_on_every_lane() {
+    let authority = Authority::new();
+    let mut cluster = lay_out(&authority).await;
+    cluster.start_all().await;
+    cluster.member(0).put("a", "1").await.unwrap();
+    let url = &cluster.initial_members[0].peer_urls[0];
+    let home = &cluster.homes[1];
+    let identity = Identity { cluster_id: cluster.id, member_id: home.id, instance: home.instance };
+    for lane in [Lane::Heartbeat, Lane::Entries, Lane::Snapshot, Lane::Requests, Lane::Join] {
+        let known = dial::hello(&identity, 0, lane, 0);
+        let added_later = dial::hello(&Identity { member_id: 99, ..identity }, 0, lane, u64::MAX);
+        for hello in [known, added_later] {
+            for host in ["shop.example", "127.0.0.2", "*.shop.example"] {
+                let dialled = dial::dial(url, Some(&authority.host(host)), &hello, soon()).await;
+                let Err(DialError::Refused { refusal, reason, .. }) = dialled else {
+                    panic!("{host} was not rejected on {lane:?}");
+                };
+                assert_eq!(refusal, HelloRefusal::UnknownMember);
+                assert!(reason.contains("not valid for the host of any known member"), "{reason}");
+            }
+            assert!(dial::dial(url, Some(&authority.member()), &hello, soon()).await.is_ok());
+        }
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_that_was_down_accepts_a_leader_on_a_host_that_was_added_meanwhile() {
+    let authority = Authority::new();
+    let mut cluster = lay_out(&authority).await;
+    // Otherwise nobody can be added while a member is down.
+    cluster.tune = Box::new(|settings| settings.strict_reconfiguration = false);
+    cluster.start_all().await;
+    let away = cluster.follower().await;
+    cluster.kill(away).await;
+    let leader = cluster.leader().await;
+    let new = cluster.add_home().await;
+    cluster.homes[new].tls = Some(authority.host("localhost"));
+    let id = cluster.homes[new].id;
+    let urls = vec![format!("https://localhost:{}", cluster.homes[new].addr.port())];
+    cluster.replica(leader).add_learner(id, urls, soon()).await.unwrap();
+    cluster.start_member(new).await;
+    cluster.member(new).put("a", "1").await.unwrap();
+    let deadline = soon();
+    while let Err(error) = cluster.replica(leader).promote(id, soon()).await {
+        assert!(tokio::time::Instant::now() < deadline, "{error}");
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    cluster.replica(leader).transfer_leader(id, soon()).await.unwrap();
+    cluster.member(new).put("b", "2").await.unwrap();
+    cluster.start_member(away).await;
+    eventually("the member to catch up", || cluster.member(away).get("b")).await;
+    assert_eq!(cluster.leader().await, new);
     cluster.stop().await;
 }

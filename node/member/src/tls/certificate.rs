@@ -103,6 +103,15 @@ pub fn is_authority(der: &[u8]) -> bool {
     X509Certificate::from_der(der).is_ok_and(|(_, certificate)| is_ca(&certificate))
 }
 
+/// Whether a server could use this certificate: it names a host and allows server authentication.
+pub fn is_for_server(der: &[u8]) -> bool {
+    X509Certificate::from_der(der).is_ok_and(|(_, certificate)| {
+        let mut names = alternative_names(&certificate).unwrap_or_default().iter();
+        names.any(|name| matches!(name, GeneralName::DNSName(_) | GeneralName::IPAddress(_)))
+            && check_extended_usage(&certificate, Side::Server).is_ok()
+    })
+}
+
 /// Whether this is a certificate of version 1, which has no extensions.
 pub fn is_version_1(der: &[u8]) -> bool {
     X509Certificate::from_der(der)

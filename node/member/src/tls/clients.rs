@@ -4,6 +4,7 @@
 //!   certificate with a SPIFFE id, and bundles are configured   chain to the bundle of its trust domain only
 //!   other certificates                                         chain to the authorities in --trusted-ca-file
 //!   always                                                     no certificate of the chain is revoked
+//!   on the peer port                                           also valid for a server; the host is checked by `raft`
 //!   certificate that is itself in --trusted-ca-file            accepted if valid for clients, unless there are
 //!                                                              revocation lists or bundles
 //! ```
@@ -52,6 +53,8 @@ pub struct Files {
     pub bundles: String,
     /// Whether clients must present a certificate.
     pub is_required: bool,
+    /// Whether the clients are members, which use the same certificate as servers.
+    pub is_for_members: bool,
 }
 
 impl Files {
@@ -102,6 +105,7 @@ impl Files {
             bundles,
             hints,
             is_required: self.is_required,
+            is_for_members: self.is_for_members,
         })))
     }
 }
@@ -117,6 +121,7 @@ pub struct ClientVerifier {
     uses_bundles: bool,
     hints: Vec<DistinguishedName>,
     is_required: bool,
+    is_for_members: bool,
 }
 
 impl ClientVerifier {
@@ -162,6 +167,9 @@ impl ClientCertVerifier for ClientVerifier {
         if verified.is_err() && certificate::is_version_1(end_entity) {
             return Err(invalid_certificate(VERSION_1));
         }
+        if self.is_for_members && !certificate::is_for_server(end_entity) {
+            return verified.and(Err(invalid_certificate(NOT_A_MEMBER)));
+        }
         if verified.is_ok() || !certificate::is_authority(end_entity) {
             return verified;
         }
@@ -205,6 +213,9 @@ struct RejectedCertificate(&'static str);
 
 const CA_CERTIFICATE: &str = "it is a CA certificate (CA:TRUE); issue a certificate without it for clients, or add this one to \
                          the trusted CA file";
+
+const NOT_A_MEMBER: &str = "it is not the certificate of a member, which has a host name or an IP address and allows \
+                            server authentication";
 
 /// Older versions of `openssl x509 -req` issue such certificates by default.
 const VERSION_1: &str = "it is a certificate of X.509 version 1, without extensions; issue one of version 3, for example with \
@@ -301,6 +312,34 @@ mod tests {
         let files = Files { authorities: path.display().to_string(), ..Files::default() };
         let verifier = files.verifier().unwrap().unwrap();
         verifier.verify_again(std::slice::from_ref(shown)).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn the_peer_port_accepts_only_certificates_that_are_valid_for_a_server() {
+        use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+        let root = authority(|_| {});
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, root.pem()).unwrap();
+        let authorities = file.path().display().to_string();
+        let files = Files { authorities, is_for_members: true, ..Files::default() };
+        let verifier = files.verifier().unwrap().unwrap();
+        for (host, usages, is_accepted) in [
+            (Some("m1.example"), vec![ServerAuth, ClientAuth], true),
+            (Some("10.0.0.1"), vec![], true),
+            (Some("m1.example"), vec![ClientAuth], false),
+            (None, vec![ClientAuth], false),
+            (None, vec![ServerAuth, ClientAuth], false),
+            (None, vec![], false),
+        ] {
+            let mut params = CertificateParams::new(Vec::from_iter(host.map(String::from))).unwrap();
+            let id = "spiffe://prod.example/guest".try_into().unwrap();
+            params.subject_alt_names.push(rcgen::SanType::URI(id));
+            params.extended_key_usages.clone_from(&usages);
+            let shown = params.signed_by(&KeyPair::generate().unwrap(), &root).unwrap();
+            let verified = verifier.verify_again(std::slice::from_ref(shown.der()));
+            assert_eq!(verified.is_ok(), is_accepted, "{host:?} {usages:?}");
+            assert_eq!(verify(&root, shown.der()), Ok(()), "on the client port");
+        }
     }
 
     /// Written by `openssl x509 -req` without extensions.

@@ -146,6 +146,7 @@ pub fn client_port(
         revocations: port.tls.crl_file.clone(),
         bundles: port.trust_bundle_dir.clone(),
         is_required: port.tls.client_cert_auth,
+        is_for_members: false,
     };
     Certificates::load("client", &port.tls, clients, handshake, |files, clients, handshake| {
         let verifier = clients.verifier()?;
@@ -164,6 +165,7 @@ pub fn peer_port(
         revocations: files.crl_file.clone(),
         bundles: String::new(),
         is_required: true,
+        is_for_members: true,
     };
     Certificates::load("peer", files, members, handshake, |files, members, handshake| {
         Ok(PeerTls {

@@ -84,7 +84,7 @@ const NO_DOWNGRADE: &str = "the cluster cannot be downgraded to a version of etc
 const TRACES: &str = "all traces are sent to --otlp-endpoint as the service `meridian`";
 const PEER_TIMEOUTS: &str = "timeouts between members follow --election-timeout";
 const PEER_NAMES: &str =
-    "use a certificate authority only for members, and set it with --peer-trusted-ca-file";
+    "the peer port accepts only certificates that are valid for the host of a member's peer URL";
 const ANY_SAN: &str =
     "names in the certificates of members that connect are not compared with their addresses";
 const LOG_CATCH_UP: &str = "the log that is kept for slow members is limited by its size in bytes";
