@@ -48,6 +48,8 @@ pub mod binding;
 pub mod resolve;
 
 pub mod explain;
+
+pub mod authors;
 pub mod outcome;
 pub mod parts;
 pub mod validation;

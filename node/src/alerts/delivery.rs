@@ -8,11 +8,12 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_domain::alert::documents::credential::Credential;
 use meridian_domain::alert::step::complete;
 use meridian_domain::alert::{Attempt, Documents, Id, Notification, Tables};
 use meridian_domain::name::TenantName;
 use meridian_domain::secret::read::ReadValue;
-use meridian_domain::secret::{Label, SecretName, Selector};
+use meridian_domain::secret::{Label, Selector};
 use meridian_keyring::tenant::SecretBytes;
 use meridian_notifier::Endpoint;
 use meridian_notifier::receiver::Sending;
@@ -184,7 +185,9 @@ impl Deliveries {
             let (shared, tenant) = (Arc::clone(&self.shared), self.tenant.clone());
             let mut notification = notification.clone();
             complete(&mut notification, tables, documents, now_ms);
-            let attempt = async move { attempt(&shared, &tenant, &notification).await };
+            let Notification { scope, endpoint, credential, .. } = &notification;
+            let credential = documents.credential(scope, endpoint, credential);
+            let attempt = async move { attempt(&shared, &tenant, &notification, credential).await };
             self.running.spawn(id, attempt);
         }
     }
@@ -239,6 +242,7 @@ async fn attempt(
     shared: &Shared,
     tenant: &TenantName,
     notification: &Notification,
+    credential: Option<Credential>,
 ) -> Option<Attempt> {
     let name = &notification.endpoint;
     let endpoints = &shared.pipeline.settings.endpoints;
@@ -246,9 +250,14 @@ async fn attempt(
         let problem = format!("the members have no endpoint {name} for this tenant");
         return Some(Attempt::Refused { problem });
     };
+    if credential.is_none() && !notification.credential.is_empty() {
+        let secret = &notification.credential;
+        let problem = format!("no receiver sends the secret {secret} to {name} any more");
+        return Some(Attempt::Refused { problem });
+    }
     let account = Account::of(endpoint, tenant, notification);
     let turn = shared.pace.reserve(account.clone(), endpoint.kind)?;
-    let key = match key(shared, tenant, notification).await {
+    let key = match key(shared, tenant, notification, credential.as_ref()).await {
         Ok(key) => key,
         Err(problem) => {
             return Some(Attempt::Failed { problem, pause_ms: None });
@@ -306,23 +315,18 @@ async fn key(
     shared: &Shared,
     tenant: &TenantName,
     notification: &Notification,
+    credential: Option<&Credential>,
 ) -> Result<Option<String>, String> {
-    let Notification { scope, credential, .. } = notification;
-    if credential.is_empty() {
+    let Some(credential) = credential else {
         return Ok(None);
-    }
-    let unusable = |why: &str| format!("the secret {credential} cannot be used: {why}");
-    let name: SecretName = credential.parse().map_err(|_| unusable("the name is not valid"))?;
-    let environment = (!scope.environment.is_empty())
-        .then(|| meridian_domain::config::name::Environment::new(&scope.environment).ok());
-    let read = ReadValue {
-        name: match name.environment {
-            Some(_) => name,
-            None => name.at(environment.flatten()),
-        },
-        selector: Selector::Label(Label::Current),
     };
+    let name = &notification.credential;
+    let unusable = |why: &str| format!("the secret {name} cannot be used: {why}");
     let ctx = shared.pipeline.system_context(tenant.clone());
+    let found = shared.pipeline.tenant(&ctx, &mut true).await;
+    let found = found.map_err(|error| unusable(&error.to_string()))?;
+    let name = credential.permitted(&found.view(), unix_ms())?;
+    let read = ReadValue { name, selector: Selector::Label(Label::Current) };
     let opened = shared.pipeline.read_secret(&ctx, &read).await;
     let (_, value): (_, SecretBytes) = opened.map_err(|error| unusable(&error.to_string()))?;
     let value = std::str::from_utf8(value.expose()).map_err(|_| unusable("it is not text"))?;

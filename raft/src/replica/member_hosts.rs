@@ -62,7 +62,8 @@ impl MemberHosts {
             let name = PeerAddress::parse(url).ok().map(|url| ServerName::try_from(url.host));
             matches!(name, Some(Ok(name)) if verify_server_name(&certificate, &name).is_ok())
         };
-        let is_reported = |(url, at): &(String, Instant)| at.elapsed() < LIST_LIFETIME && is_named(url);
+        let is_reported =
+            |(url, at): &(String, Instant)| at.elapsed() < LIST_LIFETIME && is_named(url);
         self.known().iter().any(is_named) || self.reported.lock().urls.iter().any(is_reported)
     }
 

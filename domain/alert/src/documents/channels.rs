@@ -182,6 +182,11 @@ impl Channels {
         self.receivers.iter().find(|receiver| &*receiver.name == name)
     }
 
+    /// The receivers that name a secret.
+    pub fn with_credentials(&self) -> impl Iterator<Item = &Receiver> {
+        self.receivers.iter().filter(|receiver| !receiver.credential.is_empty())
+    }
+
     /// The receiver of alerts that match no route.
     pub fn default_receiver(&self) -> &str {
         &self.route.settings().receiver

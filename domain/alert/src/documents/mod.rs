@@ -12,6 +12,7 @@
 
 pub mod calendar;
 pub mod channels;
+pub mod credential;
 pub mod data;
 pub mod escalation;
 pub mod route;
@@ -20,12 +21,17 @@ mod service_level;
 pub mod thresholds;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use meridian_configuration::authors::contributions;
 use meridian_configuration::binding::plain_json;
+use meridian_configuration::change::outside;
 use meridian_configuration::layer::{Place, Target};
 use meridian_configuration::name::{Application, Document, Environment};
 use meridian_configuration::reader::{ReadSet, RowReader};
+use meridian_configuration::reference::ValueLocation;
 use meridian_configuration::resolve::Resolver;
+use meridian_configuration::row::WriteStamp;
 use meridian_configuration::validation::purpose::Purpose;
 use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
@@ -68,6 +74,8 @@ pub struct ScopeDocuments {
     pub rules: Vec<Rule>,
     /// `None`: nobody is notified.
     pub channels: Option<Channels>,
+    /// The writes that `receivers` comes from; empty if no receiver names a secret.
+    pub receiver_authors: Arc<[WriteStamp]>,
     pub escalation: Option<Escalation>,
 }
 
@@ -158,7 +166,10 @@ impl Documents {
                 let problem = format!("{user} cannot be called without a receiver in {CHANNELS}");
                 documents.report(&scope, ESCALATION, &problem);
             }
-            let each = ScopeDocuments { rules, channels, escalation };
+            let has_secret = channels.iter().any(|each| each.with_credentials().next().is_some());
+            let authors = has_secret.then(|| documents.receiver_authors(&scope)).flatten();
+            let receiver_authors = authors.unwrap_or_default();
+            let each = ScopeDocuments { rules, channels, receiver_authors, escalation };
             found.insert(scope, each);
         }
         Ok(Self { scopes: found, problems: documents.problems })
@@ -274,6 +285,21 @@ impl DocumentReader<'_> {
                 Ok(None)
             }
         }
+    }
+
+    /// `None` if they cannot be found, so that the secrets of the receivers are not used.
+    fn receiver_authors(&self, scope: &Scope) -> Option<Arc<[WriteStamp]>> {
+        let application = Application::new(&scope.application).ok()?;
+        let environment = Environment::new(&scope.environment).ok();
+        let mut target = Target { environment, ..Target::default() };
+        if self.resolver.check_target(&application, &target).is_err() {
+            // The environment was deleted, and has the document for all environments.
+            target.environment = None;
+        }
+        let document = Document::new(CHANNELS).ok()?;
+        let at = ValueLocation { application, document, pointer: outside::receivers() };
+        let written = contributions(&self.resolver, at, &target).ok()?;
+        Some(written.into_iter().map(|value| value.stamp).collect())
     }
 
     fn note<T>(&mut self, scope: &Scope, document: &str, (content, problems): Parsed<T>) -> T {

@@ -98,7 +98,10 @@ impl Read for ReadForLeader {
         let view = call.view;
         let tables = Tables::read(view)?;
         let scopes = tables.alerts.iter().map(|(_, alert)| &alert.scope);
-        let scopes: BTreeSet<&Scope> = scopes.chain(&self.unstored).collect();
+        // The secret of a notification is checked against the document, also if it has no alert, as a test.
+        let waiting = tables.notifications.iter().map(|(_, notification)| notification);
+        let waiting = waiting.filter(|each| !each.credential.is_empty()).map(|each| &each.scope);
+        let scopes: BTreeSet<&Scope> = scopes.chain(waiting).chain(&self.unstored).collect();
         if let Some(known) = &self.known
             && scopes.iter().all(|scope| known.documents.of(scope).is_some())
             && known.is_valid_for(view)?

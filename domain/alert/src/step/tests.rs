@@ -62,6 +62,7 @@ impl Leader {
         let scope = scope();
         let parsed = |text: &str| serde_json::from_str(text).unwrap();
         let documents = ScopeDocuments {
+            receiver_authors: [].into(),
             rules: vec![],
             channels: channels::tests::parse_valid(&parsed(CHANNELS)),
             escalation: escalation::tests::parse_valid(&parsed(escalation)),

@@ -31,6 +31,7 @@
 //! | [`protection`] | the approvals and freeze windows of environments |
 //! | [`guard`] | whether a write may take effect; exceptions |
 //! | [`permissions`] | the permissions that changes require |
+//! | [`outside`] | those for documents that lead to requests to outside services |
 //! | [`standing`] | whether authors and approvers still have their permissions |
 //! | [`history`], `record` | records of applied changes |
 //! | [`clean`] | removing secrets from these records |
@@ -60,6 +61,7 @@ pub mod history;
 mod inherited;
 pub mod lines;
 pub mod notes;
+pub mod outside;
 mod parent_secrets;
 pub mod permissions;
 pub mod plan;

@@ -40,7 +40,7 @@ use meridian_core::view::View;
 use crate::change::plan::read_waiting;
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};
-use crate::change::{ChangeOperation, draft, history, parent_secrets, waiting};
+use crate::change::{ChangeOperation, draft, history, outside, parent_secrets, waiting};
 use crate::key::Key;
 use crate::layer::{Layer, Place};
 use crate::name::{ChangeId, Environment, Profile};
@@ -113,6 +113,7 @@ pub fn write_by(view: &dyn View, operation: &ChangeOperation, caller: Option<&Ca
     if is_allowed(rights, &[any_key(Verb::Reveal)]) {
         parent_secrets::require(&reader, rights, &set, &mut required)?;
     }
+    outside::require(&reader, rights, &set, &mut required)?;
     Ok(required)
 }
 

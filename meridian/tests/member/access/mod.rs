@@ -14,7 +14,7 @@ mod methods;
 mod permissions;
 mod protocols;
 mod table;
-mod team;
+pub mod team;
 
 use std::future::Future;
 

@@ -4,7 +4,7 @@ use super::configuration::{run, run_all};
 use super::{SecuredMember, user, with};
 
 /// Adds a user with some roles, and returns their session.
-pub(super) async fn join(secured: &SecuredMember, name: &str, assignments: &[&str]) -> String {
+pub async fn join(secured: &SecuredMember, name: &str, assignments: &[&str]) -> String {
     secured.auth().await.user_add(with(&secured.root, user(name))).await.unwrap();
     for assignment in assignments {
         run_all(secured, &[&format!("access bind add {name} {assignment}")]).await;
@@ -13,7 +13,7 @@ pub(super) async fn join(secured: &SecuredMember, name: &str, assignments: &[&st
 }
 
 /// Runs commands, each with the session of its user and a part of its output. The first word is `ok` or `no`.
-pub(super) async fn expect(secured: &SecuredMember, steps: &[(&str, &str, &str)]) {
+pub async fn expect(secured: &SecuredMember, steps: &[(&str, &str, &str)]) {
     for (session, line, expected) in steps {
         let (succeeded, output) = run(secured, session, line).await;
         let (result, text) = expected.split_once(' ').unwrap_or((expected, ""));

@@ -331,7 +331,8 @@ mod tests {
             (None, vec![ServerAuth, ClientAuth], false),
             (None, vec![], false),
         ] {
-            let mut params = CertificateParams::new(Vec::from_iter(host.map(String::from))).unwrap();
+            let mut params =
+                CertificateParams::new(Vec::from_iter(host.map(String::from))).unwrap();
             let id = "spiffe://prod.example/guest".try_into().unwrap();
             params.subject_alt_names.push(rcgen::SanType::URI(id));
             params.extended_key_usages.clone_from(&usages);

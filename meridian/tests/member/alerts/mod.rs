@@ -1,5 +1,7 @@
 //! Alerts from the query to the receiver, with a Prometheus, a webhook and a PagerDuty on this host.
 
+mod permissions;
+
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -122,7 +124,9 @@ impl Test {
             format!("events-secret-file = \"{}\"\n", secret.display()),
         ];
         std::fs::write(&config, settings.concat()).unwrap();
-        let secured = SecuredMember::with(&[("config", config.to_str().unwrap())]).await;
+        let secured =
+            SecuredMember::with(&[("config", config.to_str().unwrap()), ("encryption", "true")])
+                .await;
         let test = Self { secured, outside, _dir: dir };
         let content = |document: &str, content: Value| {
             let layer = json!({"application": "shop", "document": document, "place": "defaults"});
