@@ -22,6 +22,7 @@ use meridian_http::Body;
 use serde_json::json;
 
 use crate::answer::{Problem, json_response};
+use crate::refusal::{Refusal, is_refusal};
 use crate::settings::Target;
 
 /// Maximum number of applications and environments whose flags the agent follows.
@@ -102,6 +103,13 @@ impl FlagSets {
         self.of(application, environment)?.await
     }
 
+    /// Whether some flags are not followed because the credential was rejected.
+    pub fn is_refused(&self) -> bool {
+        let all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
+        let opened = all.values().filter_map(|set| set.clone().now_or_never()?.ok());
+        opened.filter_map(|flags| flags.status().trouble).any(|error| is_refusal(&error))
+    }
+
     /// Serves an evaluation of one flag or of all flags.
     pub async fn evaluate(
         &self,
@@ -109,6 +117,7 @@ impl FlagSets {
         flag: Option<&str>,
         head: &Parts,
         body: &[u8],
+        refusal: &Refusal,
     ) -> Response<Body> {
         let context = match ofrep::read_context(body) {
             Ok(context) => context,
@@ -122,6 +131,13 @@ impl FlagSets {
             Ok(flags) => flags,
             Err(problem) => return failure(&problem, flag),
         };
+        let status = flags.status();
+        let denial = status.trouble.filter(|error| *error.kind() == Kind::Denied);
+        if status.may_have_secrets
+            && let Some(error) = denial.or_else(|| refusal.current())
+        {
+            return failure(&Problem::of_members(&error), flag);
+        }
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let now_s = since.as_secs() as i64;
         let set = flags.get();

@@ -20,6 +20,7 @@ mod grpc;
 mod listen;
 mod probes;
 mod query;
+mod refusal;
 mod relay;
 mod router;
 mod settings;

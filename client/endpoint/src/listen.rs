@@ -31,6 +31,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct Endpoint {
     addresses: Vec<String>,
     sockets: Vec<PathBuf>,
+    router: Arc<Router>,
     _stop: DropGuard,
 }
 
@@ -96,16 +97,24 @@ impl Endpoint {
                 serve(listener, Arc::clone(&router), Arc::clone(&connections), stop.clone());
             tokio::spawn(serve);
         }
-        let stopped = stop.clone();
+        let (stopped, kept) = (stop.clone(), Arc::clone(&router));
         tokio::spawn(async move {
             tokio::select! {
                 () = stopped.cancelled() => {}
                 () = router.feeds.sweep() => {}
                 () = router.feeds.log_outages() => {}
+                () = router.watch_credential() => {}
                 () = router.relay.send_reports() => {}
             }
         });
-        Ok(Self { addresses, sockets, _stop: stop.drop_guard() })
+        Ok(Self { addresses, sockets, router: kept, _stop: stop.drop_guard() })
+    }
+
+    /// Fails if a member rejects the credential. Succeeds after a short time if none answers.
+    pub async fn check_credential(&self) -> Result<(), meridian_client::Error> {
+        let refusal = &self.router.relay.refusal;
+        refusal.ask().await;
+        refusal.current().map_or(Ok(()), Err)
     }
 
     /// Where it listens.

@@ -10,6 +10,7 @@ use meridian_http::Body;
 
 use crate::documents::source;
 use crate::feeds::Feeds;
+use crate::refusal::Refusal;
 
 /// The number of missing documents that `/readyz` names.
 const NAMED_MAX: usize = 10;
@@ -29,8 +30,11 @@ pub fn live() -> Response<Body> {
     text(StatusCode::OK, "ok\n".into())
 }
 
-/// The agent is ready when it has a value for each prefetched document.
-pub fn ready(feeds: &Feeds) -> Response<Body> {
+/// The agent is ready when it has a value for each prefetched document, and its credential is not rejected.
+pub fn ready(feeds: &Feeds, refusal: &Refusal) -> Response<Body> {
+    if let Some(error) = refusal.current() {
+        return text(StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n"));
+    }
     let (state, names) = feeds.prefetched();
     let has_value = |name: &str| {
         let document = state.documents.get(name).and_then(|it| it.event.state.as_ref());

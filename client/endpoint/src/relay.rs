@@ -3,6 +3,7 @@
 //! ```text
 //!   secrets    a member answers                      its answer, kept in memory and in the encrypted cache
 //!              no member answers                     the last answer
+//!              the agent's credential is rejected    an error; the kept answers are removed
 //!   reports    no member answers                     accepted; the last report of each instance is sent later
 //! ```
 
@@ -16,12 +17,15 @@ use bytes::Bytes;
 use http::{HeaderValue, Method, Response, StatusCode};
 use meridian_client::Client;
 use meridian_client::config::group::PrivateCache;
+use meridian_domain::config::name::SecretName;
 use meridian_http::Body;
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::answer::{Problem, json_response};
 use crate::flags::is_unreachable;
+use crate::refusal::Refusal;
+use crate::settings::Settings;
 
 /// Maximum number of secrets whose last value the agent keeps.
 const SECRETS_MAX: usize = 1_024;
@@ -41,6 +45,7 @@ pub struct Relay {
     /// The last report of each instance, by the path of the request.
     reports: Mutex<BTreeMap<String, Bytes>>,
     pub failed_reports: AtomicU64,
+    pub refusal: Refusal,
 }
 
 #[derive(Deserialize)]
@@ -59,6 +64,19 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// `serve` applies to the name of a secret without its environment, as to that of a document.
+fn check_served(settings: &Settings, name: &str) -> Result<(), Problem> {
+    let name =
+        name.parse::<SecretName>().map_err(|error| crate::query::invalid(error.to_string()))?;
+    let name = format!("{}/{}", name.application, name.key);
+    if settings.serves(&name) {
+        return Ok(());
+    }
+    let text = format!("this agent does not serve the secret {name}");
+    let problem = Problem::new(StatusCode::NOT_FOUND, "NOT_SERVED", text);
+    Err(problem.hint("add it to `serve` in the section [http] of the agent's configuration"))
+}
+
 fn with_source(mut response: Response<Body>, source: &'static str) -> Response<Body> {
     response.headers_mut().insert("meridian-source", HeaderValue::from_static(source));
     response
@@ -68,6 +86,7 @@ impl Relay {
     pub fn new(client: Client, cache: Option<PathBuf>) -> Self {
         let cache = cache.map(|folder| client.private_cache(folder));
         Self {
+            refusal: Refusal::new(client.clone()),
             client,
             cache,
             secrets: Mutex::default(),
@@ -77,22 +96,33 @@ impl Relay {
     }
 
     /// Serves `POST /v1/secrets/get`.
-    pub async fn secret(&self, body: Bytes) -> Result<Response<Body>, Problem> {
-        let (status, body, source) = self.read_secret(body).await?;
+    pub async fn secret(
+        &self,
+        settings: &Settings,
+        body: Bytes,
+    ) -> Result<Response<Body>, Problem> {
+        let (status, body, source) = self.read_secret(settings, body).await?;
         Ok(with_source(json_response(status, body), source))
     }
 
     /// The answer to `POST /v1/secrets/get`: its status, body and source.
     pub async fn read_secret(
         &self,
+        settings: &Settings,
         body: Bytes,
     ) -> Result<(StatusCode, Bytes, &'static str), Problem> {
         let request: SecretRequest = serde_json::from_slice(&body)
             .map_err(|error| crate::query::invalid(format!("invalid JSON: {error}")))?;
+        check_served(settings, &request.name)?;
         // Only the current version can be used without a member.
         let is_current = request.version.is_none() && request.label.is_none() && !request.masked;
         let kept = format!("secret {}", request.name);
         let answered = self.client.http_request(Method::POST, "/v1/secrets/get", body).await;
+        self.refusal.note(answered.as_ref().map(drop));
+        if let Some(error) = self.refusal.current() {
+            self.keep(kept, Bytes::new()).await;
+            return Err(Problem::of_members(&error));
+        }
         match answered {
             Ok(response) => {
                 let status = response.status();
@@ -115,6 +145,14 @@ impl Relay {
                 }
             }
             Err(error) => Err(Problem::of_members(&error)),
+        }
+    }
+
+    /// Removes the answers that were kept since the start, also from the cache.
+    pub async fn forget_secrets(&self) {
+        let names: Vec<String> = locked(&self.secrets).keys().cloned().collect();
+        for name in names {
+            self.keep(name, Bytes::new()).await;
         }
     }
 

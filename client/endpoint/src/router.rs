@@ -27,6 +27,7 @@ use crate::feeds::Feeds;
 use crate::flags::FlagSets;
 use crate::probes::{self, Counters};
 use crate::query::{self, DocumentQuery, decode, document_name, invalid};
+use crate::refusal::is_refusal;
 use crate::relay::Relay;
 use crate::settings::{Settings, Target};
 
@@ -36,6 +37,10 @@ const STREAMS_MAX: usize = 16_384;
 const REQUEST_BYTES_MAX: usize = 1 << 20;
 /// Timeout for receiving the body of a request.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often the agent looks for signs that its credential is rejected, or is accepted again.
+const REFUSAL_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after it has asked a member about that.
+const REFUSAL_PAUSE: Duration = Duration::from_secs(2);
 
 /// The endpoint without its sockets.
 pub struct Router {
@@ -99,6 +104,24 @@ impl Router {
         })
     }
 
+    /// Follows whether the credential is rejected. Runs until the agent ends.
+    pub async fn watch_credential(&self) {
+        let refusal = &self.relay.refusal;
+        loop {
+            tokio::time::sleep(REFUSAL_INTERVAL).await;
+            // A stream also ends in this way when its token was only replaced.
+            let states = self.feeds.states();
+            let mut errors = states.iter().filter_map(|state| state.trouble.as_ref());
+            if errors.any(is_refusal) || self.flags.is_refused() || refusal.current().is_some() {
+                refusal.ask().await;
+                if refusal.current().is_some() {
+                    self.relay.forget_secrets().await;
+                }
+                tokio::time::sleep(REFUSAL_PAUSE).await;
+            }
+        }
+    }
+
     /// Answers a request of HTTP.
     pub async fn answer(&self, request: Request<Incoming>) -> Response<Body> {
         let (head, body) = request.into_parts();
@@ -126,7 +149,9 @@ impl Router {
         let parts: Vec<&str> = path.trim_start_matches('/').split('/').collect();
         match (&head.method, parts.as_slice()) {
             (&Method::GET, ["livez"]) => return Ok(probes::live()),
-            (&Method::GET, ["readyz"]) => return Ok(probes::ready(&self.feeds)),
+            (&Method::GET, ["readyz"]) => {
+                return Ok(probes::ready(&self.feeds, &self.relay.refusal));
+            }
             (&Method::GET, ["metrics"]) => {
                 let streams = STREAMS_MAX - self.streams.available_permits();
                 let failed = self.relay.failed_reports.load(Ordering::Relaxed);
@@ -148,7 +173,7 @@ impl Router {
                 self.follow_several(&body, &head.headers)
             }
             (&Method::POST, ["v1", "secrets", "get"]) if self.settings.secrets => {
-                self.relay.secret(read_body(body).await?).await
+                self.relay.secret(&self.settings, read_body(body).await?).await
             }
             (&Method::PUT, ["v1", "applications", application, "instances", _]) => {
                 self.served_application(&decode(application)?)?;
@@ -189,7 +214,7 @@ impl Router {
         let flag = flag.map(|flag| decode(flag)).transpose()?;
         let body = read_body(body).await?;
         let names = (&*application, &*environment);
-        Ok(self.flags.evaluate(names, flag.as_deref(), head, &body).await)
+        Ok(self.flags.evaluate(names, flag.as_deref(), head, &body, &self.relay.refusal).await)
     }
 
     fn no_such_path(&self, head: &Parts) -> Problem {

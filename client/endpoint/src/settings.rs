@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use meridian_domain::config::name::{Application, Document};
+use meridian_domain::config::name::{Application, Document, SecretName};
 use serde::Deserialize;
 
 /// Maximum number of documents that are read at the start.
@@ -16,7 +16,7 @@ pub struct Settings {
     /// Where to listen: `ADDRESS:PORT`, or `unix:PATH`.
     #[serde(default = "default_listen")]
     pub listen: Vec<String>,
-    /// The documents that programs can read: `APPLICATION/DOCUMENT`, `APPLICATION/*` or `*`.
+    /// The documents and secrets that programs can read: `APPLICATION/NAME`, `APPLICATION/*` or `*`.
     pub serve: Vec<String>,
     /// Documents that are read at the start. The agent is ready when it has all of them.
     #[serde(default)]
@@ -50,6 +50,11 @@ fn is_pattern(text: &str) -> bool {
     Application::new(application).is_ok() && (document == "*" || Document::new(document).is_ok())
 }
 
+/// Whether a text names a secret, in all environments.
+fn is_secret(text: &str) -> bool {
+    text.parse::<SecretName>().is_ok_and(|name| name.environment.is_none())
+}
+
 impl Settings {
     /// Checks what the form of the file does not say. The error is a message for people.
     pub fn check(&self) -> Result<(), String> {
@@ -63,7 +68,7 @@ impl Settings {
             );
         }
         for pattern in &self.serve {
-            if !is_pattern(pattern) {
+            if !is_pattern(pattern) && !is_secret(pattern) {
                 return Err(format!(
                     "http.serve: {pattern:?} is not APPLICATION/DOCUMENT, APPLICATION/* or *"
                 ));
@@ -85,7 +90,7 @@ impl Settings {
         Ok(())
     }
 
-    /// Whether programs can read a document, given as `APPLICATION/DOCUMENT`.
+    /// Whether programs can read a document or secret, given as `APPLICATION/NAME`.
     pub fn serves(&self, name: &str) -> bool {
         self.serve.iter().any(|pattern| match pattern.strip_suffix('*') {
             Some(start) => name.starts_with(start),

@@ -9,6 +9,9 @@
 //! After each round the state has all documents of one revision. A revision never decreases, except after the cluster was restored from
 //! a backup. Documents of rollouts are never written to the cache.
 //!
+//! A refusal is no outage. A document that the caller may not read any more ends, also in the cache. If the credential is rejected, those
+//! that may contain secrets end.
+//!
 //! A changed list of documents opens a new stream, which only sends what the group does not have.
 
 use std::collections::{BTreeSet, HashMap};
@@ -347,7 +350,8 @@ impl Shared {
                     }
                     continue;
                 }
-                if rollout.is_none() && document.is_some_and(|document| document.body.is_some()) {
+                let has_body = document.is_some_and(|document| document.body.is_some());
+                if rollout.is_none() && has_body || event.denied {
                     written.push((Arc::clone(name), Arc::clone(&event)));
                 }
                 let document = GroupedDocument {
@@ -443,6 +447,9 @@ impl Shared {
         let Some((file, state)) = self.cache_file(name).zip(event.state.as_ref()) else {
             return Ok(());
         };
+        if event.denied {
+            return file.remove();
+        }
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         file.write(&CacheEntry {
             cluster,
@@ -518,6 +525,21 @@ fn deny(shared: &Arc<Shared>, names: &BTreeSet<Arc<str>>, error: &Error) {
     }
 }
 
+/// Ends the documents that are not known to be without secrets.
+fn end_secrets(shared: &Arc<Shared>, names: &BTreeSet<Arc<str>>, error: &Error) {
+    let state = Arc::clone(&shared.state.borrow());
+    let has_secrets =
+        |event: &api::WatchDocumentsResponse| event.state.as_ref().is_some_and(|it| it.has_secrets);
+    let may_have_secrets = |name: &&Arc<str>| {
+        state.documents.get(*name).is_none_or(|known| {
+            known.source == DocumentSource::Disk
+                || has_secrets(&known.event)
+                || known.prepared.as_deref().is_some_and(has_secrets)
+        })
+    };
+    deny(shared, &names.iter().filter(may_have_secrets).cloned().collect(), error);
+}
+
 /// Follows documents until the stream ends, and returns the reason.
 async fn follow_stream(
     shared: &Arc<Shared>,
@@ -527,7 +549,13 @@ async fn follow_stream(
 ) -> Error {
     let (mut stream, opened) = match shared.open(names).await {
         Ok(opened) => opened,
-        Err(error) => return error,
+        Err(error) => {
+            // Not the end of a stream: there, the next one may have a new token. Live values keep what their program has.
+            if *error.kind() == Kind::Unauthenticated && !shared.has_reporting_reader {
+                end_secrets(shared, names, &error);
+            }
+            return error;
+        }
     };
     let is_restored = generation.replace(opened).is_some_and(|before| before != opened);
     let (mut round, mut is_first) = (vec![], true);

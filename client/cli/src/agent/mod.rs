@@ -93,7 +93,11 @@ impl Agent {
         };
         // Together, so that without a member the start does not take longer for several documents.
         let open = plan.files.iter().map(|item| ManagedFile::open(&follower, &plan, item));
-        let all = try_join_all(open).await?;
+        let accepted = async {
+            let Some(endpoint) = &endpoint else { return Ok(()) };
+            endpoint.check_credential().await.map_err(Failure::from)
+        };
+        let (all, ()) = tokio::try_join!(try_join_all(open), accepted)?;
         if self.once {
             let done = all.iter().map(|file| async {
                 let mut progress = Progress::default();

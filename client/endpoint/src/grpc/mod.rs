@@ -210,7 +210,7 @@ async fn secret(
         let given = fields.into_iter().filter(|(.., is_given)| *is_given);
         body.extend(given.map(|(name, value, _)| (name.to_owned(), value)));
     }
-    let answered = router.relay.read_secret(body.to_string().into()).await;
+    let answered = router.relay.read_secret(&router.settings, body.to_string().into()).await;
     let (code, body, _) = answered.map_err(|problem| status(&problem))?;
     if code != StatusCode::OK {
         return Err(status(&Problem::read(code, &body)));

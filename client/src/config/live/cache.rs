@@ -224,6 +224,14 @@ impl CacheFile {
         self.file.exists()
     }
 
+    /// Removes the file if it exists. Blocks.
+    pub(in crate::config) fn remove(&self) -> Result<(), String> {
+        match fs::remove_file(&self.file) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.error(error)),
+            _ => Ok(()),
+        }
+    }
+
     fn error(&self, reason: impl std::fmt::Display) -> String {
         format!("{}: {reason}", self.file.display())
     }

@@ -59,6 +59,8 @@ pub(in crate::config) struct EffectiveDocument {
     pub(in crate::config) digest: Option<ContentDigest>,
     /// The JSON pointer of the first value that the program may not see. Such a document is never used.
     pub(in crate::config) masked: Option<String>,
+    /// Whether it contains values of secrets. The cache does not record this, so its documents may.
+    pub(in crate::config) may_have_secrets: bool,
     /// The change that is being rolled out, if the document contains its values before they are committed.
     pub(in crate::config) rollout: Option<Arc<str>>,
 }
@@ -478,6 +480,7 @@ pub(super) fn event(
     let document = EffectiveDocument {
         digest: Some(digest(&body, &answer)),
         masked: masks::first(&answer.masked, &answer.sha256, &body),
+        may_have_secrets: answer.has_secrets,
         body,
         binary: answer.binary.into(),
         revision: answer.revision,

@@ -346,6 +346,9 @@ async fn read_committed<T>(
             .ok()
             .or_else(|| Some(ContentDigest::of(&found.body))),
         masked: masks::first(&found.masked, &found.sha256, &found.body),
+        // Only then the hash is not that of the body.
+        may_have_secrets: ContentDigest::parse(&found.sha256)
+            .is_ok_and(|digest| digest != ContentDigest::of(&found.body)),
         body: found.body,
         binary: found.binary.into(),
         revision: found.revision,
@@ -384,6 +387,7 @@ async fn read_cached<T>(
     let document = EffectiveDocument {
         digest: Some(ContentDigest::of(&body)),
         masked: None,
+        may_have_secrets: true,
         body,
         binary,
         revision,

@@ -500,6 +500,7 @@ mod tests {
             generation: 0,
             digest: Some(ContentDigest::of(b"{}")),
             masked: None,
+            may_have_secrets: false,
             rollout: None,
         }
     }

@@ -57,6 +57,8 @@ pub struct Status {
     /// The change that is being rolled out, if the value belongs to it and is not committed yet. Export it as a label of metrics
     /// to compare instances with old and new values.
     pub rollout: Option<String>,
+    /// Whether the value contains secrets, or comes from the cache, which does not record that.
+    pub may_have_secrets: bool,
 }
 
 /// An event of a live value, for the callback.
@@ -113,6 +115,7 @@ impl StatusCell {
                 rejections: 0,
                 cache_trouble: None,
                 rollout: None,
+                may_have_secrets: false,
             }),
             changed: Notify::new(),
         }
@@ -173,7 +176,9 @@ impl StatusCell {
 
     pub(super) fn set_rollout(&self, document: &EffectiveDocument) {
         let rollout = document.rollout.as_deref().map(str::to_owned);
-        self.with(|status| status.rollout = rollout);
+        self.with(|status| {
+            (status.rollout, status.may_have_secrets) = (rollout, document.may_have_secrets);
+        });
     }
 
     pub(super) fn rejected(&self, rejected: Rejected) {

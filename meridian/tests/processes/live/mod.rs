@@ -1,6 +1,7 @@
 //! Live configuration with the client crate and the command line, while the member is killed and restarted and
 //! documents become invalid.
 
+mod endpoint;
 pub mod member;
 mod programs;
 mod values;

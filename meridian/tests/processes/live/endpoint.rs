@@ -1,0 +1,156 @@
+//! The HTTP endpoint of `meridian agent` and its secrets.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use crate::live::member::{Member, wait_until};
+use crate::live::programs::Running;
+
+const FLAGS: &str = r#"{"flags": {"key": {"variants": {"live": "${secret:shop/pw}"}, "default": "live", "off": "live"}}}"#;
+const FLAG: &str = "POST /flags/shop/ofrep/v1/evaluate/flags/key";
+
+struct Host {
+    member: Member,
+}
+
+impl Host {
+    fn new() -> Self {
+        let member = Member::start_with(&["--encryption"]);
+        for line in ["app create shop", "app create pay", "env create prod"] {
+            member.run_ok(line);
+        }
+        for name in ["shop/pw", "pay/db", "pay/keys/api"] {
+            assert!(member.run_with_input(&format!("secret put {name}"), "s3cret").0);
+        }
+        member.set("shop/database", "prod", r#"{"password": "${secret:shop/pw}"}"#);
+        member.set("shop/limits", "prod", r#"{"max": 1}"#);
+        member.set("shop/flags", "prod", FLAGS);
+        let host = Self { member };
+        fs::write(host.file("password"), "a long password of root").unwrap();
+        host.member.run_ok(&format!("auth enable --password-file {}", host.file("password")));
+        let settings = format!(
+            "environment = \"prod\"\ncache = \"{}\"\n[http]\nlisten = [\"127.0.0.1:0\"]\nsecrets = true\n\
+             serve = [\"shop/*\", \"pay/keys/api\"]\nprefetch = [\"shop/limits\"]\n",
+            host.file("cache")
+        );
+        fs::write(host.file("agent.toml"), settings).unwrap();
+        host
+    }
+
+    fn file(&self, name: &str) -> String {
+        self.member.dir.path().join(name).display().to_string()
+    }
+
+    fn as_root(&self, line: &str) -> String {
+        self.member.run_ok(&format!("--user root --password-file {} {line}", self.file("password")))
+    }
+
+    /// Gives the agent a new token, and returns its id.
+    fn issue(&self) -> String {
+        let issued = self.as_root("access token issue host --role root --ttl 1h -o json");
+        let mut documents = serde_json::Deserializer::from_str(&issued).into_iter::<Value>();
+        let issued = documents.next().unwrap().unwrap();
+        fs::write(self.file("token"), issued["secret"].as_str().unwrap()).unwrap();
+        issued["id"].as_str().unwrap().to_owned()
+    }
+
+    fn command(&self) -> Command {
+        let mut command = self.member.command();
+        command.args(["agent", "--config", &self.file("agent.toml")]);
+        command.args(["--token-file", &self.file("token")]).stderr(Stdio::piped());
+        command
+    }
+
+    fn start_agent(&self) -> Agent {
+        let mut process = Running(self.command().spawn().unwrap());
+        let mut lines = BufReader::new(process.0.stderr.take().unwrap()).lines();
+        let named = |line: String| Some(line.split_once("serving programs at ")?.1.to_owned());
+        let address = lines.find_map(|line| named(line.unwrap())).unwrap();
+        std::thread::spawn(move || lines.count());
+        Agent { address, _process: process }
+    }
+}
+
+struct Agent {
+    address: String,
+    _process: Running,
+}
+
+impl Agent {
+    /// The status and the whole response.
+    fn send(&self, request: &str, body: &str) -> (u16, String) {
+        let mut stream = TcpStream::connect(&self.address).unwrap();
+        let head =
+            format!("Host: localhost\r\nConnection: close\r\nContent-Length: {}", body.len());
+        write!(stream, "{request} HTTP/1.1\r\n{head}\r\n\r\n{body}").unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        (response[9..12].parse().unwrap(), response)
+    }
+
+    fn secret(&self, name: &str) -> (u16, String) {
+        self.send("POST /v1/secrets/get", &format!(r#"{{"name": "{name}"}}"#))
+    }
+
+    /// Whether the secret is served in a document, in a flag, and by name.
+    fn serves_secret(&self) -> [bool; 3] {
+        [
+            self.send("GET /v1/config/shop/database", "").1.contains("s3cret"),
+            self.send(FLAG, r#"{"context": {}}"#).1.contains("s3cret"),
+            self.secret("shop/pw").0 == 200,
+        ]
+    }
+
+    fn is_ready(&self) -> bool {
+        self.send("GET /readyz", "").0 == 200
+    }
+}
+
+#[test]
+fn only_the_secrets_in_serve_are_served() {
+    let host = Host::new();
+    host.issue();
+    let agent = host.start_agent();
+    for name in ["shop/pw", "shop/pw@prod", "pay/keys/api", "pay/keys/api@prod"] {
+        assert_eq!(agent.secret(name).0, 200, "{name}");
+    }
+    for name in ["pay/db", "pay/db@prod", "shops/pw", "pay/keys"] {
+        let (status, response) = agent.secret(name);
+        assert!(status == 404 && response.contains("NOT_SERVED"), "{name}: {response}");
+    }
+    assert_ne!(agent.secret("shop/../pay/db").0, 200);
+}
+
+#[test]
+fn secrets_end_with_the_credential_and_return_with_a_new_one() {
+    let mut host = Host::new();
+    let first = host.issue();
+    let agent = host.start_agent();
+    wait_until("the secret is served", || agent.serves_secret() == [true; 3] && agent.is_ready());
+    let has_ended = |agent: &Agent| agent.serves_secret() == [false; 3];
+    host.as_root(&format!("access token revoke {first}"));
+    wait_until("the agent is not ready", || !agent.is_ready());
+    wait_until("the secret has ended", || has_ended(&agent));
+    assert!(agent.send("GET /v1/config/shop/limits", "").1.contains(r#""max": 1"#));
+
+    let refused = host.command().output().unwrap();
+    assert!(!refused.status.success(), "{}", String::from_utf8_lossy(&refused.stderr));
+
+    let second = host.issue();
+    wait_until("the secret is back", || agent.serves_secret() == [true; 3] && agent.is_ready());
+
+    // An outage after a refusal does not bring the secret back.
+    host.as_root(&format!("access token revoke {second}"));
+    wait_until("the secret has ended again", || has_ended(&agent) && !agent.is_ready());
+    host.member.kill();
+    assert!(has_ended(&agent) && !agent.is_ready());
+    drop(agent);
+    let agent = host.start_agent();
+    wait_until("the cache is read", || agent.is_ready());
+    assert_eq!(agent.send("GET /v1/config/shop/database", "").0, 503);
+    assert_eq!(agent.secret("shop/pw").0, 503);
+}
