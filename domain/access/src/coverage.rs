@@ -16,7 +16,7 @@ use meridian_core::verb::{Verb, Verbs};
 use crate::scope::{Interval, Region, Scope, glob_matches};
 
 /// The first segments of configuration paths, each with the maximum number of segments below it; `None` is no limit.
-const PATH_ROOTS: [(&str, Option<usize>); 16] = [
+const PATH_ROOTS: [(&str, Option<usize>); 22] = [
     ("defaults", Some(2)),
     ("profile", Some(3)),
     ("environment", Some(3)),
@@ -33,6 +33,12 @@ const PATH_ROOTS: [(&str, Option<usize>); 16] = [
     ("token", None),
     ("credentials", Some(2)),
     ("alert", Some(1)),
+    ("endpoint", Some(1)),
+    ("halt", Some(0)),
+    ("incident", Some(0)),
+    ("runbook", Some(1)),
+    ("chaos", Some(1)),
+    ("subject", Some(0)),
 ];
 
 /// Verbs that are only ever required on the cluster.

@@ -19,6 +19,7 @@ use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::blast::Effect;
 use meridian_configuration::change::diff::{Difference, diff, state_as_value};
 use meridian_configuration::change::history::ChangedRow;
+use meridian_configuration::change::outside::endpoint_permission;
 use meridian_configuration::change::plan::{apply_rolled_out, author, person};
 use meridian_configuration::change::{WaitingChange, draft};
 use meridian_configuration::key::{Key, RowKind};
@@ -40,7 +41,7 @@ use meridian_core::view::View;
 
 use crate::evidence::Obstacle;
 use crate::observation::obstacle;
-use crate::plan::Plan;
+use crate::plan::{Plan, Source};
 use crate::rejection::RolloutRejection;
 use crate::rows::{
     ACTIVE_MAX, DOCUMENTS_MAX, DocumentPlace, ENDED_KEPT, StoredRollout, active, delete, ended,
@@ -296,7 +297,13 @@ impl StartRollout {
 
 impl FeatureWrite for StartRollout {
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
-        Ok(ApplyPermissions::of(view, &self.change)?.required_from(caller))
+        let mut required = ApplyPermissions::of(view, &self.change)?.required_from(caller);
+        for analysis in &self.plan.analyses {
+            let (Source::Prometheus { endpoint, .. } | Source::Webhook { endpoint }) =
+                &analysis.source;
+            required.push(endpoint_permission(caller.map(|caller| &*caller.rights), endpoint));
+        }
+        Ok(required)
     }
 
     fn reach(&self, _: &dyn View) -> Reach {

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use meridian_domain::change::outside::DEFAULT_ENDPOINT;
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::incident::IncidentRejection;
 use meridian_domain::incident::run::request::{AdvanceRun, OpenRuns, ReadRun, StoredRun};
@@ -268,8 +269,10 @@ impl Leader {
             return vec![];
         };
         let endpoints = self.pipeline.settings.endpoints.iter();
-        let mut endpoints = endpoints.filter(|endpoint| endpoint.is_for(self.tenant.as_str()));
-        let source = endpoints.find(|endpoint| endpoint.kind == Kind::Prometheus);
+        let endpoints = endpoints.filter(|endpoint| endpoint.is_for(self.tenant.as_str()));
+        let sources = endpoints.filter(|endpoint| endpoint.kind == Kind::Prometheus);
+        // The permission to start the run was for the default one.
+        let source = sources.min_by_key(|endpoint| endpoint.name != DEFAULT_ENDPOINT);
         let at_ms = unix_ms().saturating_sub(QUERY_DELAY_MS);
         let answers = conditions.iter().map(|condition| async move {
             let Some(source) = source else {

@@ -1,5 +1,6 @@
 //! The document `alert-thresholds`: groups of rules in the form of Prometheus.
 
+use meridian_configuration::change::outside::DEFAULT_ENDPOINT;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -8,8 +9,6 @@ use super::service_level::ServiceLevelDocument;
 use super::{Milliseconds, Parsed, Scope, parse_each};
 use crate::label::{ALERT_NAME, APPLICATION, ENVIRONMENT, Id, LabelSet, SEVERITY};
 
-/// The endpoint for queries, if the document names none.
-const ENDPOINT_DEFAULT: &str = "prometheus";
 /// The maximum number of rules of a scope.
 const RULES_MAX: usize = 2_000;
 /// The shortest interval of queries.
@@ -111,7 +110,7 @@ pub(crate) fn parse(scope: &Scope, document: &Json) -> Parsed<Vec<Rule>> {
     };
     let mut problems = vec![];
     let endpoint = document.endpoint;
-    let endpoint = endpoint.unwrap_or_else(|| ENDPOINT_DEFAULT.into());
+    let endpoint = endpoint.unwrap_or_else(|| DEFAULT_ENDPOINT.into());
     let groups: Vec<GroupDocument> = parse_each("group", document.groups, &mut problems);
     let mut rules: Vec<Rule> = vec![];
     for group in groups {

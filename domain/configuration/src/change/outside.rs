@@ -5,6 +5,7 @@
 //!
 //! | the caller | needs |
 //! |---|---|
+//! | changes `receivers`, or a document with queries | [`endpoint_permission`] for each endpoint that it uses afterwards |
 //! | becomes an author of `receivers` | `reveal` on each secret in a `credentialRef` |
 //!
 //! The leader checks the authors again before it sends a secret. The check here keeps a change from stopping notifications unnoticed.
@@ -23,7 +24,7 @@ use crate::change::affected_documents::AffectedDocuments;
 use crate::change::draft;
 use crate::change::set::{ChangeSet, Edit};
 use crate::key;
-use crate::layer::Target;
+use crate::layer::{Place, Target};
 use crate::name::{Document, Environment, SecretName};
 use crate::paths::{below, path, secret_path};
 use crate::pointer::Pointer;
@@ -35,7 +36,15 @@ use crate::validation::purpose::Purpose;
 use crate::value::Value;
 
 /// The documents that lead to requests as soon as they are stored.
-const PURPOSES: [Purpose; 1] = [Purpose::NotificationChannels];
+const PURPOSES: [Purpose; 5] = [
+    Purpose::NotificationChannels,
+    Purpose::AlertRules,
+    Purpose::ServiceLevels,
+    Purpose::PredictiveScaling,
+    Purpose::KeyFigures,
+];
+/// The endpoint of queries that name none.
+pub const DEFAULT_ENDPOINT: &str = "prometheus";
 
 /// The maximum number of values in these documents that one change can affect.
 const VALUES_MAX: usize = 10_000_000;
@@ -56,6 +65,23 @@ pub fn secret_permission(name: &SecretName) -> Requirement {
     path(Verb::Reveal, secret_path(name))
 }
 
+/// The permission for every use of an endpoint: `write` or `apply` on `endpoint/NAME`, so editors and operators of the whole tenant have it.
+pub fn endpoint_permission(rights: Option<&CompiledRights>, name: &str) -> Requirement {
+    write_or_apply(rights, |verb| path(verb, format!("endpoint/{name}")))
+}
+
+fn all_endpoints(rights: &CompiledRights) -> Requirement {
+    write_or_apply(Some(rights), |verb| below(verb, "endpoint/".into()))
+}
+
+fn write_or_apply(
+    rights: Option<&CompiledRights>,
+    with: impl Fn(Verb) -> Requirement,
+) -> Requirement {
+    let may_write = rights.is_some_and(|rights| is_allowed(rights, &[with(Verb::Write)]));
+    with(if may_write { Verb::Write } else { Verb::Apply })
+}
+
 /// Adds the permissions for the requests that a change causes.
 pub(super) fn require(
     reader: &RowReader<'_>,
@@ -63,7 +89,9 @@ pub(super) fn require(
     set: &ChangeSet,
     required: &mut Requirements,
 ) -> Result<(), Rejection> {
-    if is_allowed(rights, &[below(Verb::Reveal, "secret/".into())]) || !may_matter(reader, set)? {
+    let has_all_endpoints = is_allowed(rights, &[all_endpoints(rights)]);
+    let has_all_secrets = is_allowed(rights, &[below(Verb::Reveal, "secret/".into())]);
+    if has_all_endpoints && has_all_secrets || !may_matter(reader, set)? {
         return Ok(());
     }
     // No stored stamp has an empty author, so it marks the values of this change.
@@ -78,29 +106,66 @@ pub(super) fn require(
     if after.environments()?.len() > limits::ENVIRONMENTS_MAX {
         return Ok(());
     }
-    let mut secrets = BTreeSet::new();
+    let mut uses = Uses::default();
     for (application, document, environment) in
         AffectedDocuments::find(&draft, &before, &after, &[])?.targets
     {
-        if purpose_of(&document).is_none() {
-            continue;
+        let Some(purpose) = purpose_of(&document) else { continue };
+        let is_channels = purpose == Purpose::NotificationChannels;
+        if is_channels || !has_all_endpoints {
+            let pointer = if is_channels { receivers() } else { Pointer::root() };
+            let at = ValueLocation { application, document, pointer };
+            let target = Target { environment, ..Target::default() };
+            uses.add((&before, &after), purpose, at, &target)?;
         }
-        let target = Target { environment, ..Target::default() };
-        let effective = match after.effective(&application, &document, &target) {
+    }
+    required.extend(uses.endpoints.iter().map(|name| match name {
+        Some(name) => endpoint_permission(Some(rights), name),
+        None => all_endpoints(rights),
+    }));
+    required.extend(uses.secrets.iter().map(secret_permission));
+    Ok(())
+}
+
+/// What the caller answers for after a change.
+#[derive(Default)]
+struct Uses {
+    /// `None` stands for an endpoint whose name is not certain.
+    endpoints: BTreeSet<Option<String>>,
+    secrets: BTreeSet<SecretName>,
+}
+
+impl Uses {
+    fn add(
+        &mut self,
+        (before, after): (&Resolver<'_>, &Resolver<'_>),
+        purpose: Purpose,
+        at: ValueLocation,
+        target: &Target,
+    ) -> Result<(), Rejection> {
+        let effective = match after.effective(&at.application, &at.document, target) {
             Ok(Some(effective)) => effective,
             Err(rejection) if after.values() > VALUES_MAX => return Err(rejection),
             // The cluster does not use a document that cannot be resolved.
-            Ok(None) | Err(_) => continue,
+            Ok(None) | Err(_) => return Ok(()),
         };
-        let at = ValueLocation { application, document, pointer: receivers() };
-        let Some(part) = effective.template.at(&at.pointer) else { continue };
-        let written = contributions(&after, at, &target)?;
-        if written.iter().any(|value| value.stamp.author.is_empty()) {
-            secrets.extend(secrets_of(part, target.environment.as_ref()));
+        let Some(part) = effective.template.at(&at.pointer) else { return Ok(()) };
+        let existed = before.check_target(&at.application, target).is_ok();
+        let earlier = before.effective(&at.application, &at.document, target).ok().flatten();
+        let differs = earlier.is_none_or(|earlier| earlier.template.at(&at.pointer) != Some(part));
+        let written = contributions(after, at, target)?;
+        let is_author = written.iter().any(|value| value.stamp.author.is_empty());
+        // A new application or environment inherits what was checked elsewhere. A profile may not have applied anywhere.
+        let has_profile =
+            written.iter().any(|value| matches!(value.layer.place, Place::Profile(_)));
+        if is_author || differs && (existed || has_profile) {
+            self.endpoints.extend(endpoints_of(purpose, part));
         }
+        if is_author && purpose == Purpose::NotificationChannels {
+            self.secrets.extend(secrets_of(part, target.environment.as_ref()));
+        }
+        Ok(())
     }
-    required.extend(secrets.iter().map(secret_permission));
-    Ok(())
 }
 
 fn purpose_of(document: &Document) -> Option<Purpose> {
@@ -161,4 +226,39 @@ fn text<'v>(object: &'v Value, field: &str) -> Option<&'v str> {
 fn secrets_of(receivers: &Value, environment: Option<&Environment>) -> Vec<SecretName> {
     let names = elements(receivers).iter().filter_map(|each| text(each, "credentialRef"));
     names.filter_map(|name| credential(name.strip_prefix("secret://")?, environment)).collect()
+}
+
+/// The endpoints that a document uses, or its `receivers`. If in doubt, it names too many.
+fn endpoints_of(purpose: Purpose, part: &Value) -> Vec<Option<String>> {
+    if purpose == Purpose::NotificationChannels {
+        let name = |each| text(each, "endpoint").or_else(|| text(each, "name")).map(str::to_owned);
+        return elements(part).iter().map(name).collect();
+    }
+    let named = text(part, "endpoint").filter(|_| purpose != Purpose::KeyFigures);
+    let named = named.unwrap_or(DEFAULT_ENDPOINT);
+    if part.as_object().is_none() {
+        return vec![None];
+    }
+    if purpose == Purpose::AlertRules {
+        return vec![Some(named.to_owned())];
+    }
+    let query = if purpose == Purpose::ServiceLevels { "totalQuery" } else { "query" };
+    let (mut found, mut open) = (vec![], vec![part]);
+    while let Some(value) = open.pop() {
+        // The readers also accept an object as the list of its values, so any list in a list may contain a query.
+        let has_list = elements(value).iter().any(|element| matches!(element, Value::List(_)));
+        if has_list || text(value, query).is_some() {
+            found.push(Some(named.to_owned()));
+        }
+        open.extend(elements(value));
+        let Some(object) = value.as_object() else { continue };
+        // An indicator of OpenSLO names its own source.
+        if let Some(ratio) = object.get("ratioMetric") {
+            let source = ratio.at(&Pointer::root().child("total").child("metricSource"));
+            let name = source.and_then(|source| text(source, "metricSourceRef"));
+            found.push(Some(name.unwrap_or(DEFAULT_ENDPOINT).to_owned()));
+        }
+        open.extend(object.iter().map(|(_, member)| member));
+    }
+    found
 }

@@ -14,7 +14,7 @@ use meridian_configuration::change::plan::{
     self, author, check_approver, commit_for, propose_for, read_waiting,
 };
 use meridian_configuration::change::set::ChangeSet;
-use meridian_configuration::change::{ChangeOperation, ConfigIntent, history};
+use meridian_configuration::change::{ChangeOperation, ConfigIntent, history, outside};
 use meridian_configuration::name::ChangeId;
 use meridian_configuration::paths::{any_key, path};
 use meridian_configuration::permissions;
@@ -324,7 +324,7 @@ fn steps_permissions(
     caller: Option<&Caller>,
     steps: &[Step],
 ) -> Result<Requirements, Rejection> {
-    let mut required = Requirements::new();
+    let (mut required, rights) = (Requirements::new(), caller.map(|caller| &*caller.rights));
     for step in steps {
         match &step.work {
             Work::Change(set) => {
@@ -332,7 +332,10 @@ fn steps_permissions(
                 required.extend(permissions::write_by(view, &commit, caller)?);
             }
             Work::Call { endpoint, .. } => {
-                required.extend(on_call(caller, &format!("endpoint/{endpoint}")));
+                required.push(outside::endpoint_permission(rights, endpoint));
+            }
+            Work::Check { conditions, .. } if !conditions.is_empty() => {
+                required.push(outside::endpoint_permission(rights, outside::DEFAULT_ENDPOINT));
             }
             Work::Person { .. } | Work::Revert | Work::Check { .. } => {}
         }

@@ -22,6 +22,7 @@
 
 use std::sync::Arc;
 
+use meridian_configuration::change::outside::DEFAULT_ENDPOINT;
 use meridian_configuration::layer::Labels;
 use meridian_configuration::name::Region;
 use meridian_configuration::validation::purpose::Purpose;
@@ -35,8 +36,6 @@ use crate::audience::{Audience, WEIGHT_MAX};
 use crate::condition::Condition;
 use crate::rejection::RolloutRejection;
 
-/// The endpoint of a metric that names none.
-const ENDPOINT_DEFAULT: &str = "prometheus";
 /// The interval of an analysis that has none, in milliseconds.
 const INTERVAL_MS_DEFAULT: u64 = 60_000;
 
@@ -186,7 +185,7 @@ fn read_metric(metric: &Value) -> Result<Analysis> {
     let query = text(metric, "query")?.unwrap_or_default();
     read_analysis(metric, |endpoint| {
         Ok(Source::Prometheus {
-            endpoint: endpoint.unwrap_or(ENDPOINT_DEFAULT).into(),
+            endpoint: endpoint.unwrap_or(DEFAULT_ENDPOINT).into(),
             query: query.into(),
             condition: Condition::parse(condition)?,
         })

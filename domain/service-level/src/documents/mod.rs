@@ -6,6 +6,7 @@
 mod open_slo;
 mod query;
 
+use meridian_configuration::change::outside::DEFAULT_ENDPOINT;
 use meridian_configuration::reader::{ReadSet, RowReader};
 use meridian_configuration::scoped::{self, ScopedDocument};
 use meridian_configuration::validation::purpose::Purpose;
@@ -26,8 +27,6 @@ use crate::tally::{Signal, Tally, counted_threshold};
 pub const OBJECTIVES_MAX: usize = 500;
 /// The service that stands for the store itself.
 pub const STORE: &str = "meridian";
-/// The endpoint for queries, if the document names none.
-const ENDPOINT_DEFAULT: &str = "prometheus";
 const PERIOD_MS_DEFAULT: u64 = 28 * DAY_MS;
 /// The alerts that the catalogue has as its default. They are those for a period of 30 days.
 const ALERTS_DEFAULT: [(f64, u64); 3] = [(14.4, HOUR_MS), (6.0, 6 * HOUR_MS), (1.0, 72 * HOUR_MS)];
@@ -386,7 +385,7 @@ fn common(document: &mut LevelsDocument, problems: &mut Problems) -> Common {
     });
     Common {
         service: document.service.take().unwrap_or_default(),
-        endpoint: document.endpoint.take().unwrap_or_else(|| ENDPOINT_DEFAULT.into()),
+        endpoint: document.endpoint.take().unwrap_or_else(|| DEFAULT_ENDPOINT.into()),
         period,
         alerts: own
             .filter(|own| !is_default(own))

@@ -67,7 +67,7 @@ fn source(indicator: Option<&Json>) -> Result<Source, String> {
     let part = if counts_bad { "bad" } else { "good" };
     let reference = ratio.pointer("/total/metricSource/metricSourceRef").and_then(Json::as_str);
     Ok(Source::Queries {
-        endpoint: reference.unwrap_or(super::ENDPOINT_DEFAULT).into(),
+        endpoint: reference.unwrap_or(super::DEFAULT_ENDPOINT).into(),
         part: query(ratio, part).ok_or(missing)??,
         counts_bad,
         total: query(ratio, "total").ok_or(missing)??,

@@ -35,7 +35,9 @@ async fn start() -> Test {
 
 fn sent_keys(test: &Test) -> Vec<String> {
     let outside = test.outside.lock();
-    outside.pages.iter().map(|page| page["routing_key"].as_str().unwrap().to_owned()).collect()
+    // A test triggers an incident and resolves it.
+    let pages = outside.pages.iter().filter(|page| page["event_action"] == "trigger");
+    pages.map(|page| page["routing_key"].as_str().unwrap().to_owned()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -120,5 +122,73 @@ async fn a_secret_is_sent_only_while_the_author_may_reveal_it() {
     })
     .await;
     assert_eq!(sent_keys(&test), ["live", "own", "db-password"]);
+    test.secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_use_of_an_endpoint_needs_the_same_permission() {
+    let test = start().await;
+    let root = &*test.secured.root;
+    let paths = ["environment/prod", "profile/p", "defaults/shop"];
+    let roles = paths.map(|path| format!("meridian:editor --config --path {path}"));
+    let dev = &*join(&test.secured, "dev", &roles.each_ref().map(String::as_str)).await;
+    let figures = json!([{"key": "orders", "target": 1, "query": "orders"}]);
+    let objective = json!({"name": "up", "type": "availability", "target": 0.99, "goodQuery": "good", "totalQuery": "all"});
+    let ratio = json!({"total": {"metricSource": {"metricSourceRef": "other"}}});
+    let uses = [
+        ("prometheus", format!("kpi-targets /kpis {figures}")),
+        ("prometheus", format!("sla-targets /objectives {}", json!([objective]))),
+        ("other", format!("sla-targets /spec/indicator/spec/ratioMetric {ratio}")),
+        (
+            "prometheus",
+            format!(
+                "predictive-scaling /metricSpecifications {}",
+                json!([{"type": "Custom", "query": "up"}])
+            ),
+        ),
+        ("prometheus", "alert-thresholds /groups/0/rules/0/expr up".to_owned()),
+        ("other", "alert-thresholds /endpoint other".to_owned()),
+        (
+            "hook",
+            format!(
+                "notification-channels /receivers {}",
+                json!([{"name": "team", "type": "webhook", "endpoint": "hook"}])
+            ),
+        ),
+        (
+            "team",
+            format!(
+                "notification-channels /receivers {}",
+                json!([{"name": "team", "type": "webhook"}])
+            ),
+        ),
+    ];
+    for (endpoint, edit) in &uses {
+        let denied = format!("no on config:endpoint/{endpoint}");
+        expect(&test.secured, &[(dev, &format!("config set shop/{edit}"), &denied)]).await;
+    }
+    let denied = "no on config:endpoint/prometheus";
+    let own = json!([{"key": "orders", "target": 1}]);
+    let rollout = json!({"steps": [{"setWeight": 100}], "metrics": [{"name": "up", "query": "up", "successCondition": "result[0]>0", "interval": "1m"}]});
+    let steps = [
+        (dev, &*format!("config set shop/kpi-targets /kpis {own}"), "ok"),
+        (dev, "config set shop/notification-channels /route/group_wait 1s", "ok"),
+        // A profile has no effect until something includes it.
+        (dev, &format!("config set shop/kpi-targets /kpis {figures} --profile p"), "ok"),
+        (dev, "env change prod --profile p", denied),
+        (dev, &format!("config set shop/other /list {own}"), "ok"),
+        (root, "config set shop/kpi-targets /kpis ${ref:other#/list} --env prod", "ok"),
+        (dev, &format!("config set shop/other /list {figures}"), denied),
+        (dev, &format!("config set shop/plan /steps {}", rollout["steps"]), "ok"),
+        (dev, &format!("config set shop/plan /analysis/metrics {}", rollout["metrics"]), "ok"),
+        (dev, "config set shop/limits /max 2 --env prod --propose=more", "ok"),
+        (dev, "rollout start more --plan shop/plan", denied),
+        (root, "access bind add dev meridian:editor --config --path endpoint/prometheus", "ok"),
+        (dev, &format!("config set shop/other /list {figures}"), "ok"),
+        (dev, "config set shop/alert-thresholds /groups/0/rules/0/expr up", "ok"),
+        (dev, "config set shop/alert-thresholds /endpoint other", "no on config:endpoint/other"),
+        (dev, "rollout start more --plan shop/plan", "ok"),
+    ];
+    expect(&test.secured, &steps).await;
     test.secured.member.stop().await;
 }
