@@ -92,7 +92,7 @@ impl Member {
         let settings = Arc::new(settings);
         let certificates = PortCertificates::load(&settings);
         let certificates = certificates.map_err(|error| settings_error(&error))?;
-        let fetch = Fetch::from_settings(&settings.access);
+        let fetch = Fetch::from_settings(&settings);
         let fetch = fetch.map_err(|error| settings_error(&error))?;
         let flags_port = FlagsPort::new(&settings.flags).map_err(Failure::Settings)?;
         let mut directory = match directory {

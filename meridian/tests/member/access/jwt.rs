@@ -421,3 +421,25 @@ async fn an_issuer_of_another_tenant_is_not_waited_for() {
     kv.range(with_under(&ann, "other", get("a"))).await.unwrap_err();
     within_timeout(silent.accept()).await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_issuer_whose_keys_may_not_be_fetched_is_rejected() {
+    let secured = super::SecuredMember::with(&[("jwt-key-hosts", "idp.example")]).await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (fields, is_accepted) in [
+        ("issuer = 'https://idp.example'", true),
+        ("issuer = 'https://other.example'", false),
+        ("issuer = 'https://other.example'\nkeys_url = 'https://idp.example/keys'", true),
+        ("issuer = 'https://idp.example'\nkeys_url = 'http://127.0.0.1:1/internal'", false),
+    ] {
+        let trust = format!(
+            "[[issuers]]\nname = 'idp'\naudiences = ['meridian']\nalgorithms = ['ES256']\n{fields}\n"
+        );
+        std::fs::write(&file, trust).unwrap();
+        let line = format!("access trust set --file {}", file.path().display());
+        let (succeeded, output) = super::configuration::run(&secured, &secured.root, &line).await;
+        assert_eq!(succeeded, is_accepted, "{fields}: {output}");
+        assert_eq!(output.contains("--jwt-key-hosts"), !is_accepted, "{output}");
+    }
+    secured.member.stop().await;
+}

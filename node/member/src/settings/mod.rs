@@ -172,7 +172,7 @@ pub struct Access {
     pub initial_admin: String,
     /// Certificate authorities of the hosts that serve keys of JWT issuers, PEM; empty: those of the system.
     pub jwt_ca_file: String,
-    /// The hosts from which keys of JWT issuers may be fetched; empty: any.
+    /// The hosts from which keys of JWT issuers may be fetched; `*`: any; empty: none in production mode, else any.
     pub jwt_key_hosts: Vec<String>,
     /// The user of requests without credentials, for development; empty: none.
     pub acting_as: String,

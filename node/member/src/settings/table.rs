@@ -176,7 +176,7 @@ pub const SETTINGS: &[Setting] = &[
     setting(
         "access.jwt-key-hosts",
         "jwt-key-hosts",
-        "Hosts from which keys of JWT issuers may be fetched [default: any]",
+        "Hosts from which keys of JWT issuers may be fetched, or * [default: none in production mode, else any]",
     ),
     setting(
         "access.acting-as",

@@ -201,6 +201,7 @@ impl AccessService for Access {
     async fn set_trust(&self, request: Request<SetTrustRequest>) -> Answer<SetTrustResponse> {
         let trust = request.get_ref().trust.clone();
         let trust = wire::trust_of(trust).map_err(RequestError::from)?;
+        self.check_key_hosts(&request, &trust).await?;
         let change = AccessChange::TrustSet(trust);
         changed!(self, request, change, SetTrustResponse)
     }

@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use meridian_domain::access::trust::is_fetchable;
+use meridian_domain::access::trust::{Trust, is_fetchable};
 use meridian_domain::limits::ISSUER_KEYS_BYTES_MAX;
+use meridian_domain::rejection::Rejection;
 use meridian_notifier::url::Url;
 use meridian_notifier::{Client, Failure};
 use serde_json::{Map, Value};
@@ -19,7 +20,7 @@ use serde_json::{Map, Value};
 use super::Source;
 use crate::authn::jwt;
 use crate::authn::jwt::keys::Keys;
-use crate::settings::Access;
+use crate::settings::Settings;
 use crate::tls::{TlsError, external};
 
 /// Time limit for a fetch, including discovery.
@@ -27,12 +28,15 @@ pub const TIMEOUT: Duration = Duration::from_secs(5);
 /// Path of the discovery document, appended to the issuer.
 const DISCOVERY: &str = "/.well-known/openid-configuration";
 
+/// In the list of hosts, allows all of them.
+const ANY_HOST: &str = "*";
+
 /// Parameters for fetching keys.
 #[derive(Clone)]
 pub struct Fetch {
     client: Arc<Client>,
     ca_file: Arc<str>,
-    /// Allowed hosts. Empty means all hosts.
+    /// Allowed hosts, in lower case. [`ANY_HOST`] allows all.
     hosts: Arc<[String]>,
 }
 
@@ -73,15 +77,50 @@ pub enum FetchError {
 
 impl Fetch {
     /// Fetches keys with the rules of the settings: which authorities are trusted, and which hosts may be contacted.
-    pub fn from_settings(access: &Access) -> Result<Self, TlsError> {
+    pub fn from_settings(settings: &Settings) -> Result<Self, TlsError> {
+        let access = &settings.access;
         // A wrong file is an error at the start, and not at the first sign-in.
         external::authorities(&access.jwt_ca_file)?;
-        Ok(Self::new(&access.jwt_ca_file, &access.jwt_key_hosts))
+        let mut hosts = access.jwt_key_hosts.clone();
+        // Otherwise a tenant could make the member request any address that it can reach.
+        if hosts.is_empty() && !settings.is_production() {
+            hosts.push(ANY_HOST.into());
+        }
+        // The operator has chosen these as well.
+        let providers = settings.console.providers.iter();
+        hosts.extend(providers.filter_map(|each| Some(Url::parse(&each.issuer)?.address.host)));
+        Ok(Self::new(&access.jwt_ca_file, &hosts))
     }
 
     fn new(ca_file: &str, hosts: &[String]) -> Self {
         let client = Client::new(TIMEOUT).with_body_limit(ISSUER_KEYS_BYTES_MAX);
-        Self { client: Arc::new(client), ca_file: ca_file.into(), hosts: hosts.into() }
+        let hosts = hosts.iter().map(|host| host.to_ascii_lowercase()).collect();
+        Self { client: Arc::new(client), ca_file: ca_file.into(), hosts }
+    }
+
+    /// The URL, if requests to it are allowed.
+    fn allowed(&self, url: &str) -> Option<Url> {
+        let parsed = Url::parse(url).filter(|_| is_fetchable(url))?;
+        let host = parsed.address.host.to_ascii_lowercase();
+        self.hosts.iter().any(|listed| listed == ANY_HOST || *listed == host).then_some(parsed)
+    }
+
+    /// Rejects issuers whose keys would never be fetched. Those in `stored` may stay, so that others can always be removed.
+    pub fn check_new_issuers(&self, stored: &Trust, new: &Trust) -> Result<(), Rejection> {
+        let is_stored =
+            |source: &Source| stored.issuers.iter().any(|old| Source::of(old) == *source);
+        for source in new.issuers.iter().map(Source::of).filter(|source| !is_stored(source)) {
+            // Other checks explain what is wrong with an invalid URL.
+            if let Source::Url(url) | Source::Discovered(url) = &source
+                && is_fetchable(url)
+                && self.allowed(url).is_none()
+            {
+                let what = "the members may not fetch keys from the host of an issuer: give its `keys`, or ask an \
+                            operator to add the host to --jwt-key-hosts";
+                return Err(Rejection::TrustInvalid { what });
+            }
+        }
+        Ok(())
     }
 
     /// Fetches the keys of a source.
@@ -144,9 +183,7 @@ impl Fetch {
         mut headers: HeaderMap,
         body: Bytes,
     ) -> Result<(HeaderMap, Bytes), FetchError> {
-        let is_allowed = |host: &String| self.hosts.is_empty() || self.hosts.contains(host);
-        let allowed = Url::parse(url).filter(|url| is_allowed(&url.address.host));
-        let allowed = allowed.filter(|_| is_fetchable(url));
+        let allowed = self.allowed(url);
         let url = allowed.ok_or_else(|| FetchError::Url(url.chars().take(200).collect()))?;
         headers.insert(header::ACCEPT, HeaderValue::from_static(ACCEPTED));
         let response = self.client.request(method, &url, &self.ca_file, headers, body).await?;
@@ -188,6 +225,28 @@ mod tests {
         Fetch::new("", &hosts)
     }
 
+    #[test]
+    fn production_mode_allows_only_listed_hosts_and_those_of_identity_providers() {
+        let allowed = |mode: &str, listed: &[&str]| {
+            let mut settings = Settings { mode: mode.into(), ..Settings::default() };
+            settings.access.jwt_key_hosts = listed.iter().map(|host| (*host).to_owned()).collect();
+            let provider = "name = 'a'\nissuer = 'https://login.example'\nclient-id = 'b'";
+            settings.console.providers.push(toml::from_str(provider).unwrap());
+            let fetch = Fetch::from_settings(&settings).unwrap();
+            [
+                "https://idp.example/keys",
+                "http://127.0.0.1:1/internal",
+                "https://login.example/keys",
+            ]
+            .map(|url| fetch.allowed(url).is_some())
+        };
+        assert_eq!(allowed("production", &[]), [false, false, true]);
+        assert_eq!(allowed("production", &["IDP.example"]), [true, false, true]);
+        assert_eq!(allowed("production", &["*"]), [true, true, true]);
+        assert_eq!(allowed("development", &[]), [true, true, true]);
+        assert_eq!(allowed("development", &["idp.example"]), [true, false, true]);
+    }
+
     /// Starts a server that sends the result of `answer` for the first line of each request.
     async fn source(answer: impl Fn(&str) -> Vec<u8> + Send + 'static) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -211,7 +270,7 @@ mod tests {
     }
 
     async fn from(url: &str) -> Result<Fetched, FetchError> {
-        fetch(&[]).keys(&Source::Url(url.into())).await
+        fetch(&[ANY_HOST]).keys(&Source::Url(url.into())).await
     }
 
     #[tokio::test]
@@ -259,7 +318,8 @@ mod tests {
             ok("", if found { &document } else { "" })
         })
         .await;
-        let ask = || async { fetch(&[]).keys(&Source::Discovered(issuer.clone().into())).await };
+        let ask =
+            || async { fetch(&[ANY_HOST]).keys(&Source::Discovered(issuer.clone().into())).await };
         *name.lock() = "https://another".into();
         assert!(matches!(ask().await, Err(FetchError::Discovery)));
         name.lock().clone_from(&issuer);
