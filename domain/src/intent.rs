@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use meridian_access::change::AccessChange;
-use meridian_core::command::AdminCommand;
+use meridian_core::command::{AdminCommand, AlarmKind};
 use meridian_core::kv::{Delete, LeaseId, Put};
 use meridian_core::revision::Revision;
 use meridian_core::txn::Txn;
 
+pub use meridian_access::description::{Describe, Description};
 pub use meridian_access::request::{AnsweredWrite, FeatureWrite};
 
 /// A requested write.
@@ -57,5 +58,38 @@ impl Intent {
     /// The intent for a write of a feature.
     pub fn feature(write: impl FeatureWrite + 'static) -> Self {
         Self::Feature(Arc::new(write))
+    }
+
+    /// The write in words, for the audit trail. `None` if the action and the keys or the object of its record say everything.
+    pub fn description(&self) -> Option<Description> {
+        Some(match self {
+            Self::Feature(write) => write.describe(),
+            Self::Access(change) => change.describe(),
+            Self::Activate => Description::new("activate the muted cluster"),
+            Self::Admin(AdminCommand::TenantChange { name, quota, retention }) => {
+                let parts = [
+                    quota.is_some().then_some("quota"),
+                    retention.is_some().then_some("retention"),
+                ];
+                Description::listing(&format!("change the tenant {name}"), parts)
+            }
+            Self::Admin(AdminCommand::Alarm { member, kind, raised }) => {
+                let verb = if *raised { "raise" } else { "clear" };
+                let kind = match kind {
+                    AlarmKind::NoSpace => "NOSPACE",
+                    AlarmKind::Corrupt => "CORRUPT",
+                };
+                Description::new(format!("{verb} the alarm {kind} of member {member:x}"))
+            }
+            Self::Admin(_)
+            | Self::Put(_)
+            | Self::Delete(_)
+            | Self::Txn(_)
+            | Self::LeaseGrant { .. }
+            | Self::LeaseRevoke { .. }
+            | Self::LeaseExpire { .. }
+            | Self::LeaseCheckpoint { .. }
+            | Self::Compact { .. } => return None,
+        })
     }
 }

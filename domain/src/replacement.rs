@@ -1,5 +1,6 @@
 //! The write with which an operator records that this cluster replaces a lost one; see [`meridian_core::epoch`].
 
+use meridian_access::description::{Describe, Description};
 use meridian_access::request::Call;
 use meridian_access::setting::SettingWrite;
 use meridian_core::rejection::Rejection;
@@ -36,6 +37,12 @@ rejections! {
         NoSecret => Precondition "NO_SECRET_OF_LOST_CLUSTER",
             "stop the members of the lost cluster yourself and remove them from the endpoints of clients, then use \
              `meridian recover activate` without --replaces";
+    }
+}
+
+impl Describe for ReplaceCluster {
+    fn describe(&self) -> Description {
+        Description::new(format!("replace the lost cluster {:x}", self.lost))
     }
 }
 

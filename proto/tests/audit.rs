@@ -57,6 +57,7 @@ fn full() -> Record {
             reason: "because".into(),
             ticket: "T-1".into(),
             trace: Bytes::from_static(&[1; 16]),
+            ..Origin::default()
         },
         request_id: Some(Bytes::from_static(b"req")),
         deed: AuditAction::Txn,
@@ -180,6 +181,7 @@ fn any_record() -> impl Strategy<Value = Record> {
             reason: reason.into(),
             ticket: ticket.into(),
             trace: trace.map_or_else(Bytes::new, |trace| Bytes::copy_from_slice(&trace)),
+            ..Origin::default()
         });
     let what = (
         prop::sample::select(&AuditAction::ALL[..]),

@@ -82,6 +82,7 @@ fn proposals_of_version_2() {
         reason: "because".into(),
         ticket: "T-1".into(),
         trace: Bytes::from_static(&[1; 16]),
+        ..Origin::default()
     };
     let proposal = plain(Command::Compact { revision: 7 });
     let samples = vec![
@@ -151,6 +152,23 @@ fn proposals_of_version_2() {
         proposal::encode_with_origin(proposal, origin.as_ref().unwrap())
     };
     check_examples("proposal-2.txt", samples, encode, |bytes| {
+        proposal::decode_with_origin(bytes).unwrap()
+    });
+}
+
+#[test]
+fn proposals_of_version_3() {
+    let origin = Origin { operation: "halt".into(), ..Origin::default() };
+    let samples = vec![("operation", (plain(Command::Compact { revision: 7 }), Some(origin)))];
+    let encode = |(proposal, origin): &(Proposal, Option<Origin>)| {
+        let mut record = proposal::encode_with_origin(proposal, origin.as_ref().unwrap()).to_vec();
+        let whole = Bytes::from(record.clone());
+        // A member of an earlier version would derive another audit record from it.
+        record[0] = proposal::VERSION_WITH_ORIGIN;
+        assert!(proposal::decode(&record).is_err());
+        whole
+    };
+    check_examples("proposal-3.txt", samples, encode, |bytes| {
         proposal::decode_with_origin(bytes).unwrap()
     });
 }

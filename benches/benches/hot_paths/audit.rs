@@ -34,6 +34,7 @@ fn record(index: u64) -> Record {
             reason: "".into(),
             ticket: "OPS-1234".into(),
             trace: vec![7; 16].into(),
+            ..Origin::default()
         },
         request_id: Some(vec![9; 16].into()),
         deed: AuditAction::Txn,

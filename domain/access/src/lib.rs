@@ -44,6 +44,7 @@ pub mod filter;
 pub mod principal;
 
 pub mod change;
+pub mod description;
 pub mod permissions;
 pub mod reach;
 pub mod request;

@@ -21,6 +21,7 @@ use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
+use crate::description::Describe;
 use crate::principal::{Caller, Principal};
 use crate::reach::{GuardOptions, Reach};
 
@@ -156,7 +157,7 @@ impl<R: Read> ReadRequest for R {
 /// A write of a feature. It compiles to a transaction, so that log, storage and replication do not know the feature.
 ///
 /// Its caller learns no values of keys from it, so the audit journal has no read to record.
-pub trait FeatureWrite: Debug + Send + Sync {
+pub trait FeatureWrite: Describe + Debug + Send + Sync {
     /// Returns the permissions that the write needs. Some of them may depend on the state in `view`.
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required;
 

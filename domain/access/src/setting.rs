@@ -9,6 +9,7 @@ use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
+use crate::description::Describe;
 use crate::principal::Caller;
 use crate::reach::Reach;
 use crate::request::{Call, FeatureWrite, Read, Required};
@@ -25,7 +26,7 @@ pub trait SettingRead: Debug + Send + Sync {
 }
 
 /// A write of a setting. Implements [`FeatureWrite`].
-pub trait SettingWrite: Debug + Send + Sync {
+pub trait SettingWrite: Describe + Debug + Send + Sync {
     /// The required permission.
     fn permission(&self) -> (Verb, Target);
 

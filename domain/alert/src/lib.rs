@@ -31,6 +31,8 @@ pub mod rejection;
 pub mod request;
 pub mod step;
 
+mod description;
+
 pub use alert::Alert;
 pub use documents::{Documents, Scope};
 pub use label::{Id, LabelSet};

@@ -49,6 +49,9 @@ pub fn record(
         Verdict::Rejected(rejection) => Outcome::Refused { code: rejection.code().into() },
     };
     let (deed, verb, object) = describe_command(command, changes)?;
+    let mut origin = header.origin.cloned().unwrap_or_default();
+    let operation = std::mem::take(&mut origin.operation);
+    let object = if operation.is_empty() { object } else { operation };
     let rows = changes.map_or(&[][..], |changes| &changes.rows);
     let named = rows.iter().take(ROWS_LISTED_MAX);
     let rows_root = (rows.len() > ROWS_LISTED_MAX).then(|| root_of_rows(header, rows));
@@ -57,7 +60,7 @@ pub fn record(
         stamp: header.stamp,
         log_id: Some(receipt.log_id),
         actor: header.actor.into(),
-        origin: header.origin.cloned().unwrap_or_default(),
+        origin,
         request_id: header.request_id.map(|id| id.as_bytes().clone()),
         deed,
         verb: Some(verb),

@@ -36,6 +36,9 @@ pub struct Origin {
     pub ticket: Box<str>,
     /// The trace id: 16 bytes, or empty.
     pub trace: Bytes,
+    /// The write in words. Only a proposal has it: it becomes [`Record::object`], so that the format of records stays the one that
+    /// released clients read.
+    pub operation: Box<str>,
 }
 
 /// The former name of [`AuditAction`].
@@ -181,7 +184,7 @@ pub struct Record {
     pub deed: AuditAction,
     /// The verb that was used or missing, if the action has one.
     pub verb: Option<Verb>,
-    /// The object, if it is not a key: the name of a tenant, a lease, a revision.
+    /// The operation in words, or the object if it is not a key: the name of a tenant, a lease, a revision.
     pub object: Box<str>,
     /// The tenant's revision after the action.
     pub revision: Revision,

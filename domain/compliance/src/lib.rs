@@ -37,6 +37,8 @@ pub mod signature;
 pub mod guard;
 pub mod request;
 
+mod description;
+
 pub use day::Day;
 pub use rejection::ComplianceRejection;
 pub use standard::Standard;

@@ -69,5 +69,7 @@ pub mod query;
 pub mod answer;
 mod intent;
 
+mod description;
+
 #[cfg(test)]
 mod oracle;

@@ -92,6 +92,9 @@ pub const VERSION_0_2_0: u32 = 4;
 /// Records of the guard: uses of exceptions, refusals, waiting direct writes, and the effect that an approver has seen.
 pub const GUARD_RECORDS: u32 = VERSION_0_2_0;
 
+/// Proposals contain their operation in words, from which every member derives the same audit record.
+pub const AUDITED_OPERATIONS: u32 = VERSION_0_2_0;
+
 /// The highest level that this program supports.
 pub const NEWEST: u32 = VERSION_0_2_0;
 

@@ -37,6 +37,8 @@ pub mod bill;
 pub mod budget;
 pub mod request;
 
+mod description;
+
 pub use batch::{Batch, BatchId};
 pub use bill::Bill;
 pub use budget::{BudgetState, StoreBudgets};

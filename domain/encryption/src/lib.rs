@@ -16,6 +16,8 @@ mod rejection;
 mod request;
 mod rows;
 
+mod description;
+
 pub use rejection::EncryptionRejection;
 pub use request::{GiveUpSlots, ReadSharedKeyring, ReplaceSlots, RotateStorageKeys, SetSlotUsers};
 pub use rows::{SharedKeyring, SlotUser, root_key};

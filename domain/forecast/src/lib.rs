@@ -26,6 +26,8 @@ pub mod state;
 
 pub mod request;
 
+mod description;
+
 pub use accuracy::Accuracy;
 pub use chrono_tz::Tz as ScalingZone;
 pub use documents::{ForecastName, KnownForecasts, Scaling};

@@ -26,5 +26,7 @@ pub mod timeline;
 
 pub mod run;
 
+mod description;
+
 pub use document::Source;
 pub use rejection::IncidentRejection;

@@ -35,6 +35,8 @@ pub mod observation;
 pub mod counters;
 pub mod request;
 
+mod description;
+
 pub use audience::Audience;
 pub use condition::Condition;
 pub use evidence::{

@@ -39,6 +39,8 @@ mod reach;
 pub mod request;
 pub mod rows;
 
+mod description;
+
 pub use cause::Cause;
 pub use policy::{Alphabet, Policy, Rotator};
 pub use rejection::RotationRejection;

@@ -19,4 +19,6 @@ pub mod object;
 pub mod restore;
 pub mod tokens;
 
+mod description;
+
 pub use meridian_configuration::secret::*;

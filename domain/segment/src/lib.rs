@@ -20,6 +20,8 @@ mod read;
 mod rejection;
 mod request;
 
+mod description;
+
 pub use clean::CleanKeys;
 pub use read::{is_used, read, source};
 pub use rejection::SegmentRejection;

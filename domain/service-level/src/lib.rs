@@ -40,6 +40,8 @@ pub mod month;
 pub mod advance;
 pub mod request;
 
+mod description;
+
 pub use advance::{AdvanceServiceLevels, Batch, IsDue, QueryAnswer, QueryCounts};
 pub use calendar::Month;
 pub use documents::{KnownLevels, Objective, Source};

@@ -5,7 +5,7 @@ use meridian_domain::access::required::Requirements;
 use meridian_domain::access::{Caller, Principal};
 use meridian_domain::config::key::Key;
 use meridian_domain::config::name::Environment;
-use meridian_domain::intent::{FeatureWrite, Intent};
+use meridian_domain::intent::{Describe, Description, FeatureWrite, Intent};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::plan::plan;
 use meridian_domain::query::Call;
@@ -18,6 +18,12 @@ use crate::test_tenant::TestTenant;
 /// The write of a future feature.
 #[derive(Debug)]
 struct Careless(Reach, Op);
+
+impl Describe for Careless {
+    fn describe(&self) -> Description {
+        Description::new("write a row")
+    }
+}
 
 impl FeatureWrite for Careless {
     fn required_permissions(

@@ -19,6 +19,7 @@ use meridian_domain::incident::run::{Answer, Kind, Next, Phase, Transition, judg
 use meridian_domain::incident::state::{Severity, Status};
 use meridian_domain::incident::timeline::{EventSource, ReadTimeline};
 use meridian_domain::intent::FeatureWrite;
+use meridian_domain::intent::{Describe, Description};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::kv::{Put, Range, compare};
 use meridian_domain::level;
@@ -32,6 +33,12 @@ use super::*;
 /// An automatic write of any feature.
 #[derive(Debug)]
 struct Automatic;
+
+impl Describe for Automatic {
+    fn describe(&self) -> Description {
+        Description::new("do something")
+    }
+}
 
 impl FeatureWrite for Automatic {
     fn required_permissions(

@@ -215,7 +215,9 @@ pub fn message(record: &Record) -> String {
     };
     let mut text = format!("{} {what} {}", record.actor, record.deed.name());
     if !record.object.is_empty() {
-        text.push_str(&format!(" of {}", record.object));
+        let is_operation = matches!(record.deed, AuditAction::Txn | AuditAction::Access);
+        let separator = if is_operation { ":" } else { " of" };
+        text.push_str(&format!("{separator} {}", record.object));
     }
     if record.rows_count > 0 {
         let first = record.rows.first().map(|row| printable(&row.key));
@@ -266,7 +268,8 @@ fn entity(record: &Record) -> Value {
     };
     let first = record.rows.first().map(|row| printable(&row.key));
     let name = match (&*record.object, first) {
-        ("", Some(key)) => key,
+        // The object of a change of the rules is a sentence.
+        (object, Some(key)) if object.is_empty() || record.deed == AuditAction::Access => key,
         ("", None) => kind.to_owned(),
         (object, _) => object.to_owned(),
     };

@@ -125,6 +125,7 @@ pub(super) fn read_origin(origin: schema::AuditOrigin) -> Result<Origin, Unreada
         reason: origin.reason.into(),
         ticket: origin.ticket.into(),
         trace: origin.trace,
+        operation: "".into(),
     })
 }
 

@@ -19,6 +19,9 @@ pub const VERSION: u8 = 1;
 /// The version of proposals with origin.
 pub const VERSION_WITH_ORIGIN: u8 = 2;
 
+/// The version of proposals whose origin has an operation.
+pub const VERSION_WITH_OPERATION: u8 = 3;
+
 /// Encodes a proposal without origin: in version 1, or in version 2 with an empty origin if the command requires it.
 pub fn encode(proposal: &Proposal) -> Bytes {
     if proposal.command.level() > level::FIRST || proposal.guards.lease_keys_revision.is_some() {
@@ -27,12 +30,16 @@ pub fn encode(proposal: &Proposal) -> Bytes {
     encode_versioned(VERSION, &message(proposal))
 }
 
-/// Encodes a proposal with its origin, in version 2. Older members reject this version, so it must not be written
-/// before all members support it.
+/// Encodes a proposal with its origin, in version 2, or in version 3 if it has an operation. Older members reject these versions, so
+/// they must not be written before all members support them.
 pub fn encode_with_origin(proposal: &Proposal, origin: &Origin) -> Bytes {
     let mut message = message(proposal);
     message.origin = Some(audit::write_origin(origin));
-    encode_versioned(VERSION_WITH_ORIGIN, &message)
+    if origin.operation.is_empty() {
+        return encode_versioned(VERSION_WITH_ORIGIN, &message);
+    }
+    message.operation = origin.operation.to_string();
+    encode_versioned(VERSION_WITH_OPERATION, &message)
 }
 
 fn message(proposal: &Proposal) -> schema::Proposal {
@@ -48,6 +55,7 @@ fn message(proposal: &Proposal) -> schema::Proposal {
         guard_term: proposal.guards.term,
         guard_attached: proposal.guards.lease_keys_revision,
         origin: None,
+        operation: String::new(),
         command: Some(write(&proposal.command)),
     }
 }
@@ -77,7 +85,10 @@ pub fn decode_shared(record: &Bytes) -> Result<(Proposal, Option<Origin>), Unrea
 
 /// The version in which to decode a record.
 fn version_of(record: &[u8]) -> u8 {
-    if record.first() == Some(&VERSION) { VERSION } else { VERSION_WITH_ORIGIN }
+    match record.first() {
+        Some(&version @ (VERSION | VERSION_WITH_ORIGIN)) => version,
+        _ => VERSION_WITH_OPERATION,
+    }
 }
 
 /// Converts the message of a record of this version.
@@ -85,8 +96,12 @@ fn read_message(
     version: u8,
     mut message: schema::Proposal,
 ) -> Result<(Proposal, Option<Origin>), Unreadable> {
+    if message.operation.is_empty() == (version == VERSION_WITH_OPERATION) {
+        return Err(Unreadable::Unknown);
+    }
     if version != VERSION {
-        let origin = audit::read_origin(required(message.origin.take(), "origin")?)?;
+        let mut origin = audit::read_origin(required(message.origin.take(), "origin")?)?;
+        origin.operation = std::mem::take(&mut message.operation).into();
         return Ok((parse(message)?, Some(origin)));
     }
     // These fields do not exist in version 1.

@@ -62,7 +62,7 @@ fn outcome(record: &Record) -> String {
 fn object(out: &Out, record: &Record) -> String {
     let mut parts = vec![];
     if !record.object.is_empty() {
-        parts.push(record.object.to_string());
+        parts.push(out.cell(record.object.as_bytes()));
     }
     let mut names: Vec<String> = vec![];
     for row in &record.rows {

@@ -1,6 +1,7 @@
 //! Authentication and access control over real sockets, including the effect of revoked permissions on open streams.
 
 mod acting_as;
+mod audit;
 mod break_glass;
 mod bypass;
 mod certificates;

@@ -42,7 +42,9 @@ impl Floods {
     pub(super) fn admit(&self, mut record: Record, now: Instant) -> Option<Record> {
         let mut all = self.0.lock();
         let mut kind = (record.tenant, record.actor.clone(), record.deed);
-        let is_shared = all.len() >= CALLERS_MAX && !all.contains_key(&kind);
+        // Anybody can invent the ids of rejected tokens, so they must not fill the table.
+        let is_claimed = record.origin.proof.is_none() && record.actor.starts_with("token:");
+        let is_shared = is_claimed || all.len() >= CALLERS_MAX && !all.contains_key(&kind);
         if is_shared {
             kind.1 = OTHERS.into();
         }
@@ -113,6 +115,13 @@ mod tests {
         let sums = floods.take_counts(start + SPAN);
         assert_eq!(sums.iter().map(|sum| sum.more + 1).sum::<u64>(), 1);
         assert!(floods.admit(denial("ann"), start + SPAN).is_some(), "a new minute");
+    }
+
+    #[test]
+    fn the_ids_of_rejected_tokens_share_one_limit() {
+        let (floods, now) = (Floods::default(), Instant::now());
+        let records = (0..300).map(|id| denial(&format!("token:1-{id:x}")));
+        assert_eq!(records.filter_map(|record| floods.admit(record, now)).count(), 100);
     }
 
     #[test]

@@ -6,20 +6,24 @@ use bytes::Bytes;
 use meridian_domain::access::grant::{Address, AuthMethod};
 use meridian_domain::access::policy::{Policy, ReadAuditLevel};
 use meridian_domain::access::verb::Verb;
-use meridian_domain::access::{Action, Principal, document};
+use meridian_domain::access::{Action, IdentityKind, Principal, document};
 use meridian_domain::audit::continuation::Continuation;
 use meridian_domain::audit::record::{
     AuditAction, Origin, Outcome, ROWS_LISTED_MAX, Record, TEXT_BYTES_MAX, truncate,
 };
+use meridian_domain::intent::{Description, Intent};
 use meridian_domain::key::{KeyRange, Space};
+use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::SecretName;
 use meridian_domain::stamp::Stamp;
+use meridian_domain::view::ClusterView as _;
 use meridian_storage::store::Tenant;
 use tokio::time::Instant;
 
-use crate::authn::{Requester, unix_ms};
+use crate::authn::credentials::PresentedToken;
+use crate::authn::{Requester, token, unix_ms};
 use crate::journal::revealed::{self, KEY_BYTES_MAX};
 use crate::pipeline::LoggedIn;
 use crate::pipeline::Pipeline;
@@ -47,6 +51,21 @@ impl Pipeline {
             reason: ctx.reason.clone(),
             ticket: ctx.ticket.clone(),
             trace: telemetry::trace(),
+            operation: "".into(),
+        }
+    }
+
+    /// Adds the operation of a write to its origin, and its reason unless the metadata of the request has one.
+    pub(crate) fn describe(&self, intent: &Intent, origin: &mut Origin) {
+        let Some(Description { operation, reason }) = intent.description() else {
+            return;
+        };
+        if origin.reason.is_empty() {
+            origin.reason = reason.into();
+            truncate(&mut origin.reason, TEXT_BYTES_MAX);
+        }
+        if self.store.cluster().level() >= level::AUDITED_OPERATIONS {
+            origin.operation = one_line(&operation);
         }
     }
 
@@ -97,11 +116,19 @@ impl Pipeline {
         }
         let (verb, rows) = revealed::requested_keys(&tenant.view(), action);
         let code = rejection.code().into();
-        let object = match rejection {
+        let object: Box<str> = match rejection {
             Rejection::Forbidden { needs } => needs.to_string().into(),
             _ => "".into(),
         };
-        let record = self.record(tenant, ctx, AuditAction::Denial, Outcome::Denied { code });
+        let mut record = self.record(tenant, ctx, AuditAction::Denial, Outcome::Denied { code });
+        if let Action::Write(intent) = action {
+            self.describe(intent, &mut record.origin);
+        }
+        let object = match (object, &*std::mem::take(&mut record.origin.operation)) {
+            (needs, "") => needs,
+            (needs, operation) if needs.is_empty() => operation.into(),
+            (needs, operation) => format!("{needs}, to {operation}").into(),
+        };
         Some(Record {
             verb,
             object,
@@ -385,6 +412,10 @@ impl Pipeline {
 
     fn caller(&self, tenant: &Arc<Tenant>, requester: &Requester) -> Caller {
         let principal = self.authn.principal(&tenant.view(), requester);
+        if let (Err(_), Some(id)) = (&principal, rejected_token(requester)) {
+            // Without a method of authentication: the id is only claimed.
+            return Caller { name: format!("token:{id}").into(), auth_method: None };
+        }
         let principal = principal.unwrap_or(Principal::Anonymous);
         Caller {
             name: principal.name().into(),
@@ -423,6 +454,33 @@ impl Pipeline {
 /// Cached policies by tenant, with their rules revision. `None` if no reads are audited.
 pub type Policies =
     parking_lot::RwLock<std::collections::HashMap<TenantId, (u64, Option<Arc<Policy>>)>>;
+
+/// The public id of the API token of a request. It leads to the program that still uses a token that has ended.
+fn rejected_token(requester: &Requester) -> Option<&str> {
+    /// Two hexadecimal numbers and a hyphen.
+    const ID_BYTES_MAX: usize = 25;
+    let id = match requester {
+        Requester::Unverified(credentials) => match &credentials.token {
+            Some(PresentedToken::Token(text)) => token::read(text)?.id,
+            _ => return None,
+        },
+        // A stream was opened while the token was valid.
+        Requester::Authenticated(held) if held.identity.kind == IdentityKind::Token => {
+            &held.identity.name
+        }
+        _ => return None,
+    };
+    let is_plain = id.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+    (is_plain && id.len() <= ID_BYTES_MAX).then_some(id)
+}
+
+/// A bounded text without control characters. Denied requests are described, too, and their names were never checked.
+fn one_line(text: &str) -> Box<str> {
+    let plain = text.chars().take(TEXT_BYTES_MAX).map(|c| if c.is_control() { ' ' } else { c });
+    let mut line: Box<str> = plain.collect();
+    truncate(&mut line, TEXT_BYTES_MAX);
+    line
+}
 
 /// Returns the client address of a request.
 fn address(requester: &Requester) -> Option<Address> {

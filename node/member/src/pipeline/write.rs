@@ -203,7 +203,7 @@ impl Write for Request<'_> {
         };
         let is_urgent = lane == Lane::Priority || plan.command.frees_space();
         let cost = quota::cost(&plan);
-        let record = self.pipeline.encode(&self.ctx, tenant, &principal, plan)?;
+        let record = self.pipeline.encode(&self.ctx, tenant, (&principal, self.intent), plan)?;
         let reservation = self.pipeline.reserve_quota(&self.ctx, tenant, cost).await?;
         self.pipeline.propose(&self.ctx, lane, record, is_urgent, reservation).await
     }
@@ -314,7 +314,7 @@ impl Pipeline {
         &self,
         ctx: &RequestContext,
         tenant: &Tenant,
-        principal: &Principal,
+        (principal, intent): (&Principal, &Intent),
         plan: Plan,
     ) -> Result<Bytes, RequestError> {
         let author = Author {
@@ -325,6 +325,7 @@ impl Pipeline {
         let record = record(&self.store, tenant, plan, author, |grant| {
             let mut origin = self.origin(ctx, principal);
             origin.grant = grant;
+            self.describe(intent, &mut origin);
             origin
         });
         let mut limit = self.settings.request_bytes();
