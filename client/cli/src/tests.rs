@@ -395,3 +395,23 @@ fn keys_and_values_that_are_not_text_can_be_read_by_people_and_programs() {
 "
     );
 }
+
+/// clap passes the value of such an argument to the global option, which would then select another tenant or credential.
+#[test]
+fn no_argument_has_the_id_of_a_global_option() {
+    fn check(command: &Command, inherited: &[String], found: &mut Vec<String>) {
+        let mut globals = inherited.to_vec();
+        for argument in command.get_arguments() {
+            let id = argument.get_id().to_string();
+            if argument.is_global_set() {
+                globals.push(id);
+            } else if inherited.contains(&id) {
+                found.push(format!("{} {id}", command.get_name()));
+            }
+        }
+        command.get_subcommands().for_each(|below| check(below, &globals, found));
+    }
+    let mut found = vec![];
+    check(&crate::augment(Command::new("meridian")), &[], &mut found);
+    assert_eq!(found, Vec::<String>::new());
+}

@@ -43,6 +43,7 @@ enum Verb {
     /// Add a correction to the costs of a month; it becomes a line of its own
     Correct {
         /// The tenant, which may be deleted
+        #[arg(id = "corrected", value_name = "TENANT")]
         tenant: String,
         /// The amount; negative for a credit
         #[arg(allow_negative_numbers = true)]
