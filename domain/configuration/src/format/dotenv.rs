@@ -12,6 +12,7 @@
 //! expanded.
 //!
 //! The two libraries differ in a few escapes and in `#`. The writer uses only syntax that both parse in the same way.
+//! People also read such files with a shell, so the form must not run a command there.
 //! If a value has no such form, writing fails.
 
 use std::fmt::Write as _;
@@ -161,8 +162,8 @@ pub fn write(value: &Value, case: Case) -> Result<String, Box<str>> {
     for (name, value) in variables::from_document(value, None, case)? {
         let Some(written) = written(&value) else {
             return Err(format!(
-                "{name} has a value that dotenv libraries read in different ways (both kinds of quotes together with \
-                 lines, `#` or backslashes); use another format, or a template"
+                "{name} has a value that dotenv libraries would read in different ways, or that a shell would run as a \
+                 command (an apostrophe together with `$(`, other quotes or backslashes); use another format, or a template"
             )
             .into());
         };
@@ -171,8 +172,33 @@ pub fn write(value: &Value, case: Case) -> Result<String, Box<str>> {
     Ok(text)
 }
 
-/// Returns the first form of a value that both libraries read back unchanged.
 fn written(value: &str) -> Option<String> {
+    portable(value).filter(|form| is_one_word(form))
+}
+
+/// Whether a shell reads a text as one word, without running a command.
+fn is_one_word(form: &str) -> bool {
+    let (mut quote, mut chars) = (None, form.chars().peekable());
+    while let Some(c) = chars.next() {
+        match (quote, c) {
+            (Some(open), _) if c == open => quote = None,
+            (Some('\''), _) => {}
+            // A shell joins the next line, also in the middle of `$(`.
+            (_, '\\') if matches!(chars.peek(), None | Some('\n')) => return false,
+            (_, '\\') => _ = chars.next(),
+            // Bash has other rules for quotes after `$`.
+            (_, '`') | (None, '$') => return false,
+            (_, '$') if matches!(chars.peek(), Some('(' | '{' | '[')) => return false,
+            (None, '\'' | '"') => quote = Some(c),
+            (None, _) if c.is_whitespace() || ";&|<>()".contains(c) => return false,
+            _ => {}
+        }
+    }
+    quote.is_none()
+}
+
+/// Returns the first form of a value that both libraries read back unchanged.
+fn portable(value: &str) -> Option<String> {
     let has = |chars: &[char]| value.contains(chars);
     let has_carriage_return = has(&['\r']);
     if !has(&['\\', '"', '$', '`', '\r']) {
@@ -273,12 +299,29 @@ mod tests {
             (r"C:\temp", r"'C:\temp'"),
             (r"\\server\share", r"\\server\share"),
             ("it's $5", "\"it's $5\""),
-            (r#"it's "x""#, r#"it's "x""#),
+            (r#"{"a":"it's so"}"#, r#"{"a":"it's so"}"#),
+            ("$(date) `date`", "'$(date) `date`'"),
             ("a\rb", "\"a\\rb\""),
         ] {
             assert_eq!(written(value).as_deref(), Some(form), "{value}");
         }
         for value in ["'\"\n", "'a' \"b\" # c", "'\\\\"] {
+            assert_eq!(written(value), None, "{value}");
+        }
+    }
+
+    #[test]
+    fn a_value_that_a_shell_would_run_is_rejected() {
+        for value in [
+            "it's $(date)",
+            "it's `date`",
+            "it's ${a:=b}",
+            r#"it's "x""#,
+            r#"a"'" date"#,
+            r#"a"'";date"#,
+            r"\\server date",
+            "it's $\\\n(date)",
+        ] {
             assert_eq!(written(value), None, "{value}");
         }
     }
