@@ -55,9 +55,13 @@ rejections! {
         #[error("meridian: {what} {name:?} is in use: {by}")]
         InUse { what: &'static str, name: String, by: String } => Precondition "CONFIG_IN_USE",
             "remove what uses it first, in the same change if you like";
-        /// Environments inherit from each other in a cycle, or the tree is too deep.
+        /// Environments inherit from each other in a cycle.
         #[error("meridian: environment {name:?} would inherit from itself")]
         EnvironmentCycle { name: String } => Precondition "ENVIRONMENT_CIRCLE";
+        /// The code is that of earlier versions, which reported this as a cycle.
+        #[error("meridian: environment {name:?} would have more than {limit} levels of inheritance")]
+        EnvironmentTooDeep { name: String, limit: usize } => Precondition "ENVIRONMENT_CIRCLE",
+            "give it or one of its parents a parent with fewer levels, or share values with a profile";
         /// The row has changed since the revision that the caller read.
         #[error("meridian: {what} {}", conflict(*expected, *found, who))]
         Conflict {

@@ -355,11 +355,13 @@ impl<'r> Resolver<'r> {
                 }
                 .into());
             };
-            if chain.environments.iter().any(|(held, _)| *held == name)
-                || chain.environments.len() >= limits::ENVIRONMENT_DEPTH_MAX
-            {
+            if chain.environments.iter().any(|(held, _)| *held == name) {
                 let name = leaf.to_string();
                 return Err(ConfigRejection::EnvironmentCycle { name }.into());
+            }
+            if chain.environments.len() >= limits::ENVIRONMENT_DEPTH_MAX {
+                let (name, limit) = (leaf.to_string(), limits::ENVIRONMENT_DEPTH_MAX);
+                return Err(ConfigRejection::EnvironmentTooDeep { name, limit }.into());
             }
             chain.revision = chain.revision.max(held.map_or(0, |held| held.revision));
             chain.environments.push((name, environment.profiles));

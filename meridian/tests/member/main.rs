@@ -33,6 +33,7 @@ mod invalid_input;
 mod kv;
 mod live_values;
 mod local_reads;
+mod mistakes;
 mod repeated_writes;
 mod requests;
 mod rest;

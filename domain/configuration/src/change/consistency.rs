@@ -124,15 +124,19 @@ fn check_environments(draft: &Draft<'_, '_>, removed: &[Environment]) -> Result<
             continue;
         };
         let mut state: EnvironmentState = held.state()?;
-        let mut steps = 1;
+        let mut chain = vec![name.clone()];
         while let Some(parent) = state.parent {
             if removed.contains(&parent) {
                 return Err(in_use(&parent, format!("environment {name} inherits from it")).into());
             }
-            steps += 1;
-            if parent == *name || steps > limits::ENVIRONMENT_DEPTH_MAX {
-                let name = name.to_string();
+            if chain.contains(&parent) {
+                let name = parent.to_string();
                 return Err(ConfigRejection::EnvironmentCycle { name }.into());
+            }
+            chain.push(parent.clone());
+            if chain.len() > limits::ENVIRONMENT_DEPTH_MAX {
+                let (name, limit) = (name.to_string(), limits::ENVIRONMENT_DEPTH_MAX);
+                return Err(ConfigRejection::EnvironmentTooDeep { name, limit }.into());
             }
             let found = draft.state(&Key::Environment(parent.clone()))?;
             state = found.ok_or_else(|| ConfigRejection::NotFound {

@@ -83,7 +83,11 @@ impl Access {
         questions: Vec<v1::CanRequest>,
     ) -> Result<Vec<query::Explain>, RequestError> {
         let count = questions.len();
-        if !(1..=ACCESS_QUESTIONS_MAX).contains(&count) {
+        if count > ACCESS_QUESTIONS_MAX {
+            let (what, limit) = ("questions in one request", ACCESS_QUESTIONS_MAX);
+            return Err(Rejection::AccessTooLarge { what, limit }.into());
+        }
+        if count == 0 {
             return Err(wire::malformed("number of questions", &count.to_string()).into());
         }
         let ctx = self.pipeline.context(request)?;

@@ -1,0 +1,32 @@
+//! Mistakes of users are rejected with their reason, before they replace something that works.
+
+use serde_json::json;
+
+use crate::access::SecuredMember;
+use crate::access::configuration::run_all;
+use crate::access::team::expect;
+use crate::rest::send_request;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn limits_are_named_in_their_errors() {
+    let secured = SecuredMember::start().await;
+    let root = &*secured.root;
+    run_all(&secured, &["env create e1"]).await;
+    for level in 2..=16 {
+        run_all(&secured, &[&format!("env create e{level} --parent e{}", level - 1)]).await;
+    }
+    let steps = [
+        (root, "env create e17 --parent e16", "no would have more than 16 levels of inheritance"),
+        (root, "env change e1 --parent e2", "no would inherit from itself"),
+    ];
+    expect(&secured, &steps).await;
+    let headers = ["Content-Type: application/json", &format!("Authorization: Bearer {root}")];
+    let body = json!({"questions": vec![json!({"verb": "read"}); 257]}).to_string();
+    let response = send_request(&secured.member.authority(), "POST /v1/access/can-many", &headers, &body).await;
+    assert!(
+        response.body.contains("questions in one request, the limit is 256"),
+        "{}",
+        response.body
+    );
+    secured.member.stop().await;
+}
