@@ -32,6 +32,14 @@ pub(crate) fn read(path: &Path, bytes_max: u64) -> Result<Vec<u8>, Failure> {
     Ok(bytes)
 }
 
+/// The error for empty input that would replace something. It usually comes from a command before a pipe that has failed.
+pub(crate) fn empty(replaced: &str, remedy: &str) -> Failure {
+    let failure = Failure::usage(format!("the input is empty, so {replaced} stays as it is"));
+    failure.hint(format!(
+        "check the command or the file that it comes from; if it is meant to be empty, {remedy}"
+    ))
+}
+
 /// As [`read`], for text.
 pub(crate) fn read_text(path: &Path, bytes_max: u64) -> Result<String, Failure> {
     Ok(decode(path, &read(path, bytes_max)?)?.into_owned())

@@ -107,6 +107,15 @@ impl PutArgs {
             None if self.ignore_value => vec![],
             None => value_from_stdin()?,
         };
+        if value.is_empty() && self.value.is_none() && !self.ignore_value {
+            let present = client.get(self.key.as_encoded_bytes()).await;
+            if !present.is_ok_and(|found| found.is_none_or(|kv| kv.value.is_empty())) {
+                return Err(crate::input::empty(
+                    "the key",
+                    "give the value as '' on the command line",
+                ));
+            }
+        }
         let put = client.put(self.key.as_encoded_bytes(), value);
         show_written(out, &self.with_flags(put).await?)
     }

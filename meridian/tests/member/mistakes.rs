@@ -22,11 +22,50 @@ async fn limits_are_named_in_their_errors() {
     expect(&secured, &steps).await;
     let headers = ["Content-Type: application/json", &format!("Authorization: Bearer {root}")];
     let body = json!({"questions": vec![json!({"verb": "read"}); 257]}).to_string();
-    let response = send_request(&secured.member.authority(), "POST /v1/access/can-many", &headers, &body).await;
+    let response =
+        send_request(&secured.member.authority(), "POST /v1/access/can-many", &headers, &body)
+            .await;
     assert!(
         response.body.contains("questions in one request, the limit is 256"),
         "{}",
         response.body
     );
+    secured.member.stop().await;
+}
+
+/// Commands have an empty standard input here.
+#[tokio::test(flavor = "multi_thread")]
+async fn empty_input_replaces_nothing_without_an_option() {
+    let secured = SecuredMember::with(&[("encryption", "true")]).await;
+    let root = &*secured.root;
+    let setup = [
+        "env create prod",
+        "app create shop",
+        "secret put shop/pw",
+        "secret rotate shop/pw",
+        "config set shop/app /a 1",
+        "kv put k v",
+    ];
+    run_all(&secured, &setup).await;
+    let empty = "no the input is empty";
+    let steps = [
+        (root, "secret put shop/pw", empty),
+        (root, "secret put shop/pw --exact --file -", empty),
+        (root, "secret put shop/pw --env prod", empty),
+        (root, "change create --secret shop/pw=-", empty),
+        (root, "config set shop/app --file -", empty),
+        (root, "config set shop/app --file - --format text", empty),
+        (root, "config set shop/app --file - --propose=later", empty),
+        (root, "kv put k", empty),
+        (root, "access trust set --file -", empty),
+        (root, "config get shop/app", "ok a: 1"),
+        (root, "kv get k", "ok v"),
+        (root, "secret put shop/pw --allow-empty", "ok version 3 is current"),
+        (root, "config set shop/app --file - --allow-empty", "ok"),
+        (root, "secret put shop/new", "ok version 1 is current"),
+        (root, "config set shop/new --file -", "ok"),
+        (root, "kv put new", "ok"),
+    ];
+    expect(&secured, &steps).await;
     secured.member.stop().await;
 }

@@ -173,7 +173,11 @@ struct IssuerForm {
 
 /// Reads a file of rules, or a part of one; `-` is standard input.
 pub(super) fn read<T: for<'de> Deserialize<'de>>(file: &Path) -> Result<T, Failure> {
-    parse(&input::read_text(file, FILE_BYTES_MAX)?)
+    let text = input::read_text(file, FILE_BYTES_MAX)?;
+    if text.trim().is_empty() {
+        return Err(input::empty("what is stored", "write `{}`"));
+    }
+    parse(&text)
 }
 
 /// Parses JSON if the text begins with `{`, or else TOML.

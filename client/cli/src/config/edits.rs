@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use clap::Args;
 use meridian_client::config::api;
+use meridian_client::{Client, Kind};
 
 use super::arguments::{ChangeOptions, DocumentPath, LayerOptions, check_when, parse_when};
 use super::commands::{name_invalid_file, read_content, set_content};
 use super::{Sources, json_or_text, notes};
+use crate::config::commands::is_text;
 use crate::failure::Failure;
 
 #[derive(Debug, Args)]
@@ -30,6 +32,9 @@ pub(super) struct SetArgs {
     /// With --file: write only if the layer is at this revision; 0: only if it has no content
     #[arg(long, value_name = "REVISION", requires = "file")]
     base: Option<i64>,
+    /// With --file: replace content by an empty file. Without it, empty input is taken for the failure of the command that should write it
+    #[arg(long, requires = "file")]
+    allow_empty: bool,
     #[command(flatten)]
     layer: LayerOptions,
     #[command(flatten)]
@@ -59,6 +64,26 @@ impl SetArgs {
             (None, _, None) => Err(Failure::usage("the value is missing").hint(
                 "name its path and the value, for example /max_items 50, or a file with --file",
             )),
+        }
+    }
+
+    /// Fails if an empty file would replace content.
+    pub(super) async fn reject_empty_input(
+        &self,
+        client: &Client,
+        edit: &api::Edit,
+    ) -> Result<(), Failure> {
+        let api::Edit::SetContent(set) = edit else { return Ok(()) };
+        // A text is sent as a string of JSON.
+        let is_empty_text = self.format.as_deref().is_some_and(is_text) && *set.body == *b"\"\"";
+        if self.allow_empty || !(is_empty_text || set.body.trim_ascii().is_empty()) {
+            return Ok(());
+        }
+        let request = api::GetContentRequest { layer: set.layer.clone(), ..Default::default() };
+        match client.config_content(request).await {
+            Err(error) if *error.kind() == Kind::NotFound => Ok(()),
+            Err(error) if *error.kind() != Kind::Denied => Err(error.into()),
+            _ => Err(crate::input::empty("the layer", "add --allow-empty")),
         }
     }
 

@@ -213,6 +213,7 @@ impl Config {
             }
             Verb::Set(set) => {
                 let (edit, sources) = set.edit()?;
+                set.reject_empty_input(client, &edit).await?;
                 let change = set.options.change_set_of(vec![edit]);
                 let submitted =
                     submit_files(client, out, set.options.mode(), change, ("", &sources)).await;

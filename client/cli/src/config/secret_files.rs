@@ -31,9 +31,14 @@ impl SecretFiles {
             return Err(Failure::usage(text));
         }
         let edits = named.into_iter().map(|(name, file)| {
+            let value = read_value(Some(Path::new(file)))?;
+            if value.is_empty() {
+                let remedy = "use `meridian secret put --allow-empty`";
+                return Err(crate::input::empty(&format!("the secret {name}"), remedy));
+            }
             Ok(api::Edit::SetSecret(api::SetSecret {
                 name: name.into(),
-                value: read_value(Some(Path::new(file)))?.into(),
+                value: value.into(),
                 expected_version: None,
             }))
         });

@@ -50,6 +50,9 @@ enum Verb {
         /// Store exactly the bytes of the file or of standard input
         #[arg(long)]
         exact: bool,
+        /// Replace a value by an empty one. Without it, empty input is taken for the failure of the command that should write it
+        #[arg(long)]
+        allow_empty: bool,
         /// Fail if the current version has another number; 0: fail if there is one
         #[arg(long, value_name = "VERSION", conflicts_with = "subject")]
         expect: Option<u32>,
@@ -217,7 +220,7 @@ impl Name {
 impl Secrets {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         match &self.verb {
-            Verb::Put { name, file, exact, expect, subject, guard } => {
+            Verb::Put { name, file, exact, allow_empty, expect, subject, guard } => {
                 let read = if *exact { read_exact_value } else { read_value };
                 let request = PutSecretRequest {
                     name: name.full(),
@@ -225,6 +228,9 @@ impl Secrets {
                     expected_version: *expect,
                     subject: subject.clone().unwrap_or_default(),
                 };
+                if request.value.is_empty() && !allow_empty {
+                    reject_if_present(client, &request.name).await?;
+                }
                 if replace(client, out, (name, guard), Replacement::Put(request)).await? == 1 {
                     warn_of_unknown_application(client, &name.secret).await;
                 }
@@ -309,6 +315,23 @@ fn show_cleaned(out: &mut Out, changes: u64, documents: &[String]) -> Result<(),
     out.line(format!("{changes} changes in the history refer to the secret now"))?;
     for document in documents {
         out.line(format!("{document} still contains the value"))?;
+    }
+    Ok(())
+}
+
+/// Fails unless a secret is known to have no value, neither its own nor one for all environments.
+async fn reject_if_present(client: &Client, name: &str) -> Result<(), Failure> {
+    let everywhere = name.split_once('@').map(|(name, _)| name);
+    for each in std::iter::once(name).chain(everywhere) {
+        match client.secret_show(each).await {
+            Err(error) if *error.kind() == meridian_client::Kind::NotFound => {}
+            Err(error) if *error.kind() != meridian_client::Kind::Denied => {
+                return Err(error.into());
+            }
+            _ => {
+                return Err(crate::input::empty(&format!("the secret {name}"), "add --allow-empty"));
+            }
+        }
     }
     Ok(())
 }
