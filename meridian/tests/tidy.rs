@@ -33,7 +33,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("domain/access", &["core"]),
     ("domain/audit", &["core"]),
     ("domain/compliance", &["core", "access", "configuration", "secret-value"]),
-    ("domain/configuration", &["core", "schema", "access", "secret-value", "flags"]),
+    ("domain/configuration", &["core", "schema", "access", "alert-rules", "secret-value", "flags"]),
     ("domain/flags", &[]),
     ("domain/flag-import", &["flags"]),
     ("domain/flag-edit", &["core", "access", "configuration", "flags"]),
@@ -44,7 +44,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("domain/experiment", &["core", "access", "configuration", "flags"]),
     // The reports of instances are the first evidence of a rollout.
     ("domain/rollout", &["core", "schema", "access", "configuration", "drift"]),
-    ("domain/alert", &["core", "schema", "access", "configuration"]),
+    ("domain/alert-rules", &["core", "schema"]),
+    ("domain/alert", &["core", "access", "alert-rules", "configuration"]),
     ("domain/service-level", &["core", "schema", "access", "configuration"]),
     ("domain/forecast", &["core", "access", "configuration"]),
     ("domain/incident", &["core", "schema", "access", "audit", "configuration"]),

@@ -14,9 +14,6 @@
 //!
 //! Deliberately absent: I/O, clocks, an interpreter for PromQL, and the formats of receivers.
 
-pub mod label;
-pub mod matcher;
-
 pub mod documents;
 
 pub mod alert;
@@ -32,6 +29,8 @@ pub mod request;
 pub mod step;
 
 mod description;
+
+pub use meridian_alert_rules::{label, matcher};
 
 pub use alert::Alert;
 pub use documents::{Documents, Scope};

@@ -9,15 +9,13 @@
 //! ```
 
 use bytes::Bytes;
-use meridian_core::codec::{Encoding, Reader, StoredRow, Writer};
-use meridian_core::{encoding, text_encoding};
+use meridian_core::codec::StoredRow;
+use meridian_core::encoding;
 
 use crate::alert::{Acknowledgement, Alert, Escalated, Source, State};
-use crate::documents::Scope;
-use crate::documents::schedule::{Order, START_MS_MAX, TURN_SECONDS, Turns};
+use crate::documents::schedule::Turns;
 use crate::group::Group;
 use crate::label::Id;
-use crate::matcher::Matcher;
 use crate::notification::{Delivery, Event, Notification, NotifiedAlert};
 use crate::silence::Silence;
 
@@ -41,7 +39,10 @@ rows! {
     b'g' Group;
     b'n' Notification;
     b's' Silence;
-    b't' Turns;
+}
+
+impl Stored for Turns {
+    const LETTER: u8 = b't';
 }
 
 pub(crate) fn key(letter: u8, id: Id) -> Bytes {
@@ -55,8 +56,6 @@ pub(crate) fn id(key: &[u8]) -> Option<Id> {
 }
 
 encoding! {
-    struct Id(bytes);
-    struct Scope { application, environment }
     struct Alert {
         source, scope, labels, annotations, value, active_ms, state, acknowledgement, escalation
     }
@@ -72,30 +71,6 @@ encoding! {
     enum Event { 0 => Firing, 1 => Acknowledged, 2 => Resolved, 3 => Test }
     struct NotifiedAlert { id, labels, annotations, value, started_ms, ended_ms, acknowledged_by }
     struct Delivery { attempts, next_ms, problem }
-    struct Turns { order, first, next }
-}
-
-text_encoding! {
-    Matcher: Matcher::stored, Matcher::from_stored;
-}
-
-/// Only orders that a schedule can have are valid.
-impl Encoding for Order {
-    fn write(&self, row: &mut Writer) {
-        row.text(self.zone.name());
-        row.number(self.start_ms);
-        row.number(self.turn_seconds);
-        self.users.write(row);
-    }
-
-    fn read(row: &mut Reader<'_>) -> Option<Self> {
-        Some(Self {
-            zone: row.text()?.parse().ok()?,
-            start_ms: row.number().filter(|start_ms| *start_ms <= START_MS_MAX)?,
-            turn_seconds: row.number().filter(|seconds| TURN_SECONDS.contains(seconds))?,
-            users: Encoding::read(row)?,
-        })
-    }
 }
 
 #[cfg(test)]
@@ -106,7 +81,10 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::documents::Scope;
+    use crate::documents::schedule::Order;
     use crate::label::LabelSet;
+    use crate::matcher::Matcher;
     use crate::notification::tests::sample;
 
     fn alert() -> Alert {

@@ -329,7 +329,10 @@ async fn reject_if_present(client: &Client, name: &str) -> Result<(), Failure> {
                 return Err(error.into());
             }
             _ => {
-                return Err(crate::input::empty(&format!("the secret {name}"), "add --allow-empty"));
+                return Err(crate::input::empty(
+                    &format!("the secret {name}"),
+                    "add --allow-empty",
+                ));
             }
         }
     }

@@ -10,19 +10,12 @@
 //! otherwise once without an environment. An invalid rule or receiver is reported as a problem and does not affect the others.
 //! Fields have the names and defaults of the schemas in `domain/schema/src/catalogue`.
 
-pub mod calendar;
-pub mod channels;
 pub mod credential;
-pub mod data;
-pub mod escalation;
-pub mod route;
-pub mod schedule;
-mod service_level;
-pub mod thresholds;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use meridian_alert_rules::Parsed;
 use meridian_configuration::authors::contributions;
 use meridian_configuration::binding::plain_json;
 use meridian_configuration::change::outside;
@@ -35,8 +28,11 @@ use meridian_configuration::row::WriteStamp;
 use meridian_configuration::validation::purpose::Purpose;
 use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
-use serde::{Deserialize, Deserializer, de};
 use serde_json::Value as Json;
+
+pub use meridian_alert_rules::{
+    Scope, calendar, channels, data, escalation, route, schedule, thresholds,
+};
 
 use self::channels::Channels;
 use self::escalation::Escalation;
@@ -49,24 +45,6 @@ pub const CLUSTER_APPLICATION: &str = "meridian";
 const THRESHOLDS: &str = "alert-thresholds";
 const CHANNELS: &str = "notification-channels";
 pub const ESCALATION: &str = "escalation";
-
-/// Where alerts come from: an application, in an environment or in none.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Scope {
-    pub application: Box<str>,
-    /// Empty: none.
-    pub environment: Box<str>,
-}
-
-impl std::fmt::Display for Scope {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.application)?;
-        if !self.environment.is_empty() {
-            write!(f, "@{}", self.environment)?;
-        }
-        Ok(())
-    }
-}
 
 /// The documents of a scope.
 #[derive(Clone, Debug, Default)]
@@ -205,9 +183,6 @@ fn unreachable<'e>(
     users.filter(|user| !has_receiver(user)).collect()
 }
 
-/// The content of a document with the problems that were found in it.
-pub(crate) type Parsed<T> = (T, Vec<String>);
-
 struct DocumentReader<'r> {
     resolver: Resolver<'r>,
     /// Whether deleted environments have the documents for all environments.
@@ -318,33 +293,4 @@ impl DocumentReader<'_> {
             text: format!("{application}/{document}{place}: {problem}").into(),
         });
     }
-}
-
-/// A duration in a document, in milliseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Milliseconds(pub u64);
-
-impl<'de> Deserialize<'de> for Milliseconds {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        let nanoseconds = meridian_schema::format::duration(&text);
-        let milliseconds = nanoseconds.map(|nanoseconds| nanoseconds / 1_000_000);
-        milliseconds.map(Self).ok_or_else(|| de::Error::custom("expected a duration such as 5m"))
-    }
-}
-
-/// Parses each element of a list. Problems do not affect the other elements.
-pub(crate) fn parse_each<T: for<'de> Deserialize<'de>>(
-    what: &str,
-    elements: Vec<Json>,
-    problems: &mut Vec<String>,
-) -> Vec<T> {
-    let mut parsed = vec![];
-    for (index, element) in elements.into_iter().enumerate() {
-        match serde_json::from_value(element) {
-            Ok(element) => parsed.push(element),
-            Err(error) => problems.push(format!("{what} {}: {error}", index + 1)),
-        }
-    }
-    parsed
 }

@@ -64,8 +64,8 @@ impl Leader {
         let documents = ScopeDocuments {
             receiver_authors: [].into(),
             rules: vec![],
-            channels: channels::tests::parse_valid(&parsed(CHANNELS)),
-            escalation: escalation::tests::parse_valid(&parsed(escalation)),
+            channels: valid(channels::parse(&parsed(CHANNELS))),
+            escalation: valid(escalation::parse(&parsed(escalation))),
         };
         Self {
             tables: Tables::default(),
@@ -634,4 +634,9 @@ fn labels_of_an_alert_do_not_change_with_its_state() {
     let (id, alert) = leader.first_alert();
     let labels: &LabelSet = &alert.labels;
     assert_eq!(id, Id::of_labels("shop", labels));
+}
+
+fn valid<T>((content, problems): (T, Vec<String>)) -> T {
+    assert_eq!(problems, Vec::<String>::new());
+    content
 }

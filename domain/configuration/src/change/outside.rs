@@ -35,6 +35,8 @@ use crate::row::WriteStamp;
 use crate::validation::purpose::Purpose;
 use crate::value::Value;
 
+pub use meridian_alert_rules::DEFAULT_ENDPOINT;
+
 /// The documents that lead to requests as soon as they are stored.
 const PURPOSES: [Purpose; 5] = [
     Purpose::NotificationChannels,
@@ -43,8 +45,6 @@ const PURPOSES: [Purpose; 5] = [
     Purpose::PredictiveScaling,
     Purpose::KeyFigures,
 ];
-/// The endpoint of queries that name none.
-pub const DEFAULT_ENDPOINT: &str = "prometheus";
 
 /// The maximum number of values in these documents that one change can affect.
 const VALUES_MAX: usize = 10_000_000;

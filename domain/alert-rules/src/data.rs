@@ -18,7 +18,7 @@ const RULE: &str = "rule";
 /// The annotation of the rule that this alert has, too.
 const RUNBOOK: &str = "runbook_url";
 /// The time without a request after which the data of a service level is missing.
-pub(super) const RECENT: &str = "5m";
+pub(crate) const RECENT: &str = "5m";
 
 /// The question whether a rule has data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,13 +53,13 @@ impl DataState {
 }
 
 /// The expression for a query that always has a result.
-pub(super) fn expects(query: &str) -> String {
+pub(crate) fn expects(query: &str) -> String {
     format!("count({query}) * 0 or vector(1)")
 }
 
 impl DataRule {
     /// `labels` and `annotations` are those of the rule with this id.
-    pub(super) fn new(
+    pub(crate) fn new(
         rule: Id,
         expression: String,
         labels: &LabelSet,

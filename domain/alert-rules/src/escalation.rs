@@ -5,10 +5,10 @@
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::calendar::is_business_hour;
-use super::channels::DEFAULT_ZONE;
-use super::schedule::{Schedule, Turns};
-use super::{Parsed, parse_each};
+use crate::calendar::is_business_hour;
+use crate::channels::DEFAULT_ZONE;
+use crate::document::{Parsed, parse_each};
+use crate::schedule::{Schedule, Turns};
 
 /// The maximum number of repetitions of the steps.
 const LOOPS_MAX: usize = 100;
@@ -76,7 +76,7 @@ struct TargetDocument {
     id: Box<str>,
 }
 
-pub(crate) fn parse(document: &Json) -> Parsed<Option<Escalation>> {
+pub fn parse(document: &Json) -> Parsed<Option<Escalation>> {
     let document = match EscalationDocument::deserialize(document) {
         Ok(document) => document,
         Err(error) => return (None, vec![error.to_string()]),
@@ -197,7 +197,7 @@ impl Escalation {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use chrono::DateTime;
@@ -205,7 +205,7 @@ pub(crate) mod tests {
 
     use super::*;
 
-    pub(crate) fn parse_valid(document: &Json) -> Option<Escalation> {
+    fn parse_valid(document: &Json) -> Option<Escalation> {
         let (parsed, problems) = parse(document);
         assert_eq!(problems, Vec::<String>::new());
         parsed

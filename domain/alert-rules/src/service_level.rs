@@ -14,8 +14,8 @@
 
 use serde::Deserialize;
 
-use super::Milliseconds;
-use super::data::RECENT;
+use crate::data::RECENT;
+use crate::document::Milliseconds;
 use crate::label::CRITICAL;
 
 /// The place of the window in queries.
@@ -26,7 +26,7 @@ const HOUR_MS: u64 = 3_600_000;
 const REQUESTS_DEFAULT: u64 = 100;
 
 #[derive(Clone, Debug, Deserialize)]
-pub(super) struct ServiceLevelDocument {
+pub(crate) struct ServiceLevelDocument {
     /// In percent.
     objective: f64,
     /// The number of failed requests in a window.
@@ -53,7 +53,7 @@ const SLOW: [Burn; 2] = [burn(10.0, "1d", DAY_MS, "2h"), burn(10.0, "3d", 3 * DA
 
 impl ServiceLevelDocument {
     /// The condition in PromQL.
-    pub(super) fn expression(&self, severity: &str) -> Result<String, String> {
+    pub(crate) fn expression(&self, severity: &str) -> Result<String, String> {
         let Self { objective, errors, total, .. } = self;
         if !(*objective > 0.0 && *objective < 100.0) {
             return Err(format!(
@@ -86,7 +86,7 @@ impl ServiceLevelDocument {
     }
 
     /// Whether there are requests, as an expression of [`super::data::DataRule`].
-    pub(super) fn data(&self) -> String {
+    pub(crate) fn data(&self) -> String {
         let [recent, hour] = [RECENT, "1h"].map(|window| self.total.replace(WINDOW, window));
         let requests = self.requests.unwrap_or(REQUESTS_DEFAULT).max(1);
         format!("count(({recent}) > 0) * 0 or sum({hour}) >= {requests}")

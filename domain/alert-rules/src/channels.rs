@@ -9,11 +9,11 @@ use chrono_tz::Tz;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::calendar::{TimeInterval, TimeIntervalDocument};
-use super::route::{Route, RouteDocument, RouteSettings, Timing, matchers};
-use super::{Parsed, parse_each};
+use crate::calendar::{TimeInterval, TimeIntervalDocument};
+use crate::document::{Parsed, parse_each};
 use crate::label::LabelSet;
 use crate::matcher::{Matcher, all_match};
+use crate::route::{Route, RouteDocument, RouteSettings, Timing, matchers};
 
 /// The maximum number of alerts in a notification to Alertmanager. The others are added when it is sent.
 const ALL_ALERTS: usize = 1_000;
@@ -117,7 +117,7 @@ fn valid<T>(each: impl Iterator<Item = Result<T, String>>, problems: &mut Vec<St
     each.filter_map(|element| element.map_err(|problem| problems.push(problem)).ok()).collect()
 }
 
-pub(super) fn parse(document: &Json) -> Parsed<Option<Channels>> {
+pub fn parse(document: &Json) -> Parsed<Option<Channels>> {
     let document = match ChannelsDocument::deserialize(document) {
         Ok(document) => document,
         Err(error) => return (None, vec![error.to_string()]),
@@ -267,15 +267,15 @@ impl Routed<'_> {
 pub(crate) const DEFAULT_ZONE: Tz = Tz::UTC;
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use meridian_schema::catalogue;
 
     use super::*;
-    use crate::documents::Milliseconds;
+    use crate::document::Milliseconds;
 
-    pub(crate) fn parse_valid(document: &Json) -> Option<Channels> {
+    fn parse_valid(document: &Json) -> Option<Channels> {
         let (parsed, problems) = parse(document);
         assert_eq!(problems, Vec::<String>::new());
         parsed

@@ -207,7 +207,7 @@ impl Matcher {
     }
 
     /// Whether members of the first release can read it: they know only plain names of labels.
-    pub(crate) fn is_plain(&self) -> bool {
+    pub fn is_plain(&self) -> bool {
         self.label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
     }
 

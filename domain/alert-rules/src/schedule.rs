@@ -16,7 +16,7 @@ use chrono::{DateTime, TimeDelta};
 use chrono_tz::Tz;
 use serde::Deserialize;
 
-use super::calendar::{local, unix_ms, zone};
+use crate::calendar::{local, unix_ms, zone};
 
 const DAY_SECONDS: u64 = 86_400;
 /// The length of a shift, up to a hundred years.
@@ -71,7 +71,7 @@ pub struct Shift {
 }
 
 #[derive(Deserialize)]
-pub(super) struct ScheduleDocument {
+pub(crate) struct ScheduleDocument {
     id: Box<str>,
     time_zone: Option<String>,
     rotation_turn_length_seconds: Option<u64>,
@@ -192,7 +192,7 @@ impl Turns {
 }
 
 impl Schedule {
-    pub(super) fn parse(document: ScheduleDocument) -> Result<Self, String> {
+    pub(crate) fn parse(document: ScheduleDocument) -> Result<Self, String> {
         let ScheduleDocument { id, users, .. } = document;
         let named = |problem: String| format!("schedule {id}: {problem}");
         let overrides = document.overrides.into_iter().map(Override::parse);
@@ -209,17 +209,17 @@ impl Schedule {
         Ok(Self { name: id, order, overrides })
     }
 
-    pub(super) fn zone(&self) -> Tz {
+    pub(crate) fn zone(&self) -> Tz {
         self.order.zone
     }
 
     /// Whether these are the turns of this order, now or later.
-    pub(crate) fn has(&self, turns: &Turns) -> bool {
+    pub fn has(&self, turns: &Turns) -> bool {
         turns.order == self.order || turns.next.as_ref() == Some(&self.order)
     }
 
     /// Everybody who may be on call.
-    pub(super) fn users(&self) -> impl Iterator<Item = &Box<str>> {
+    pub(crate) fn users(&self) -> impl Iterator<Item = &Box<str>> {
         let replacements = self.overrides.iter().map(|each| &each.user);
         self.order.users.iter().chain(replacements)
     }

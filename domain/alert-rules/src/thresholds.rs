@@ -1,13 +1,13 @@
 //! The document `alert-thresholds`: groups of rules in the form of Prometheus.
 
-use meridian_configuration::change::outside::DEFAULT_ENDPOINT;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::data::{self, DataRule};
-use super::service_level::ServiceLevelDocument;
-use super::{Milliseconds, Parsed, Scope, parse_each};
+use crate::DEFAULT_ENDPOINT;
+use crate::data::{self, DataRule};
+use crate::document::{Milliseconds, Parsed, Scope, parse_each};
 use crate::label::{ALERT_NAME, APPLICATION, ENVIRONMENT, Id, LabelSet, SEVERITY};
+use crate::service_level::ServiceLevelDocument;
 
 /// The maximum number of rules of a scope.
 const RULES_MAX: usize = 2_000;
@@ -103,7 +103,7 @@ impl RuleDocument {
     }
 }
 
-pub(crate) fn parse(scope: &Scope, document: &Json) -> Parsed<Vec<Rule>> {
+pub fn parse(scope: &Scope, document: &Json) -> Parsed<Vec<Rule>> {
     let document = match ThresholdsDocument::deserialize(document) {
         Ok(document) => document,
         Err(error) => return (vec![], vec![error.to_string()]),

@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::Milliseconds;
-use super::calendar::TimeInterval;
+use crate::calendar::TimeInterval;
+use crate::document::Milliseconds;
 use crate::label::LabelSet;
 use crate::matcher::{Matcher, all_match, parse_all};
 
@@ -56,7 +56,7 @@ pub struct Route {
 }
 
 #[derive(Deserialize)]
-pub(super) struct RouteDocument {
+pub(crate) struct RouteDocument {
     receiver: Option<Box<str>>,
     group_by: Option<Vec<Box<str>>>,
     group_wait: Option<Milliseconds>,
@@ -80,7 +80,7 @@ pub(super) struct RouteDocument {
 }
 
 /// The matchers of a document, with those in the older notation: texts and regular expressions by label.
-pub(super) fn matchers(
+pub(crate) fn matchers(
     texts: &[String],
     equal: &BTreeMap<String, String>,
     expressions: &BTreeMap<String, String>,
@@ -137,7 +137,7 @@ impl RouteSettings {
 
 impl Route {
     /// The route of all alerts. `first` are the routes beside it.
-    pub(super) fn root(
+    pub(crate) fn root(
         mut document: RouteDocument,
         first: Vec<Json>,
         problems: &mut Vec<String>,

@@ -1,0 +1,54 @@
+//! What the readers of all documents share.
+
+use serde::{Deserialize, Deserializer, de};
+use serde_json::Value as Json;
+
+/// Where alerts come from: an application, in an environment or in none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Scope {
+    pub application: Box<str>,
+    /// Empty: none.
+    pub environment: Box<str>,
+}
+
+impl std::fmt::Display for Scope {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.application)?;
+        if !self.environment.is_empty() {
+            write!(f, "@{}", self.environment)?;
+        }
+        Ok(())
+    }
+}
+
+/// The content of a document with the problems that were found in it.
+pub type Parsed<T> = (T, Vec<String>);
+
+/// A duration in a document, in milliseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Milliseconds(pub u64);
+
+impl<'de> Deserialize<'de> for Milliseconds {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        let nanoseconds = meridian_schema::format::duration(&text);
+        let milliseconds = nanoseconds.map(|nanoseconds| nanoseconds / 1_000_000);
+        milliseconds.map(Self).ok_or_else(|| de::Error::custom("expected a duration such as 5m"))
+    }
+}
+
+/// Parses each element of a list. Problems do not affect the other elements.
+pub(crate) fn parse_each<T: for<'de> Deserialize<'de>>(
+    what: &str,
+    elements: Vec<Json>,
+    problems: &mut Vec<String>,
+) -> Vec<T> {
+    let mut parsed = vec![];
+    for (index, element) in elements.into_iter().enumerate() {
+        match serde_json::from_value(element) {
+            Ok(element) => parsed.push(element),
+            Err(error) => problems.push(format!("{what} {}: {error}", index + 1)),
+        }
+    }
+    parsed
+}
