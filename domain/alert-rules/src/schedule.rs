@@ -12,7 +12,7 @@
 
 use std::ops::RangeInclusive;
 
-use chrono::{DateTime, TimeDelta};
+use chrono::{DateTime, NaiveDateTime, TimeDelta};
 use chrono_tz::Tz;
 use serde::Deserialize;
 
@@ -88,15 +88,26 @@ struct OverrideDocument {
     end: String,
 }
 
-fn time(field: &str, text: &str) -> Result<u64, String> {
-    let time = DateTime::parse_from_rfc3339(text);
-    let time = time.map_err(|_| format!("`{field}` is not a time such as 2026-01-05T09:00:00Z"))?;
-    Ok(time.timestamp_millis().try_into().unwrap_or(0))
+/// Reads a time of RFC 3339. Seconds and the colon of the offset are optional, and a time without an offset is one of the zone.
+fn time(field: &str, text: &str, zone: Tz) -> Result<u64, String> {
+    let unix = |time: DateTime<_>| time.timestamp_millis().try_into().unwrap_or(0);
+    let joined = text.replacen(' ', "T", 1);
+    let lenient = |form: &str| match DateTime::parse_from_str(&joined, &format!("{form}%z")) {
+        Ok(time) => Some(unix(time)),
+        Err(_) => Some(unix_ms(zone, NaiveDateTime::parse_from_str(&joined, form).ok()?)),
+    };
+    let strict = DateTime::parse_from_rfc3339(text).ok().map(unix);
+    let other = || ["%Y-%m-%dT%H:%M:%S", "%Y-%m-%dT%H:%M"].into_iter().find_map(lenient);
+    // These forms also allow years with more digits.
+    let has_year = text.find('-') == Some(4);
+    let found = strict.or_else(|| has_year.then(other).flatten());
+    found.ok_or_else(|| format!("`{field}` is not a time such as 2026-01-05T09:00:00Z"))
 }
 
 impl Override {
-    fn parse(document: OverrideDocument) -> Result<Self, String> {
-        let (start_ms, end_ms) = (time("start", &document.start)?, time("end", &document.end)?);
+    fn parse(document: OverrideDocument, zone: Tz) -> Result<Self, String> {
+        let start_ms = time("start", &document.start, zone)?;
+        let end_ms = time("end", &document.end, zone)?;
         if start_ms >= end_ms {
             return Err(format!("the override for {} ends before it begins", document.user));
         }
@@ -195,10 +206,11 @@ impl Schedule {
     pub(crate) fn parse(document: ScheduleDocument) -> Result<Self, String> {
         let ScheduleDocument { id, users, .. } = document;
         let named = |problem: String| format!("schedule {id}: {problem}");
-        let overrides = document.overrides.into_iter().map(Override::parse);
+        let zone = zone(document.time_zone.as_deref()).map_err(named)?;
+        let overrides = document.overrides.into_iter().map(|each| Override::parse(each, zone));
         let order = Order {
-            zone: zone(document.time_zone.as_deref()).map_err(named)?,
-            start_ms: time("start", &document.start).map_err(named)?,
+            zone,
+            start_ms: time("start", &document.start, zone).map_err(named)?,
             turn_seconds: document
                 .rotation_turn_length_seconds
                 .unwrap_or(7 * DAY_SECONDS)
@@ -279,7 +291,7 @@ mod tests {
     use super::*;
 
     fn at(text: &str) -> u64 {
-        time("time", text).unwrap()
+        time("time", text, Tz::UTC).unwrap()
     }
 
     fn schedule(start: &str, users: &str, seconds: u64) -> Schedule {
@@ -302,6 +314,23 @@ mod tests {
             shift.user.unwrap().into()
         });
         users.collect()
+    }
+
+    #[test]
+    fn a_time_without_an_offset_is_in_the_zone_of_the_schedule() {
+        let berlin = |text| time("start", text, chrono_tz::Europe::Berlin);
+        for text in [
+            "2026-01-05T09:00:00+01:00",
+            "2026-01-05T09:00:00",
+            "2026-01-05T10:00:00+0200",
+            "2026-01-05 09:00",
+        ] {
+            assert_eq!(berlin(text), berlin("2026-01-05T08:00:00Z"), "{text}");
+        }
+        assert_eq!(berlin("2026-07-05T09:00:00"), berlin("2026-07-05T07:00:00Z"));
+        for text in ["Monday", "2026-01-05", "2026-13-05T09:00:00", "+262142-12-31T23:59"] {
+            assert!(berlin(text).is_err(), "{text}");
+        }
     }
 
     #[test]

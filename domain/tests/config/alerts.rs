@@ -113,7 +113,7 @@ fn receivers_are_known_without_rules_and_alerts() {
     let mut fixture = ConfigFixture::with_alerts();
     fixture.set_document("shop/notification-channels@defaults", CHANNELS);
     let wrong = CHANNELS.replace(r#""receiver": "team""#, r#""receiver": "strangers""#);
-    fixture.set_document("pay/notification-channels@environment/prod", &wrong);
+    fixture.store_as_before("pay/notification-channels@environment/prod", &wrong);
     let known = fixture.read(&ReadForLeader::default()).unwrap().documents;
     let documents = &known.documents;
     assert!(documents.channels(&scope("shop", "")).is_some());

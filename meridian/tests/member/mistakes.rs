@@ -69,3 +69,73 @@ async fn empty_input_replaces_nothing_without_an_option() {
     expect(&secured, &steps).await;
     secured.member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_document_for_alerts_that_cannot_be_read_does_not_replace_one_that_works() {
+    let secured = SecuredMember::start().await;
+    let root = &*secured.root;
+    let schedule = json!({"id": "primary", "time_zone": "Europe/Berlin", "start": "2026-01-05T09:00:00", "users": ["ada"]});
+    let step = json!({"targets": [{"type": "schedule_reference", "id": "primary"}]});
+    let rule = json!({"alert": "Down", "expr": "up==0", "severity": "critical"});
+    let setup = [
+        "env create prod",
+        "app create shop",
+        // Each document is incomplete after its first step.
+        &format!("config set shop/escalation /schedules {}", json!([schedule])),
+        &format!("config set shop/escalation /escalation_rules {}", json!([step])),
+        &format!(
+            "config set shop/notification-channels /receivers {}",
+            json!([{"name": "ada", "type": "email"}])
+        ),
+        "config set shop/notification-channels /route/receiver ada",
+        &format!(
+            "config set shop/alert-thresholds /groups {}",
+            json!([{"name": "all", "rules": [rule]}])
+        ),
+    ];
+    run_all(&secured, &setup).await;
+    let steps = [
+        (root, "config set shop/escalation /schedules/0/start Monday", "no `start` is not a time"),
+        (
+            root,
+            "config set shop/escalation /schedules/0/start Monday --dry-run",
+            "no `start` is not a time",
+        ),
+        (root, "config set shop/escalation /schedules/0/users ada,grace", "no expected a sequence"),
+        (root, "config set shop/escalation /schedules/0/time_zone Berlin", "no is not a time zone"),
+        (
+            root,
+            "config set shop/escalation /escalation_rules/0/escalation_delay_in_minutes \"5\"",
+            "no invalid type",
+        ),
+        (
+            root,
+            "config set shop/escalation /escalation_rules/0/targets/0/id other",
+            "no the schedule other does not exist",
+        ),
+        (
+            root,
+            "config set shop/escalation /schedules [] --env prod",
+            "no the schedule primary does not exist",
+        ),
+        (
+            root,
+            "config unset shop/escalation /escalation_rules",
+            "no missing field `escalation_rules`",
+        ),
+        (
+            root,
+            "config set shop/notification-channels /route/receiver bob",
+            "no the receiver bob does not exist",
+        ),
+        (
+            root,
+            "config set shop/alert-thresholds /groups/0/rules/0/for soon",
+            "no expected a duration",
+        ),
+        (root, "alert on-call", "ok ada"),
+        (root, "config unset shop/escalation", "ok"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}

@@ -392,8 +392,8 @@ fn with_versions(effective: &Effective) -> Arc<Value> {
 /// Replaces a problem of feature flags in a document that the caller may not read.
 const FLAGS: &str = "the definitions of the feature flags would be invalid";
 
-/// Replaces an unknown field in a document that the caller may not read.
-const FIELDS: &str = "the document would have a field that Meridian does not know";
+/// Replaces an unknown field or an unusable value in a document that the caller may not read.
+const FIELDS: &str = "the document would have a field that Meridian does not know or cannot use";
 
 /// Replaces a value that the caller may not read.
 const HIDDEN: &str = "hidden";

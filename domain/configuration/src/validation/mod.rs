@@ -3,6 +3,7 @@
 pub mod flags;
 pub mod purpose;
 pub mod raw_keys;
+pub mod readers;
 
 use crate::binding::{BoundSchema, plain_json};
 use crate::layer::Target;

@@ -11,7 +11,7 @@
 //! document that was stored with an unknown field by an earlier version keeps working as before, and whoever reads it reports the
 //! field as a problem.
 //!
-//! The schemas are those of the catalogue. Only their fields are checked here: the reader of a document checks the values that it
+//! The schemas are those of the catalogue. Only their fields are checked here: the [reader](super::readers) of a document checks the values that it
 //! needs, so a document can be shorter than the complete schema demands. A [binding](crate::binding) checks everything.
 
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ use meridian_core::rejection::Rejection;
 use meridian_schema::fields::{UnknownField, unknown_fields};
 use serde_json::Value as Json;
 
-use super::origin;
+use super::{origin, readers};
 use crate::binding::rows::CATALOGUE;
 use crate::binding::{BoundSchema, compile_catalogue, plain_json};
 use crate::layer::Target;
@@ -163,8 +163,20 @@ fn is_for_tool(document: &Json, path: &str) -> bool {
     false
 }
 
-/// The unknown fields that a change adds to an effective document. `name` is the one for people.
+/// The unknown fields that a change adds to an effective document, or else the problems of its reader. `name` is the one for people.
 pub fn check(
+    bound: &[BoundSchema],
+    named: (&Document, &str),
+    target: &Target,
+    before: Option<&Effective>,
+    after: &Effective,
+) -> Result<Vec<Violation>, Rejection> {
+    let unknown = check_fields(bound, named, target, before, after)?;
+    // A misspelt field is also a missing one for the reader.
+    Ok(if unknown.is_empty() { readers::check(named, target, before, after) } else { unknown })
+}
+
+fn check_fields(
     bound: &[BoundSchema],
     (document, name): (&Document, &str),
     target: &Target,

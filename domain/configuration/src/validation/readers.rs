@@ -1,0 +1,73 @@
+//! Runs the readers of the documents for alerts on a change, so that a document that the leader cannot use does not replace one that works.
+//!
+//! Only new problems count: a document that an earlier version has stored can still be changed and repaired.
+
+use meridian_alert_rules::{Scope, channels, escalation, thresholds};
+
+use super::purpose::Purpose;
+use crate::binding::plain_json;
+use crate::layer::Target;
+use crate::name::Document;
+use crate::rejection::Violation;
+use crate::resolve::Effective;
+
+/// What a reader makes of a document.
+struct Reading {
+    /// Whether a field is missing without which nothing is read.
+    is_incomplete: bool,
+    problems: Vec<String>,
+}
+
+fn read(purpose: Purpose, effective: &Effective) -> Option<Reading> {
+    let json = || plain_json::from_value(&effective.template).ok();
+    let problems = match purpose {
+        Purpose::AlertRules => thresholds::parse(&Scope::default(), &json()?).1,
+        Purpose::NotificationChannels => channels::parse(&json()?).1,
+        Purpose::Escalation => escalation::parse(&json()?).1,
+        _ => return None,
+    };
+    // Problems of single elements begin with the element.
+    let is_incomplete = matches!(&*problems, [only] if only.starts_with("missing field"));
+    Some(Reading { is_incomplete, problems })
+}
+
+/// The problems that a change adds to an effective document. `name` is the one for people.
+pub fn check(
+    (document, name): (&Document, &str),
+    target: &Target,
+    before: Option<&Effective>,
+    after: &Effective,
+) -> Vec<Violation> {
+    // The leader reads documents for environments only.
+    if *target != (Target { environment: target.environment.clone(), ..Target::default() }) {
+        return vec![];
+    }
+    let Some(purpose) = Purpose::of(document, &after.value) else { return vec![] };
+    let Some(Reading { is_incomplete, mut problems }) = read(purpose, after) else { return vec![] };
+    if problems.is_empty() {
+        return vec![];
+    }
+    let before = before.and_then(|before| read(purpose, before));
+    // A document may be written in steps, or be completed by the layers of environments.
+    if is_incomplete && before.as_ref().is_none_or(|before| before.is_incomplete) {
+        return vec![];
+    }
+    // Without numbers: an element that is added to a list moves the others.
+    let unnumbered = |problem: &str| problem.replace(|c: char| c.is_ascii_digit(), "");
+    for known in before.iter().flat_map(|before| &before.problems) {
+        let same = problems.iter().position(|problem| problem == known);
+        let moved = || problems.iter().position(|problem| unnumbered(problem) == unnumbered(known));
+        if let Some(at) = same.or_else(moved) {
+            problems.remove(at);
+        }
+    }
+    let violations = problems.into_iter().map(|rule| Violation {
+        document: name.to_owned(),
+        target: target.to_string(),
+        layer: String::new(),
+        path: String::new(),
+        rule,
+        value: String::new(),
+    });
+    violations.collect()
+}
