@@ -4,6 +4,10 @@
 //! deleted key, a second tenant, the example `client/examples/shop`, a role and a user. The member of the data
 //! directory was killed after one more write. `0.1.0-second` is the second release (commit 62b21235). Its files are encrypted, and it also
 //! has a secret, a flag, a waiting change, a rotation, and alert rules with a misspelt field, which it accepted.
+//!
+//! `0.1.1` is commit 26ec1243, at level 3, with authentication. It also has secrets, an emergency change, two waiting changes of which one is
+//! approved, and files with the password of all users, three tokens and a signed tree head. The tokens were issued with a clock that was 50 years
+//! ahead, so that they do not expire.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -111,15 +115,82 @@ fn the_data_directory_of_the_second_release_opens() {
     assert_eq!(member.run_ok("ann", "-o simple kv get after"), "after\nbackup\n");
 }
 
+/// A member with the files of 0.1.1, not running yet.
+fn member_of_0_1_1() -> Member {
+    let mut member = Member::planned();
+    member.peer = "http://127.0.0.1:24211".into();
+    member.flags = &["--encryption"];
+    let archive = sample("0.1.1.tar.gz");
+    let tar = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(member.dir.path()).status();
+    assert!(tar.unwrap().success());
+    member
+}
+
+/// Runs a command as a user of 0.1.1, or with one of its files of tokens. Checks whether it succeeds, and a part of its output.
+fn expect(member: &Member, who: &str, line: &str, succeeds: bool, expected: &str) {
+    let mut command = Command::new(MERIDIAN);
+    command.current_dir(member.dir.path()).env("MERIDIAN_ENDPOINTS", &member.client);
+    match who.strip_prefix("token ") {
+        Some(name) => command.args(["--token-file", &format!("{name}.token")]),
+        None => command.args(["--user", who, "--password-file", "password"]),
+    };
+    let output = command.args(line.split(' ')).output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(
+        output.status.success() == succeeds && text.contains(expected),
+        "{who}: {line}: {text}"
+    );
+}
+
+#[test]
+fn the_data_directory_of_0_1_1_opens() {
+    let mut member = member_of_0_1_1();
+    member.spawn();
+    for (who, line, succeeds, expected) in [
+        ("root", "kv get greeting --rev 2", true, "hello"),
+        ("root", "kv get after", true, "backup"),
+        ("ann", "secret get checkout/db --version 1", true, "old"),
+        ("ann", "config get checkout/database --env prod-eu", true, "live"),
+        ("ann", "config history -o json", true, "0 of 1 approvals"),
+        ("token revoked", "config get checkout/limits --env prod", false, "token"),
+        // The approval of the release counts, and its tokens are still their holders.
+        ("token ci", "change apply approved", true, ""),
+        ("token eve", "config get checkout/limits /max_items --env prod", true, "77"),
+        ("token eve", "change apply waiting", false, "approval"),
+        ("root", "access bind add eve meridian:approver", true, ""),
+        ("eve", "change approve waiting", false, "author"),
+        ("bob", "change approve waiting", true, ""),
+        ("token eve", "change apply waiting", true, ""),
+        // New records continue the trail that the release has signed.
+        ("aud", "audit verify --checkpoint checkpoint", true, ""),
+        ("aud", "audit export trail.audit", true, ""),
+        ("aud", "audit verify trail.audit --checkpoint checkpoint", true, ""),
+    ] {
+        expect(&member, who, line, succeeds, expected);
+    }
+    member.kill();
+    member.spawn();
+    expect(&member, "token ci", "config get storefront/banner --env prod", true, "sale");
+}
+
+#[test]
+fn the_backup_of_0_1_1_is_restored() {
+    let mut member = member_of_0_1_1();
+    std::fs::remove_dir_all(member.dir.path().join("m")).unwrap();
+    member.peer = PEER.into();
+    let member = restore(member, "0.1.1.snapshot");
+    expect(&member, "root", "kv get greeting", true, "good morning");
+    expect(&member, "token ci", "change apply approved", true, "");
+}
+
 #[test]
 fn backups_of_all_releases_are_restored() {
     for release in ["0.1.0.snapshot", "0.1.0-second.snapshot"] {
-        restore(release);
+        has_everything(&restore(member(), release));
     }
 }
 
-fn restore(release: &str) {
-    let mut member = member();
+fn restore(mut member: Member, release: &str) -> Member {
     let output = Command::new(MERIDIAN)
         .args(["snapshot", "restore"])
         .arg(sample(release))
@@ -131,5 +202,5 @@ fn restore(release: &str) {
         .unwrap();
     assert!(output.status.success(), "{output:?}");
     member.spawn();
-    has_everything(&member);
+    member
 }
