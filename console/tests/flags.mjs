@@ -162,9 +162,9 @@ export function flags(visit) {
     };
     await page.getByRole('button', { name: 'New flag' }).click();
     await dialog.getByLabel('Name').fill('colour');
-    await dialog.getByText('There is already a flag with this name.').waitFor();
-    await dialog.getByLabel('Name').fill('search');
     await dialog.getByLabel('Environments').selectOption('environment/staging');
+    await dialog.getByText('there is already a flag "colour"').waitFor();
+    await dialog.getByLabel('Name').fill('search');
     await apply();
 
     // A cell of the list opens the field for the share.

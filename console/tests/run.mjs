@@ -11,6 +11,7 @@
 
 import { after, before, describe } from 'node:test';
 
+import { again } from './again.mjs';
 import { configuration } from './configuration.mjs';
 import { connections, versions } from './connection.mjs';
 import { context, topic, visitor } from './context.mjs';
@@ -44,7 +45,7 @@ describe('console', { concurrency: true }, () => {
   });
   topic('documents and operation', () => {
     const visit = visitor();
-    for (const tests of [configuration, secrets, operations, flags, daily, hostile]) tests(visit);
+    for (const tests of [configuration, secrets, operations, flags, again, daily, hostile]) tests(visit);
   });
   topic('keys and connections', () => {
     const visit = visitor();

@@ -420,17 +420,47 @@ export function users() {
 
     test('a small change is approved and applied in the list of waiting changes', async () => {
       const ann = { env: { MERIDIAN_USER: 'ann', MERIDIAN_PASSWORD: PASSWORD } };
-      await member.cli(['config', 'set', 'payments/retry', '/numRetries', '4', '--env', 'prod', '--propose', '-m', 'fewer attempts'], ann);
+      await member.cli(['config', 'set', 'payments/retry', '/numRetries', '6', '--env', 'prod', '--propose', '-m', 'fewer attempts'], ann);
       const page = await shared.signIn('bob', 'changes');
-      await page.locator('li', { hasText: 'fewer attempts' }).getByText(/numRetries.* in prod/).waitFor();
+      await page.locator('li', { hasText: 'fewer attempts' }).getByRole('heading', { name: /payments.retry in prod/ }).waitFor();
       await page.getByRole('button', { name: 'Approve fewer attempts' }).click();
       await page.getByRole('button', { name: 'Apply fewer attempts' }).click();
       await page.getByText('In force: fewer attempts').waitFor();
-      assert.match(await member.cli(['config', 'get', 'payments/retry', '--env', 'prod'], ROOT), /numRetries: 4/);
+      assert.match(await member.cli(['config', 'get', 'payments/retry', '--env', 'prod'], ROOT), /numRetries: 6/);
       await go(page, 'home');
-      await page.getByRole('link', { name: /^Undo payments.retry: numRetries .*4 in prod/ }).click();
-      await page.getByRole('dialog').locator('.removed', { hasText: '4' }).first().waitFor();
+      await page.getByRole('link', { name: /^Undo payments.retry: numRetries .*6 in prod/ }).click();
+      await page.getByRole('dialog').locator('.removed', { hasText: '6' }).first().waitFor();
       await page.getByRole('dialog').getByRole('button', { name: 'Propose for approval' }).waitFor();
+    });
+
+    test('a button that approves is beside the whole effect: inherited values, other documents, and the changes of runbooks', async () => {
+      const ann = { env: { MERIDIAN_USER: 'ann', MERIDIAN_PASSWORD: PASSWORD } };
+      const propose = (id, path, value, document = 'checkout/limits') => member.cli(['config', 'set', document, path, value, '--env', 'prod', `--propose=${id}`, '-m', id], ann);
+      await propose('tuning', '/payment_timeout_ms', '200');
+      await propose('smaller', '/max_items', '7');
+      await propose('lengthy', '/notes', JSON.stringify(Array.from({ length: 40 }, (_, line) => `note ${line}`)), 'checkout/notes');
+      const page = await shared.signIn('cat');
+      const row = (id) => page.getByRole('listitem').filter({ has: page.getByRole('link', { name: id, exact: true }) });
+      await row('tuning').locator('.removed', { hasText: '2000' }).waitFor();
+      await row('smaller').getByRole('heading', { name: /^storefront.page in prod/ }).first().waitFor();
+      await row('lengthy').getByRole('link', { name: 'Read it first…' }).waitFor();
+      assert.equal(await page.getByRole('button', { name: 'Approve lengthy' }).count(), 0);
+      for (const id of ['tuning', 'smaller', 'lengthy']) await member.cli(['change', 'withdraw', id], ann);
+
+      const change = (value) => [{ application: 'payments', document: 'routes', place: 'environment/staging', path: '/region', value }];
+      const steps = [
+        { id: 'shift', action: 'shift-traffic', description: 'Traffic moves', approval: true, changes: change('eu-west') },
+        { id: 'again', action: 'shift-traffic', description: 'It moves on', changes: change('eu-north') },
+      ];
+      const runbook = { recoveryTimeObjective: '4h', recoveryPointObjective: '5m', procedures: [{ id: 'move', trigger: 'A region is gone', owner: 'platform', steps }] };
+      await member.cli(['config', 'set', 'payments/recovery', '--file', '-', '--format', 'json', '--env', 'staging'], { ...ann, input: JSON.stringify(runbook) });
+      await member.cli(['runbook', 'start', 'payments/recovery', 'move', '--env', 'staging'], ann);
+      await shared.signIn('bob', 'incidents?view=runs&run=1');
+      await page.getByRole('button', { name: 'Approve shift…' }).click();
+      const dialog = page.getByRole('dialog');
+      for (const region of ['eu-west', 'eu-north']) await dialog.locator('.added', { hasText: region }).waitFor();
+      await dialog.getByRole('button', { name: 'Approve', exact: true }).click();
+      await page.getByRole('row', { name: /^done again/ }).waitFor();
     });
 
     test('an approver sees the values of a change and declines it, and its author learns why', async () => {
@@ -440,7 +470,7 @@ export function users() {
       await propose('900ms');
       const page = await shared.signIn('cat');
       const entry = page.locator('li', { hasText: 'more patience' });
-      await entry.getByText(/perTryTimeout .*900ms.* in prod/).waitFor();
+      await entry.locator('.added', { hasText: '900ms' }).waitFor();
       await page.getByRole('button', { name: 'Decline more patience' }).click();
       const dialog = page.getByRole('dialog');
       await dialog.getByLabel('What has to be different?').fill('customers do not wait so long');

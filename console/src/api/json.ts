@@ -3,6 +3,26 @@
 /** A value that is already JSON. */
 export class RawJson {
   constructor(readonly text: string) {}
+
+  /** For calculations with a number from `read`. */
+  valueOf(): number {
+    return Number(this.text);
+  }
+
+  toString(): string {
+    return this.text;
+  }
+}
+
+/** As `JSON.parse`. Numbers that JavaScript would write differently are `RawJson`. */
+export function read(text: string): unknown {
+  // Texts of users cannot contain a mark that they do not know.
+  const mark = `${Math.random()} `;
+  const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, (token) =>
+    token.startsWith('"') || String(Number(token)) === token || !isJson(token) ? token : `"${mark}${token}"`,
+  );
+  if (marked.length === text.length) return JSON.parse(text);
+  return JSON.parse(marked, (_, value: unknown) => (typeof value === 'string' && value.startsWith(mark) ? new RawJson(value.slice(mark.length)) : value));
 }
 
 /** As `JSON.stringify`, with the texts of `RawJson` as values. */
@@ -24,9 +44,4 @@ export function isJson(text: string): boolean {
   } catch {
     return false;
   }
-}
-
-/** What the user typed as a value: JSON as it is, anything else as text. */
-export function valueOf(text: string): string {
-  return isJson(text) ? text.trim() : JSON.stringify(text);
 }

@@ -8,6 +8,10 @@ import { write } from './json';
 const TIMEOUT_MS = 20_000;
 /** The code of the problem if the answer did not come in time. */
 export const TOO_SLOW = 'TIMEOUT';
+/** The code of the problem if a write may or may not have been applied. */
+export const NOT_KNOWN = 'OUTCOME_UNKNOWN';
+/** After these, also a proxy or a member does not know what became of a request. */
+const UNCERTAIN = [0, 500, 502, 503, 504];
 
 /** A request that failed. */
 export class Problem extends Error implements ProblemBody {
@@ -38,13 +42,35 @@ export interface Options {
   /** Sent as JSON; may contain `RawJson`. */
   body?: unknown;
   headers?: Record<string, string>;
+  /** Only reads can be aborted. */
   signal?: AbortSignal;
+  /** Whether a POST without a signal changes nothing. */
+  isRead?: boolean;
+  /** Whether a write is applied again if it is repeated, because it says what the result must be. */
+  isRepeatable?: boolean;
   /** The time for the whole response. Large files need more than the default. */
   timeoutMs?: number;
 }
 
-export function send(method: string, path: string, options: Options = {}): Promise<Response> {
-  return attempt(method, path, options, true);
+/** The last write, if its outcome is not known. The member applies a repetition with the same ID at most once. */
+let unanswered: { request: string; id: string } | undefined;
+
+export const randomId = (): string => Array.from(crypto.getRandomValues(new Uint8Array(8)), (byte) => byte.toString(16).padStart(2, '0')).join('');
+
+export async function send(method: string, path: string, options: Options = {}): Promise<Response> {
+  if (method === 'GET' || options.signal || options.isRead) return attempt(method, path, options, true);
+  const request = write([connection.actor, method, path, options.query, options.headers, options.body]);
+  const id = unanswered?.request === request && !options.isRepeatable ? unanswered.id : `console-${randomId()}`;
+  unanswered = undefined;
+  try {
+    return await attempt(method, path, { ...options, headers: { ...options.headers, 'Meridian-Request-Id': id } }, true);
+  } catch (error) {
+    const { status, message } = Problem.from(error);
+    if (!UNCERTAIN.includes(status)) throw error;
+    unanswered = { request, id };
+    const hint = 'It may or may not have taken effect, and it is not repeated by itself. Press the button again: this is safe in both cases.';
+    throw new Problem({ status, code: NOT_KNOWN, message, hint });
+  }
 }
 
 async function attempt(method: string, path: string, options: Options, mayRepeat: boolean): Promise<Response> {

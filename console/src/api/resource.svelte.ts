@@ -130,7 +130,8 @@ export class Resource<T> {
   }
 
   #failed(problem: Problem): void {
-    this.problem = problem;
+    const { status, code, message, hint = '' } = problem;
+    this.problem = status === 0 ? new Problem({ status, code, message, hint: `${hint} The page tries again by itself.` }) : problem;
     if (problem.isTemporary) {
       this.#timer = setTimeout(() => void this.#load(), this.#retryMs);
       this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX);

@@ -3,7 +3,9 @@
   import type { Snippet } from 'svelte';
 
   import type { Edit } from '../api/configuration';
+  import Conflict from '../parts/Conflict.svelte';
   import Dialog from '../parts/Dialog.svelte';
+  import type { Form } from '../parts/fields.svelte';
   import { enter, isEnter } from '../parts/focus';
   import Review from './Review.svelte';
 
@@ -11,7 +13,7 @@
     title: string;
     edits: Edit[];
     /** The typed values. They are forgotten after the change and by "Cancel", but not if the dialog closes otherwise. */
-    form?: { close: () => void };
+    form?: Form;
     /** The name of the draft with the reason. */
     name: string;
     /** The suggested reason. */
@@ -19,10 +21,14 @@
     onclose: () => void;
     /** Called after the change was applied or proposed. */
     ondone?: () => void;
+    /** Whether the edits belong to an earlier state of the fields. */
+    isOutdated?: boolean;
+    /** Shown above the effect. */
+    notes?: Snippet;
     /** The fields. */
     children?: Snippet;
   }
-  const { title, edits, form, name, suggestion = '', onclose, ondone, children }: Props = $props();
+  const { title, edits, form, name, suggestion = '', onclose, ondone, isOutdated, notes, children }: Props = $props();
 
   let review: HTMLElement;
   /** Enter leads from the fields to the effect and the reason. Enter there makes the change. */
@@ -51,8 +57,10 @@
     <!-- svelte-ignore a11y_no_static_element_interactions (the keys are those of the fields) -->
     {#if children && !isDone}<div class="form" onkeydown={press}>{@render children()}</div>{/if}
     <div class="form" bind:this={review}>
-      {#if edits.length === 0 && !isDone}<p class="muted">The effect appears here while you type.</p>{/if}
-      <Review {edits} {name} {suggestion} ondone={finish} oncancel={cancel} />
+      {#if form?.conflict}<Conflict {form} />
+      {:else if notes && !isDone}{@render notes()}
+      {:else if edits.length === 0 && !isDone}<p class="muted">The effect appears here while you type.</p>{/if}
+      <Review edits={form?.conflict ? [] : edits} {isOutdated} {name} {suggestion} ondone={finish} oncancel={cancel} />
     </div>
   </div>
 </Dialog>

@@ -1,5 +1,6 @@
 <!-- The plan of a change: affected instances, violations, missing approvals, and the changed values. -->
 <script lang="ts">
+  import { objectionsOf } from '../api/approval';
   import { type Difference, type Item, nameOf, type Plan } from '../api/configuration';
   import { clock } from '../parts/clock.svelte';
   import Differences from '../parts/Differences.svelte';
@@ -13,15 +14,19 @@
     plan: Plan;
     /** Whether the conditions for applying it are shown elsewhere. */
     hidesNeeds?: boolean;
+    /** Whether nothing is left for later, because it is beside a button that approves it. */
+    isWhole?: boolean;
+    /** Whether only the effect is shown, without counts, conditions and instances. */
+    isBrief?: boolean;
   }
-  const { plan, hidesNeeds = false }: Props = $props();
+  const { plan, hidesNeeds = false, isWhole = false, isBrief = false }: Props = $props();
 
   /** Environments that are named in a heading. */
-  const TARGETS_MAX = 6;
+  const TARGETS_MAX = (() => (isWhole ? Infinity : 6))();
 
   /** Entries of each list. More appear on request only, so that the buttons below a plan stay within reach. */
   const STEP = 20;
-  let shown = $state(STEP);
+  let shown = $state((() => (isWhole ? Infinity : STEP))());
 
   const reached = $derived(reach(plan));
   const groups = $derived(groupEffects(plan.effects));
@@ -33,21 +38,25 @@
   /** A new application or environment also lists the fields that were left empty. */
   const isUnset = ({ before, after }: Difference) => before === undefined && (after === '""' || after === '[]');
   const isCreated = ({ differences }: Item) => differences.some(isUnset) && differences.every(({ before }) => before === undefined);
+  /** Objections are shown with their authors. */
+  const problems = $derived((plan.problems ?? []).filter((problem) => !objectionsOf(plan).some(({ who }) => problem.includes(`declined by ${who}`))));
   const hidesValues = $derived([...plan.effects, ...plan.items].some(({ differences }) => differences.some(({ before, after }) => before === '' || after === '')));
 </script>
 
 {#if isNothing}
   <p class="muted">This changes nothing.</p>
 {:else}
-  <div class="plan">
-    <dl class="reach">
-      <div><dd class="strong">{count(reached.documents)}</dd><dt>{reached.documents === 1 ? 'document' : 'documents'}</dt></div>
-      <div><dd class="strong">{count(reached.environments)}</dd><dt>{reached.environments === 1 ? 'environment' : 'environments'}</dt></div>
-      <div>
-        <dd class="strong">{plan.unheard.length > 0 ? 'at least ' : ''}{count(reached.instances)}</dd>
-        <dt>{reached.instances === 1 ? 'live instance' : 'live instances'}</dt>
-      </div>
-    </dl>
+  <div class="plan" class:brief={isBrief}>
+    {#if !isBrief}
+      <dl class="reach">
+        <div><dd class="strong">{count(reached.documents)}</dd><dt>{reached.documents === 1 ? 'document' : 'documents'}</dt></div>
+        <div><dd class="strong">{count(reached.environments)}</dd><dt>{reached.environments === 1 ? 'environment' : 'environments'}</dt></div>
+        <div>
+          <dd class="strong">{plan.unheard.length > 0 ? 'at least ' : ''}{count(reached.instances)}</dd>
+          <dt>{reached.instances === 1 ? 'live instance' : 'live instances'}</dt>
+        </div>
+      </dl>
+    {/if}
 
     {#if plan.violations.length > 0}
       <section>
@@ -63,7 +72,7 @@
       </section>
     {/if}
 
-    {#each plan.problems ?? [] as problem (problem)}<p class="data"><State tone="warning">{problem}</State></p>{/each}
+    {#each problems as problem (problem)}<p class="data"><State tone="warning">{problem}</State></p>{/each}
     {#each plan.aborts_rollouts as change (change)}
       <p class="data"><State tone="warning"><span>This aborts the <a href={router.to('rollouts', { change })}>rollout of {change}</a>.</span></State></p>
     {/each}
@@ -75,7 +84,7 @@
       </section>
     {/if}
 
-    {#if plan.needs.length > 0 && !hidesNeeds}
+    {#if plan.needs.length > 0 && !hidesNeeds && !isBrief}
       <section>
         <h3>Needed to apply it</h3>
         <Needs needs={needsOf(plan, clock.now)} />
@@ -93,7 +102,7 @@
         {#if group.targets.length > TARGETS_MAX}
           <details><summary>All {count(group.targets.length)}</summary><p class="data muted">{group.targets.join(', ')}</p></details>
         {/if}
-        <Differences of={group.differences} />
+        <Differences of={group.differences} {isWhole} />
       </section>
     {/each}
 
@@ -101,14 +110,14 @@
       <section>
         <h3>No effective value changes</h3>
         <p class="muted">Other layers have precedence over the changed content:</p>
-        {#each layers.slice(0, shown) as item (item.what)}<p class="data">{item.what}</p><Differences of={item.differences} />{/each}
+        {#each layers.slice(0, shown) as item (item.what)}<p class="data">{item.what}</p><Differences of={item.differences} {isWhole} />{/each}
       </section>
     {/if}
 
     {#each settings.slice(0, shown) as item (item.what)}
       <section>
         <h3 class="data">{isCreated(item) ? '+ ' : ''}{item.what}</h3>
-        <Differences of={item.differences.filter((one) => !isUnset(one))} />
+        <Differences of={item.differences.filter((one) => !isUnset(one))} {isWhole} />
       </section>
     {/each}
 
@@ -143,24 +152,26 @@
       <p class="muted">{plural(plan.effects_hidden, 'more document')} that you may not see.</p>
     {/if}
 
-    {#if plan.instances.length > 0}
-      <details>
-        <summary>{plural(plan.instances_count, 'live instance')}</summary>
-        <ul class="lines">
-          {#each plan.instances as instance, place (place)}
-            <li class="data">{instance.who} at {instance.address || 'an unknown address'} <span class="muted">follows {nameOf(instance)} in {instance.environment || 'no environment'}</span></li>
-          {/each}
-        </ul>
-      </details>
-    {/if}
-    {#each plan.running.filter((one) => one.instances > 0) as one (nameOf(one) + one.environment)}
-      <p class="muted data">
-        {nameOf(one)} in {one.environment || 'no environment'}: {count(one.current)} of {plural(one.instances, 'instance')}
-        {one.instances === 1 ? 'uses' : 'use'} revision {count(one.revision)} now.
-      </p>
-    {/each}
-    {#if plan.unheard.length > 0}
-      <p class="muted">No complete answer from {plan.unheard.join(', ')}, so there may be more instances.</p>
+    {#if !isBrief}
+      {#if plan.instances.length > 0}
+        <details>
+          <summary>{plural(plan.instances_count, 'live instance')}</summary>
+          <ul class="lines">
+            {#each plan.instances as instance, place (place)}
+              <li class="data">{instance.who} at {instance.address || 'an unknown address'} <span class="muted">follows {nameOf(instance)} in {instance.environment || 'no environment'}</span></li>
+            {/each}
+          </ul>
+        </details>
+      {/if}
+      {#each plan.running.filter((one) => one.instances > 0) as one (nameOf(one) + one.environment)}
+        <p class="muted data">
+          {nameOf(one)} in {one.environment || 'no environment'}: {count(one.current)} of {plural(one.instances, 'instance')}
+          {one.instances === 1 ? 'uses' : 'use'} revision {count(one.revision)} now.
+        </p>
+      {/each}
+      {#if plan.unheard.length > 0}
+        <p class="muted">No complete answer from {plan.unheard.join(', ')}, so there may be more instances.</p>
+      {/if}
     {/if}
   </div>
 {/if}
@@ -169,6 +180,10 @@
   .plan {
     display: grid;
     gap: 20px;
+  }
+
+  .brief {
+    gap: 8px;
   }
 
   section {

@@ -22,6 +22,8 @@
 
   interface Props {
     edits: Edit[];
+    /** For edits that the server prepares: whether they belong to an earlier state of the form. The user has paused already. */
+    isOutdated?: boolean | undefined;
     /** What is changed: the typed reason is kept under this name until the change is made. */
     name: string;
     /** The suggested reason. */
@@ -37,10 +39,10 @@
     /** Called after the change was applied or proposed. */
     ondone?: (result: Result) => void;
   }
-  const { edits, name, suggestion = '', emergency, isLong = false, onplan, oncancel, ondone }: Props = $props();
+  const { edits, isOutdated, name, suggestion = '', emergency, isLong = false, onplan, oncancel, ondone }: Props = $props();
 
   const written = $derived(write(edits));
-  const settled = new Settled(() => written);
+  const settled = new Settled(() => written, (() => (isOutdated === undefined ? undefined : 0))());
   const form = new Fields((() => `review ${name}`)(), { reason: '', ticket: '', time: '' });
   const fields = $derived(form.values);
   let isBusy = $state(false);
@@ -54,7 +56,7 @@
   const current = $derived(planned.data);
   $effect(() => onplan?.(current, planned.problem));
   /** Not while it is read again after changes of others: a button would lose the focus. The server checks the edits anyway. */
-  const isSettled = $derived(settled.isCurrent && !planned.isOther);
+  const isSettled = $derived(!isOutdated && settled.isCurrent && !planned.isOther);
   const isPossible = $derived(
     isSettled && !planned.problem && !!current && current.violations.length === 0 && current.items.length > 0,
   );
@@ -95,14 +97,15 @@
     isBusy = true;
     problem = undefined;
     const used = current?.running.filter((one) => one.instances > 0);
+    const change = {
+      edits,
+      ticket: fields.ticket,
+      reason: fields.reason.trim() || suggestion,
+      ...(way === 'bypass' && { break_glass: true }),
+      ...(isScheduled && { not_before_unix_ms: dueMs }),
+    };
     try {
-      const { id, warnings } = await post<{ id: string; warnings: string[] }>(path, {
-        edits,
-        ticket: fields.ticket,
-        reason: fields.reason.trim() || suggestion,
-        ...(way === 'bypass' && { break_glass: true }),
-        ...(isScheduled && { not_before_unix_ms: dueMs }),
-      });
+      const { id, warnings } = await post<{ id: string; warnings: string[] }>(path, change, { isRepeatable: way !== 'propose' });
       done =
         way === 'propose'
           ? { text: proposedText(), address: router.to('changes', { waiting: id }), warnings, asked: askedFor(id) }

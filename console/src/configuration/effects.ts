@@ -28,6 +28,24 @@ export function groupEffects(effects: readonly Effect[]): EffectGroup[] {
   return [...groups.values()];
 }
 
+/** A row of a list shows no more lines of an effect, and no longer ones. */
+const ROW_LINES_MAX = 10;
+const ROW_CHARS_MAX = 200;
+
+/** Whether the whole effect of a change fits into a row of a list. */
+export function isShort(plan: Plan): boolean {
+  const groups = groupEffects(plan.effects);
+  const parts = [...groups, ...plan.items.filter((item) => !item.layer || groups.length === 0)];
+  const differences = parts.flatMap((part) => part.differences);
+  // Plans in a list do not say how the stored keys of a segment differ.
+  if (plan.effects_hidden > 0 || differences.some(({ path }) => /^\/segments\/[^/]+\/keys$/.test(path))) return false;
+  const lines = [
+    ...groups.map((group) => group.targets.join(', ')),
+    ...differences.flatMap(({ before = '', after = '' }) => (before.length > after.length ? before : after)),
+  ];
+  return lines.length <= ROW_LINES_MAX && lines.every((line) => line.length <= ROW_CHARS_MAX);
+}
+
 /** A condition for applying a change. */
 export interface Need {
   text: string;

@@ -33,9 +33,6 @@ function short(value: string): string {
 /** Objects and lists of them, such as the rules of a flag, are read in the change itself. */
 const isLarge = (value: string | undefined) => !!value && /^(\{.|\[\{)/.test(value) && value.length > VALUE_CHARS;
 
-/** Whether the title of a change leaves out a part of these values. */
-export const isShortened = ({ before = '', after = '' }: Difference): boolean => Math.max(before.length, after.length) > VALUE_CHARS;
-
 function differenceText({ path, before, after }: Difference): string {
   const name = path.replace(/^\//, '') || 'content';
   if (after === undefined) return `${name} removed`;

@@ -6,7 +6,7 @@ export const NO_ANSWER: ProblemBody = {
   status: 0,
   code: 'NO_ANSWER',
   message: 'The member does not answer.',
-  hint: 'Check that it runs and that you can reach it. The page tries again by itself.',
+  hint: 'Check that it runs and that you can reach it.',
 };
 
 /** Errors that the API shares with etcd, in words for people. */

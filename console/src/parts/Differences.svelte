@@ -12,10 +12,10 @@
   import { pretty, visible } from './format';
   import Lines from './Lines.svelte';
 
-  const { of }: { of: readonly Difference[] } = $props();
+  const { of, isWhole = false }: { of: readonly Difference[]; isWhole?: boolean } = $props();
   /** More differences are shown on request. */
   const SHOWN = 200;
-  let shown = $state(SHOWN);
+  let shown = $state((() => (isWhole ? Infinity : SHOWN))());
 
   /** Short values fit beside each other. */
   const SHORT = 48;

@@ -3,8 +3,10 @@
   import type { Snippet } from 'svelte';
 
   import { Problem } from '../api/request';
+  import Conflict from './Conflict.svelte';
   import Copy from './Copy.svelte';
   import Dialog from './Dialog.svelte';
+  import type { Form } from './fields.svelte';
   import ProblemNote from './ProblemNote.svelte';
 
   interface Props {
@@ -18,7 +20,7 @@
     obstacle?: string | undefined;
     commands?: readonly string[] | undefined;
     /** The typed values. They are forgotten after the action and by "Cancel", but not if the dialog closes otherwise. */
-    form?: { close: () => void } | undefined;
+    form?: Form | undefined;
     /** Does it. The form stays open if this fails. */
     submit: () => Promise<void>;
     onclose: () => void;
@@ -42,10 +44,11 @@
 
   let isBusy = $state(false);
   let problem = $state.raw<Problem>();
+  const isPossible = $derived(isComplete && !obstacle && !form?.conflict);
 
   async function act(event: SubmitEvent): Promise<void> {
     event.preventDefault();
-    if (isBusy || !isComplete || obstacle) return;
+    if (isBusy || !isPossible) return;
     const typed = form;
     isBusy = true;
     problem = undefined;
@@ -68,6 +71,7 @@
   <form class="columns" onsubmit={act}>
     {#if children}<div class="form">{@render children()}</div>{/if}
     <div class="form">
+      {#if !isBusy}<Conflict {form} />{/if}
       {@render effect?.()}
       {#if commands.length > 0}
         <div>
@@ -79,7 +83,7 @@
       {#if obstacle}<p role="alert">{obstacle}</p>{/if}
       {#if problem}<ProblemNote {problem} />{/if}
       <div class="row">
-        <button class="button {isDangerous ? 'danger' : 'primary'}" disabled={!isComplete || !!obstacle} aria-disabled={isBusy}>{action}</button>
+        <button class="button {isDangerous ? 'danger' : 'primary'}" disabled={!isPossible} aria-disabled={isBusy}>{action}</button>
         <button class="button" type="button" onclick={cancel}>Cancel</button>
       </div>
     </div>

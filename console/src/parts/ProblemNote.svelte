@@ -2,6 +2,7 @@
 <script lang="ts">
   import { connection } from '../api/connection.svelte';
   import { Holders } from '../api/holders.svelte';
+  import { NOT_KNOWN } from '../api/request';
   import type { ProblemBody } from '../hub/protocol';
   import { router } from '../router.svelte';
   import { forbidden } from './forbidden';
@@ -11,6 +12,7 @@
   const { problem, children }: { problem: ProblemBody; children?: import('svelte').Snippet } = $props();
   const isTemporary = $derived(problem.status === 0 || problem.status >= 500);
   const heading = $derived.by(() => {
+    if (problem.code === NOT_KNOWN) return 'Not known whether this was done';
     if (problem.status === 0) return 'No answer';
     if (problem.status === 403) return 'Not allowed';
     if (problem.status === 404) return 'Not found';

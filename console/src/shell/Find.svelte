@@ -40,8 +40,8 @@
   const asksKeys = $derived(may.isWorthAsking('keys'));
   const asksInstances = $derived(may.isWorthAsking('instances'));
   const configuration = new Resource(() => {
-    const [wanted, lineage] = [settled, environment.lineage];
-    return wanted ? (signal) => readConfiguration(wanted, lineage, signal) : undefined;
+    const [wanted, lineage, names] = [settled, environment.lineage, (environment.all ?? []).map((one) => one.name)];
+    return wanted ? (signal) => readConfiguration(wanted, lineage, names, signal) : undefined;
   });
   const keys = new Resource(() => {
     const wanted = settled;

@@ -52,7 +52,7 @@
   async function redirect(provider: string): Promise<void> {
     isBusy = true;
     try {
-      const answer = await post<{ location: string }>('/ui/session/oidc', { provider, tenant: tenant || DEFAULT_TENANT });
+      const answer = await post<{ location: string }>('/ui/session/oidc', { provider, tenant: tenant || DEFAULT_TENANT }, { isRead: true });
       location.href = answer.location;
     } catch (error) {
       problem = Problem.from(error);

@@ -5,10 +5,10 @@ import { ALL, type Layer, nameOf, readHistory } from '../api/configuration';
 import { type Page, searchKeys } from '../api/keys';
 import { get, post, Problem } from '../api/request';
 import { readPending, titleOfChange } from '../configuration/pending';
-import { personOf } from '../parts/format';
+import { ago, personOf } from '../parts/format';
 import type { Entry, Group } from '../parts/Picker.svelte';
 import { router } from '../router.svelte';
-import { type Flag, isOff, summary } from '../screens/flags/flag';
+import { type Flag, isOff, isSwitched, readSwitcher, summary } from '../screens/flags/flag';
 
 /** Users with the longest word in their names, of which those with all words are shown. */
 const PEOPLE_MAX = 1_000;
@@ -30,6 +30,9 @@ interface Found {
 /** Words that say what to do, and not with what. */
 const ACTIONS = {
   switch: /^(switch|turn|off|on|disable|enable|kill|stop)$/i,
+  off: /^(off|disable|kill|stop)$/i,
+  on: /^(on|enable)$/i,
+  everywhere: /^everywhere$/i,
   rotate: /^(rotate|renew)$/i,
 };
 
@@ -49,42 +52,50 @@ function addressOf({ layer: { application, document, place }, application: reade
   return router.to('documents', { app: application || reader || ALL, doc: document, path, ...(isElsewhere && { env: environment }) });
 }
 
-function read(text: string, signal: AbortSignal): Promise<Found> {
-  return get('/v1/search', { query: { text, environment: router.environment || undefined, limit: SHOWN_MAX }, signal });
+function read(text: string, signal: AbortSignal, environment = router.environment): Promise<Found> {
+  return get('/v1/search', { query: { text, environment, limit: SHOWN_MAX }, signal });
 }
 
-function switching({ application, flag, definition }: Found['flags'][number]): Entry[] {
-  if (!definition) return [];
-  const isOn = !isOff(JSON.parse(definition) as Flag);
-  const where = router.environment ? `in ${router.environment}` : 'in the defaults';
-  return [
-    {
-      title: `Switch ${flag} ${isOn ? 'off' : 'on'} ${where}`,
-      detail: application,
-      icon: 'flags',
-      address: router.to('flags', { app: application, flag, do: isOn ? 'off' : 'on' }),
-    },
-  ];
+/** `switch off express in prod`, `kill express everywhere`. An entry never does the opposite of the typed verb. */
+async function readSwitches(words: readonly string[], environments: readonly string[], signal: AbortSignal): Promise<Entry[]> {
+  const says = (action: RegExp) => words.some((word) => action.test(word));
+  const others = words.filter((word) => !ACTIONS.switch.test(word) && !ACTIONS.everywhere.test(word) && word !== 'in');
+  if (!says(ACTIONS.switch) || others.length === 0) return [];
+  const typed = others.length > 1 ? others.findLast((word) => environments.includes(word)) : undefined;
+  const environment = typed ?? router.environment;
+  const { flags } = await read(others.filter((word) => word !== typed).join(' '), signal, environment);
+  const entries = flags.filter((one) => one.definition).map(async ({ application, flag: name, definition }, place): Promise<Entry> => {
+    const flag = JSON.parse(definition) as Flag;
+    const isOn = !says(ACTIONS.off) && (says(ACTIONS.on) || isOff(flag));
+    // No environment can switch on what is switched off everywhere.
+    const everywhere = says(ACTIONS.everywhere) || (isOn && flag.killed === true);
+    const [state, where] = [isOn ? 'on' : 'off', everywhere ? 'everywhere' : `in ${environment || 'the defaults'}`];
+    const address = router.to('flags', { app: application, flag: name, env: environment, do: everywhere ? `${state}-everywhere` : state });
+    if (!isSwitched(flag, isOn, everywhere)) return { title: `Switch ${name} ${state} ${where}`, detail: application, icon: 'flags', address };
+    const [stamp] = isOn || place >= SHOWN ? [] : await permitted(readSwitcher(application, environment, name, flag, signal).then((one) => [one]));
+    const who = stamp ? `, by ${personOf(stamp.who)}, ${ago(stamp.unix_ms, Date.now())}` : '';
+    return { title: `${name} is ${isOn && everywhere ? 'not switched off' : `already ${state}`} ${where}${who}`, detail: application, icon: 'flags', address };
+  });
+  return Promise.all(entries);
 }
 
 /** What the user can do with what is found: `switch off express`, `rotate checkout/db`. */
-async function readActions(text: string, signal: AbortSignal): Promise<Entry[]> {
+async function readActions(text: string, environments: readonly string[], signal: AbortSignal): Promise<Entry[]> {
   const words = text.split(/\s+/);
-  const switched = objectOf(text, ACTIONS.switch);
   const rotated = objectOf(text, ACTIONS.rotate);
-  const [flags, secrets] = await Promise.all([
-    switched && words.some((word) => ACTIONS.switch.test(word)) ? read(switched, signal) : undefined,
+  const [switches, secrets] = await Promise.all([
+    readSwitches(words, environments, signal),
     rotated && words.some((word) => ACTIONS.rotate.test(word)) ? read(rotated, signal) : undefined,
   ]);
   const rotating = (secrets?.secrets ?? []).map(
     (name): Entry => ({ title: `Rotate ${name}`, icon: 'secrets', address: router.to('secrets', { name, do: 'rotate' }) }),
   );
-  return [...(flags?.flags ?? []).flatMap(switching), ...rotating];
+  return [...switches, ...rotating];
 }
 
-/** Values, flags, documents, secrets and environments. `lineage`: the environment of the page and its parents. */
-export async function readConfiguration(text: string, lineage: readonly string[], signal: AbortSignal): Promise<Group[]> {
-  const [found, actions] = await Promise.all([read(text, signal), readActions(text, signal)]);
+/** Values, flags, documents, secrets and environments. `lineage`: the environment of the page and its parents; `environments`: all. */
+export async function readConfiguration(text: string, lineage: readonly string[], environments: readonly string[], signal: AbortSignal): Promise<Group[]> {
+  const [found, actions] = await Promise.all([read(text, signal), readActions(text, environments, signal)]);
   const documents: Group = {
     title: 'Documents',
     entries: found.documents.map((one) => ({

@@ -135,7 +135,7 @@
               {#if layer}<AskFor title={titleOfChange({ ...data, id })} address={router.to('changes', { waiting: id })} {layer} />{/if}
             </div>
           {/if}
-          <PlanView plan={data} />
+          <PlanView plan={data} isWhole />
           <Remarks {id} remarks={data.remarks ?? []} mayComment={may.is('approve', 'propose')} ondone={() => plan.refresh()} />
         </div>
       {/snippet}

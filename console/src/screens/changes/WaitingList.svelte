@@ -1,15 +1,15 @@
-<!-- The waiting changes with their values. Small ones are approved and applied here, larger ones must be opened first. -->
+<!-- The waiting changes with their effects. Small ones are approved and applied here, larger ones must be opened first. -->
 <script lang="ts">
   import { awaits, hasDeclined, objectionsOf } from '../../api/approval';
   import { connection } from '../../api/connection.svelte';
   import { May, onLayer } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
-  import { missingText, needsOf } from '../../configuration/effects';
-  import { contentOfChange, isShortened, type Pending, titleOfChange } from '../../configuration/pending';
+  import { isShort, missingText, needsOf } from '../../configuration/effects';
+  import { contentOfChange, type Pending, titleOfChange } from '../../configuration/pending';
+  import PlanView from '../../configuration/PlanView.svelte';
   import Ticket from '../../configuration/Ticket.svelte';
   import WhoCan from '../../configuration/WhoCan.svelte';
   import { clock } from '../../parts/clock.svelte';
-  import Differences from '../../parts/Differences.svelte';
   import { personOf } from '../../parts/format';
   import More from '../../parts/More.svelte';
   import ProblemNote from '../../parts/ProblemNote.svelte';
@@ -20,11 +20,6 @@
   import { APPLYING, decide, type Decision, isReady } from './decision';
 
   const { changes, ondone }: { changes: readonly Pending[]; ondone: (change: Pending, decision: Decision) => void } = $props();
-
-  /** A change with more values must be opened before a decision. */
-  const VALUES_MAX = 3;
-  /** So must a change with longer values. */
-  const VALUE_CHARS_MAX = 200;
 
   let shown = $state(100);
   let isBusy = $state(false);
@@ -44,11 +39,7 @@
   /** The change in the dialog. */
   const declined = $derived(router.get('do') === 'decline' ? changes.find((one) => one.id === router.get('of')) : undefined);
   const canApply = ({ id, plan }: Pending) => !!plan && isReady(plan, clock.now) && may.is(...APPLYING.map((verb) => `${verb} ${id}`));
-  const isSmall = ({ items }: Pending) =>
-    items.reduce((sum, item) => sum + Math.max(item.differences.length, 1), 0) <= VALUES_MAX &&
-    items.every(({ differences }) => differences.every(({ before = '', after = '' }) => Math.max(before.length, after.length) <= VALUE_CHARS_MAX));
-  /** Each changed value in words. */
-  const contents = ({ items }: Pending) => items.flatMap((item) => (item.differences.length > 1 ? item.differences.map((one) => ({ ...item, differences: [one] })) : [item]));
+  const isSmall = ({ plan }: Pending) => !!plan && isShort(plan);
   const missing = ({ plan }: Pending) => (plan ? needsOf(plan, clock.now).filter((need) => !need.isMet) : []);
 
   const layerOf = ({ items }: Pending) => items.find(({ layer }) => layer)?.layer ?? undefined;
@@ -80,12 +71,7 @@
     <li>
       <div class="text">
         <p class="data"><a class="strong" href={router.to('changes', { waiting: change.id })}>{titleOfChange(change)}</a></p>
-        {#if isSmall(change)}
-          {@const values = contents(change)}
-          {#each values as item, place (place)}
-            {#if change.reason || values.length > 1}<p class="data">{contentOfChange([item])}</p>{/if}
-            {#if item.differences.some(isShortened)}<div class="values"><Differences of={item.differences} /></div>{/if}
-          {/each}
+        {#if change.plan && isSmall(change)}<div class="values"><PlanView plan={change.plan} isWhole isBrief /></div>
         {:else if change.reason && change.items.length > 0}<p class="data">{contentOfChange(change.items)}</p>{/if}
         <p class="muted data">
           <bdi>{personOf(change.author)}</bdi>, <When unixMs={change.unix_ms} />{#if change.ticket}, <Ticket ticket={change.ticket} />{/if}
@@ -95,7 +81,7 @@
         {/each}
         {#if change.plan && isReady(change.plan, clock.now)}<p><State tone="good">can be applied</State></p>{/if}
         {#if missing(change).length > 0}<p class="data"><State tone="warning">needs {missingText(missing(change))}</State></p>{/if}
-        {#if change.plan?.moved.length}<p><State tone="warning">others have changed the same values meanwhile</State></p>{/if}
+        {#if change.plan?.moved.length && !isSmall(change)}<p><State tone="warning">others have changed the same values meanwhile</State></p>{/if}
         {#if verb && layer}<WhoCan {layer} {verb} author={change.author} />{/if}
         {#if failed?.id === change.id}<ProblemNote problem={failed.problem} />{/if}
       </div>

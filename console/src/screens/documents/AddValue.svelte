@@ -1,11 +1,13 @@
 <!-- Adds a value to a document. Its schema suggests names. -->
 <script lang="ts">
   import { type Edit, membersOf, type Target } from '../../api/configuration';
-  import { RawJson, valueOf } from '../../api/json';
+  import { RawJson } from '../../api/json';
   import { Resource } from '../../api/resource.svelte';
+  import { faultOfValue, guess, jsonOf, type Type } from '../../api/typed';
   import ChangeDialog from '../../configuration/ChangeDialog.svelte';
   import { fieldsAt } from '../../editor/schema';
   import { Fields } from '../../parts/fields.svelte';
+  import TypeField from '../../parts/TypeField.svelte';
   import { readSchema } from './layer';
 
   interface Props {
@@ -19,7 +21,7 @@
 
   const places = (() => [...(target.environment ? [`environment/${target.environment}`] : []), 'defaults'])();
   const name = (() => `add ${JSON.stringify([application, document, target.environment])}`)();
-  const form = new Fields(name, { path: '', text: '', layer: places[0] ?? 'defaults' });
+  const form = new Fields(name, { path: '', text: '', type: '' as Type | '', layer: places[0] ?? 'defaults' });
   const fields = $derived(form.values);
 
   const schema = new Resource(() => {
@@ -32,10 +34,13 @@
   const known = $derived(schema.data ? fieldsAt(schema.data, membersOf(path).slice(0, -1)) : []);
   const field = $derived(known.find((one) => one.name === membersOf(path).at(-1)));
 
+  const SCHEMA_TYPES: Record<string, Type> = { string: 'text', number: 'number', integer: 'number', boolean: 'boolean' };
+  const type = $derived(fields.type || (SCHEMA_TYPES[field?.type ?? ''] ?? guess(fields.text)));
+  const json = $derived(jsonOf(fields.text, type));
+
   const edits = $derived.by((): Edit[] => {
-    const { text, layer } = fields;
-    if (!path || path.endsWith('/') || text === '') return [];
-    return [{ set_path: { layer: { application, document, place: layer }, path, value: new RawJson(valueOf(text)) } }];
+    if (!path || path.endsWith('/') || fields.text === '' || json === undefined) return [];
+    return [{ set_path: { layer: { application, document, place: fields.layer }, path, value: new RawJson(json) } }];
   });
 </script>
 
@@ -49,8 +54,9 @@
   <label class="field">
     <span>Value</span>
     <textarea class="input" bind:value={fields.text} spellcheck="false"></textarea>
-    <span class="muted">JSON, or text without quotes</span>
   </label>
+  <div class="row"><span>Type</span><TypeField bind:chosen={fields.type} shown={type} /></div>
+  {#if fields.text !== '' && json === undefined}<p class="data" role="alert">{faultOfValue(fields.text, type)}</p>{/if}
   <label class="field">
     <span>Layer</span>
     <select class="input" bind:value={fields.layer}>{#each places as one (one)}<option>{one}</option>{/each}</select>

@@ -3,9 +3,11 @@
   import { tick } from 'svelte';
 
   import type { Edit, Target } from '../../api/configuration';
-  import { RawJson, valueOf } from '../../api/json';
+  import { RawJson } from '../../api/json';
+  import { faultOfValue, guess, jsonOf, textOf, type Type, typeOf } from '../../api/typed';
   import ChangeDialog from '../../configuration/ChangeDialog.svelte';
   import { Fields } from '../../parts/fields.svelte';
+  import TypeField from '../../parts/TypeField.svelte';
 
   interface Props {
     application: string;
@@ -25,11 +27,15 @@
 
   const SELECTED_CHARS_MAX = 40;
 
-  const begun = (() => ({ layer: place, text: value ?? '', isRemoved: value === undefined }))();
-  // What the user types stays, also if others change the value meanwhile. Each restored value has a draft of its own.
-  const name = (() => JSON.stringify([application, document, path, target.environment, isRestored && begun]))();
-  const form = new Fields(`value ${name}`, begun);
+  function stored() {
+    const type: Type | '' = value ? typeOf(value) : '';
+    return { layer: place, value: { text: value && type ? textOf(value, type) : '', type }, isRemoved: value === undefined };
+  }
+  // Each restored value has a draft of its own.
+  const name = (() => JSON.stringify([application, document, path, target.environment, isRestored && stored()]))();
+  const form = new Fields(`value ${name}`, stored, { describe: ({ value: { text } }) => text });
   const fields = $derived(form.values);
+  const type = $derived(fields.value.type || guess(fields.value.text));
 
   /** Typing replaces a short value. */
   const select = (field: HTMLTextAreaElement) => void tick().then(() => field.value.length <= SELECTED_CHARS_MAX && field.select());
@@ -44,9 +50,10 @@
     ]),
   ]);
   const edits = $derived.by((): Edit[] => {
-    const { layer, text, isRemoved } = fields;
-    const at = { application, document, place: layer };
-    return [isRemoved ? { unset_path: { layer: at, path } } : { set_path: { layer: at, path, value: new RawJson(valueOf(text)) } }];
+    const layer = { application, document, place: fields.layer };
+    if (fields.isRemoved) return [{ unset_path: { layer, path } }];
+    const json = jsonOf(fields.value.text, type);
+    return json === undefined ? [] : [{ set_path: { layer, path, value: new RawJson(json) } }];
   });
 </script>
 
@@ -55,9 +62,10 @@
   <label class="field">
     <span>Value</span>
     <!-- svelte-ignore a11y_autofocus (the user opened the dialog to type a value) -->
-    <textarea class="input" bind:value={fields.text} disabled={fields.isRemoved} spellcheck="false" autofocus {@attach select}></textarea>
-    <span class="muted">JSON, or text without quotes</span>
+    <textarea class="input" bind:value={fields.value.text} disabled={fields.isRemoved} spellcheck="false" autofocus {@attach select}></textarea>
   </label>
+  <div class="row"><span>Type</span><TypeField bind:chosen={fields.value.type} shown={type} /></div>
+  {#if !fields.isRemoved && edits.length === 0}<p class="data" role="alert">{faultOfValue(fields.value.text, type)}</p>{/if}
   <label class="field">
     <span>Layer</span>
     <select class="input" bind:value={fields.layer}>

@@ -130,7 +130,7 @@
     {target}
     path={proposal.place ? (decisive?.path ?? leaf.path) : leaf.path}
     place={proposal.place || place}
-    value={proposal.value}
+    value={proposal.place ? proposal.value : leaf.value}
     places={leaf.said.map((said) => said.layer.place)}
     isRestored={proposal.place !== ''}
     onclose={() => propose(undefined)}

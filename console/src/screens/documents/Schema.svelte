@@ -9,6 +9,7 @@
   import Review from '../../configuration/Review.svelte';
   import Editor from '../../editor/Editor.svelte';
   import { command } from '../../parts/command';
+  import Conflict from '../../parts/Conflict.svelte';
   import { Fields } from '../../parts/fields.svelte';
   import Loaded from '../../parts/Loaded.svelte';
   import Screen from '../../parts/Screen.svelte';
@@ -36,13 +37,12 @@
   }));
 
   const draft = (() => `schema ${name}`)();
-  const form = new Fields(draft, { name: (() => name)(), text: '' });
+  const form = new Fields(draft, () => ({ name, text: stored.data ?? '' }), { describe: ({ text }) => text, isRead: () => stored.data !== undefined });
   const fields = $derived(form.values);
   let review = $state<HTMLElement>();
   let done = $state.raw<Result>();
-  /** An empty text is one that the user has not changed. */
-  const text = $derived(fields.text || (stored.data ?? ''));
-  const isChanged = $derived(fields.text !== '' && (name === '' || fields.text !== stored.data));
+  const text = $derived(fields.text);
+  const isChanged = $derived(stored.data !== undefined && text !== stored.data);
   const edits = $derived.by((): Edit[] => {
     const named = fields.name.trim();
     if (!named || !text.trim() || (name && !isChanged)) return [];
@@ -61,9 +61,10 @@
   function finish(result: Result): void {
     done = result;
     const created = name === '' && fields.name.trim();
+    form.restart({ name, text: stored.data ?? '' });
+    if (!created) return;
     form.close();
-    form.restart({ name, text: '' });
-    if (created) router.open(router.to('documents', { schema: created }));
+    router.open(router.to('documents', { schema: created }));
   }
 </script>
 
@@ -105,7 +106,7 @@
         <Loaded of={stored}>
           {#snippet children()}
             <Editor
-              bind:text={() => text, (changed) => (fields.text = changed === stored.data && name ? '' : changed)}
+              bind:text={fields.text}
               format="yaml"
               label="Schema"
               schema={undefined}
@@ -117,7 +118,8 @@
         <p class="muted">JSON Schema 2020-12, as YAML or JSON. Stored documents must match a new version.</p>
       </div>
       <section bind:this={review} aria-label="Review">
-        {#if edits.length > 0}<Review {edits} name={draft} ondone={finish} />
+        {#if form.conflict}<Conflict {form} />
+        {:else if edits.length > 0}<Review {edits} name={draft} ondone={finish} />
         {:else if done}<Done result={done} />
         {:else}<p class="muted">{name ? 'The effect of your changes appears here while you type.' : 'Type a name to see the effect.'}</p>{/if}
       </section>

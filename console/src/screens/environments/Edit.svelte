@@ -11,14 +11,15 @@
   }
   const { environment, all, onclose }: Props = $props();
 
-  const before = (() => environment)();
-  const form = new Fields(`environment ${before?.name ?? ''}`, {
+  const before = $derived(environment);
+  const stored = () => ({
     name: before?.name ?? '',
     parent: before?.state?.parent ?? '',
     approvals: before?.state?.approvals ?? 0,
     profiles: before?.state?.profiles.join(', ') ?? '',
     description: before?.state?.description ?? '',
   });
+  const form = new Fields((() => `environment ${before?.name ?? ''}`)(), stored, { revision: () => before?.revision ?? 0 });
   const fields = $derived(form.values);
 
   const edits = $derived.by((): Edit[] => {
@@ -26,7 +27,7 @@
     if (!name) return [];
     const list = profiles.split(',').map((one) => one.trim()).filter(Boolean);
     const state = { parent, approvals: approvals || 0, profiles: list, description };
-    return [{ set_environment: { name, state, base: before?.revision ?? 0 } }];
+    return [{ set_environment: { name, state, base: form.base } }];
   });
 </script>
 

@@ -13,15 +13,17 @@
   const { freeze, environments, onclose }: Props = $props();
 
   const HOUR_MS = 3_600_000;
-  const before = (() => freeze)();
-  const start = before?.state?.from_unix_ms ?? Math.ceil(Date.now() / HOUR_MS) * HOUR_MS;
-  const form = new Fields(`freeze ${before?.name ?? ''}`, {
+  const before = $derived(freeze);
+  const nextHour = Math.ceil(Date.now() / HOUR_MS) * HOUR_MS;
+  const start = $derived(before?.state?.from_unix_ms ?? nextHour);
+  const stored = () => ({
     name: before?.name ?? '',
     environment: before?.state?.environment ?? '',
     from: localTime(start),
     until: localTime(before?.state?.until_unix_ms ?? start + 24 * HOUR_MS),
     reason: before?.state?.reason ?? '',
   });
+  const form = new Fields((() => `freeze ${before?.name ?? ''}`)(), stored);
   const fields = $derived(form.values);
   const from = $derived(new Date(fields.from).getTime());
   const until = $derived(new Date(fields.until).getTime());

@@ -4,7 +4,8 @@
 
   import { localTime } from '../../parts/format';
   import Icon from '../../parts/Icon.svelte';
-  import { COMPARISONS, type ConditionForm, hasSubject, isGroup, JOINS, type Test } from './condition';
+  import TypeField from '../../parts/TypeField.svelte';
+  import { COMPARISONS, type ConditionForm, hasSubject, hasType, isGroup, JOINS, type Test, typeOfTest } from './condition';
   import ConditionFields from './ConditionFields.svelte';
   import { universalTime } from './rules';
 
@@ -23,7 +24,7 @@
   const isOfAttribute = (name: string) => hasSubject(name) && !COMPARISONS[name]?.subject;
   const OF_ATTRIBUTES = Object.entries(COMPARISONS).filter(([name]) => isOfAttribute(name));
   const OF_OTHERS = Object.entries(COMPARISONS).filter(([name]) => !isOfAttribute(name));
-  const empty = (): Test => ({ attribute: '', comparison: 'equals', value: '' });
+  const empty = (): Test => ({ attribute: '', comparison: 'equals', value: '', type: '' });
 
   let list = $state<HTMLElement>();
   /** The next field has the focus after a row was added or removed. */
@@ -96,7 +97,12 @@
               />
             {:else if kind === 'none'}<span></span>
             {:else}
-              <input class="input" bind:value={part.value} aria-label="Value" placeholder={PLACEHOLDERS[part.comparison] ?? PLACEHOLDERS[kind]} spellcheck="false" />
+              <div class="value">
+                <input class="input" bind:value={part.value} aria-label="Value" placeholder={PLACEHOLDERS[part.comparison] ?? PLACEHOLDERS[kind]} spellcheck="false" />
+                {#if hasType(part.comparison)}
+                  <TypeField bind:chosen={() => part.type ?? '', (type) => (part.type = type)} shown={typeOfTest(part)} types={['text', 'number', 'boolean']} />
+                {/if}
+              </div>
             {/if}
             <button class="button quiet small" type="button" aria-label="Remove this condition" onclick={() => remove(place)}><Icon name="close" /></button>
           </div>
@@ -151,21 +157,25 @@
     flex: 1;
   }
 
+  /* The value has a line of its own, with its type. */
   .test {
     display: grid;
-    grid-template-columns: minmax(0, 3fr) minmax(0, 3fr) minmax(0, 4fr) auto;
+    grid-template-columns: minmax(0, 1fr) minmax(0, 1fr) auto;
     align-items: center;
     gap: 6px;
   }
 
-  /* The value has a line of its own. */
-  @media (width < 640px) {
-    .test {
-      grid-template-columns: minmax(0, 1fr) minmax(0, 1fr) auto;
-    }
+  .test > :nth-child(3) {
+    grid-area: 2 / 1 / 3 / 3;
+  }
 
-    .test > :nth-child(3) {
-      grid-area: 2 / 1 / 3 / 3;
-    }
+  .value {
+    display: flex;
+    gap: 6px;
+  }
+
+  .value input {
+    flex: 1;
+    min-width: 0;
   }
 </style>

@@ -1,69 +1,79 @@
 <!-- Everything about a flag except its rules: variants, individual users, and texts for people. -->
 <script lang="ts">
-  import type { Edit } from '../../api/configuration';
-  import { valueOf } from '../../api/json';
-  import ChangeDialog from '../../configuration/ChangeDialog.svelte';
+  import { RawJson, write } from '../../api/json';
+  import { faultOfValue, jsonOf, textOf, typeOf } from '../../api/typed';
   import { Fields } from '../../parts/fields.svelte';
   import Icon from '../../parts/Icon.svelte';
-  import { typed } from './condition';
-  import { changesOf } from './definition';
+  import TypeField from '../../parts/TypeField.svelte';
   import type { Flag } from './flag';
+  import FlagDialog from './FlagDialog.svelte';
 
   interface Props {
     application: string;
     environment: string;
     name: string;
     flag: Flag;
+    revision: number;
     onclose: () => void;
   }
-  const { application, environment, name, flag, onclose }: Props = $props();
+  const { application, environment, name, flag, revision, onclose }: Props = $props();
 
   const place = $derived(environment ? `environment/${environment}` : 'defaults');
-  const before = (() => flag)();
-  const draft = (() => `flag ${application} ${place} ${name}`)();
-  const form = new Fields(draft, {
-    variants: Object.entries(before.variants).map(([variant, value]) => ({ variant, value: typed(value) })),
-    users: Object.entries(before.users ?? {}).map(([user, variant]) => ({ user, variant })),
-    default: before.default ?? '',
-    off: before.off ?? '',
-    description: before.description ?? '',
-    owner: before.owner ?? '',
-    expires: before.expires ?? '',
-  });
+  const draft = (() => `details ${application} ${place} ${name}`)();
+  function stored() {
+    const values = Object.entries(flag.variants).map(([variant, value]) => ({ variant, json: write(value) }));
+    // A field with one line cannot show the ends of lines.
+    const types = new Set(values.map(({ json }) => (json.includes('\\n') ? 'json' : typeOf(json))));
+    const [type = 'json'] = types.size === 1 ? types : [];
+    return {
+      variants: { type, all: values.map(({ variant, json }) => ({ variant, value: textOf(json, type) })) },
+      users: Object.entries(flag.users ?? {}).map(([user, variant]) => ({ user, variant })),
+      default: flag.default ?? '',
+      off: flag.off ?? '',
+      description: flag.description ?? '',
+      owner: flag.owner ?? '',
+      expires: flag.expires ?? '',
+    };
+  }
+  function describe({ variants, users, ...texts }: ReturnType<typeof stored>): string {
+    const lines = [...variants.all.map(({ variant, value }) => [`variant ${variant}`, value]), ...users.map(({ user, variant }) => [`user ${user}`, variant])];
+    return [...lines, ...Object.entries(texts)].map(([title, text]) => `${title}: ${text}`).join('\n');
+  }
+  const form = new Fields(draft, stored, { revision: () => revision, describe });
   const fields = $derived(form.values);
-  const names = $derived(fields.variants.map((one) => one.variant).filter(Boolean));
+  const { type, all: variants } = $derived(fields.variants);
+  const names = $derived([...new Set(variants.map((one) => one.variant).filter(Boolean))]);
   const fault = $derived.by(() => {
-    if (names.length < fields.variants.length) return 'A variant has no name.';
-    if (new Set(names).size < names.length) return 'Two variants have the same name.';
-    return fields.users.some((one) => !one.user.trim()) ? 'Type the name or ID of the user.' : '';
+    if (variants.some((one) => !one.variant)) return 'A variant has no name.';
+    if (names.length < variants.length) return 'Two variants have the same name.';
+    if (fields.users.some((one) => !one.user.trim())) return 'Type the name or ID of the user.';
+    return variants.map(({ value }) => faultOfValue(value, type)).find(Boolean) ?? '';
   });
   const TEXTS = ['default', 'off', 'description', 'owner', 'expires'] as const;
 
-  const edits = $derived.by((): Edit[] => {
-    if (fault) return [];
-    const texts = Object.fromEntries(TEXTS.flatMap((field) => (fields[field] ? [[field, fields[field]]] : [])));
-    const after = {
-      ...texts,
-      variants: Object.fromEntries(fields.variants.map(({ variant, value }) => [variant, JSON.parse(valueOf(value)) as unknown])),
-      users: Object.fromEntries(fields.users.map(({ user, variant }) => [user.trim(), variant])),
-    };
-    const old = Object.fromEntries(TEXTS.flatMap((field) => (before[field] ? [[field, before[field]]] : [])));
-    return changesOf({ application, document: 'flags', place }, ['flags', name], { ...old, variants: before.variants, users: before.users ?? {} }, after);
+  const request = $derived.by(() => {
+    if (fault) return undefined;
+    const replace = write({
+      ...Object.fromEntries(TEXTS.map((field) => [field, fields[field] || null])),
+      variants: Object.fromEntries(variants.map(({ variant, value }) => [variant, new RawJson(jsonOf(value, type) ?? '')])),
+      users: Object.fromEntries(fields.users.map(({ user, variant }) => [Object.hasOwn(flag.users ?? {}, user) ? user : user.trim(), variant])),
+    });
+    return { application, place, name, base: form.base, replace };
   });
 </script>
 
-<ChangeDialog title="Variants and details of {name} in {environment || 'the defaults'}" {edits} {form} name={draft} {onclose}>
+<FlagDialog title="Variants and details of {name} in {environment || 'the defaults'}" {request} {form} name={draft} {onclose}>
   <fieldset>
     <legend>Variants</legend>
-    {#each fields.variants as one, at (at)}
+    {#each variants as one, at (at)}
       <div class="pair">
         <input class="input" bind:value={one.variant} aria-label="Variant {at + 1}" placeholder="on" spellcheck="false" />
         <input class="input mono" bind:value={one.value} aria-label="Value of {one.variant}" placeholder="true" spellcheck="false" />
-        <button class="button quiet small" type="button" aria-label="Remove the variant {one.variant}" onclick={() => fields.variants.splice(at, 1)}><Icon name="close" /></button>
+        <button class="button quiet small" type="button" aria-label="Remove the variant {one.variant}" onclick={() => variants.splice(at, 1)}><Icon name="close" /></button>
       </div>
     {/each}
-    <span class="muted">Values are JSON, or text without quotes. All have the same type.</span>
-    <div><button class="button small" type="button" onclick={() => fields.variants.push({ variant: '', value: '' })}>Add a variant</button></div>
+    <div class="row"><span class="muted">The type of all values</span><TypeField bind:chosen={() => type, (chosen) => (fields.variants.type = chosen || type)} shown={type} /></div>
+    <div><button class="button small" type="button" onclick={() => variants.push({ variant: '', value: '' })}>Add a variant</button></div>
   </fieldset>
   <label class="field">
     <span>If no rule applies</span>
@@ -94,7 +104,7 @@
   <label class="field"><span>Owner</span><input class="input" bind:value={fields.owner} placeholder="Person or team" /></label>
   <label class="field"><span>Needed until</span><input class="input" type="date" bind:value={fields.expires} /></label>
   {#if fault}<p role="alert">{fault}</p>{/if}
-</ChangeDialog>
+</FlagDialog>
 
 <style>
   fieldset {

@@ -1,12 +1,11 @@
 <!-- A named set of users: by a condition, and by lists of their keys. -->
 <script lang="ts">
-  import type { Edit } from '../../api/configuration';
-  import ChangeDialog from '../../configuration/ChangeDialog.svelte';
+  import { write } from '../../api/json';
   import { Fields } from '../../parts/fields.svelte';
-  import { conditionOf, faultOfCondition, formOfCondition } from './condition';
+  import { conditionOf, conditionText, faultOfCondition, formOfCondition } from './condition';
   import ConditionFields from './ConditionFields.svelte';
-  import { changesOf } from './definition';
   import type { Segment } from './flag';
+  import FlagDialog from './FlagDialog.svelte';
 
   interface Props {
     application: string;
@@ -15,46 +14,52 @@
     name: string;
     /** All segments by name. */
     segments: Record<string, Segment>;
+    /** The revision at which they were read. */
+    revision: number;
     onclose: () => void;
   }
-  const { application, environment, name, segments, onclose }: Props = $props();
+  const { application, environment, name, segments, revision, onclose }: Props = $props();
 
   const place = $derived(environment ? `environment/${environment}` : 'defaults');
-  const before = (() => segments[name])();
+  const before = $derived(name ? segments[name] : undefined);
   const lines = (keys: readonly string[] | undefined) => (keys ?? []).join('\n');
   const draft = (() => `segment ${application} ${place} ${name}`)();
-  const form = new Fields(draft, {
-    name: (() => name)(),
+  const stored = () => ({
+    name,
     description: before?.description ?? '',
     by: before?.by ?? '',
     include: lines(before?.include),
     exclude: lines(before?.exclude),
     condition: formOfCondition(before?.if),
   });
+  function describe({ description, by, include, exclude, condition }: ReturnType<typeof stored>): string {
+    const each = (title: string, keys: string) => keys.split('\n').filter(Boolean).map((key) => `${title}: ${key}`);
+    const tested = conditionOf(condition);
+    return [...each('description', description), ...each('attribute', by), ...each('always', include), ...each('never', exclude), ...(tested ? [conditionText(tested)] : [])].join('\n');
+  }
+  const form = new Fields(draft, stored, { revision: () => revision, describe });
   const fields = $derived(form.values);
-  let isDone = $state(false);
-  const exists = $derived(!isDone && !name && Object.hasOwn(segments, fields.name.trim()));
+  const exists = $derived(!name && Object.hasOwn(segments, fields.name.trim()));
   const fault = $derived(faultOfCondition(fields.condition));
-  const listOf = (text: string) => [...new Set(text.split('\n').map((line) => line.trim()).filter(Boolean))];
+  const listOf = (text: string) => (text.trim() ? [...new Set(text.split('\n').map((line) => line.trim()).filter(Boolean))] : null);
 
-  const edits = $derived.by((): Edit[] => {
+  const request = $derived.by(() => {
     const named = fields.name.trim();
-    if (!named || exists || fault) return [];
-    const condition = conditionOf(fields.condition);
-    const [include, exclude] = [listOf(fields.include), listOf(fields.exclude)];
-    const after: Segment = {
-      ...(fields.description && { description: fields.description }),
-      ...(fields.by && { by: fields.by }),
-      ...(include.length > 0 && { include }),
-      ...(exclude.length > 0 && { exclude }),
-      ...(before?.keys && { keys: before.keys }),
-      ...(condition !== undefined && { if: condition }),
-    };
-    return changesOf({ application, document: 'flags', place }, ['segments', named], before && { ...before }, { ...after });
+    if (!named || exists || fault) return undefined;
+    // The form can express a stored field in another way, so only those that the user has changed are sent.
+    const old = stored();
+    const segment = write({
+      description: fields.description || null,
+      by: fields.by || null,
+      ...(fields.include !== old.include && { include: listOf(fields.include) }),
+      ...(fields.exclude !== old.exclude && { exclude: listOf(fields.exclude) }),
+      ...(write(fields.condition) !== write(old.condition) && { if: conditionOf(fields.condition) ?? null }),
+    });
+    return { application, place, name: named, ...(form.base > 0 && { base: form.base }), segment };
   });
 </script>
 
-<ChangeDialog title={name ? `Segment ${name} in ${environment || 'the defaults'}` : 'New segment'} {edits} {form} name={draft} {onclose} ondone={() => (isDone = true)}>
+<FlagDialog title={name ? `Segment ${name} in ${environment || 'the defaults'}` : 'New segment'} {request} {form} name={draft} {onclose}>
   {#if !name}
     <label class="field">
       <span>Name</span>
@@ -76,4 +81,4 @@
   </label>
   <label class="field"><span>Attribute with the name or ID</span><input class="input" bind:value={fields.by} placeholder="targetingKey" spellcheck="false" /></label>
   {#if before?.keys}<p class="muted">It also has {before.keys.replace(/,.*/, '')} from a file.</p>{/if}
-</ChangeDialog>
+</FlagDialog>

@@ -1,5 +1,6 @@
 <!-- One flag in one environment: its rules, who gets it, and the ways to change it. -->
 <script lang="ts">
+  import { write } from '../../api/json';
   import { editing, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
   import WaitingHere from '../../configuration/WaitingHere.svelte';
@@ -12,7 +13,7 @@
   import { conditionText } from './condition';
   import EditFlag from './EditFlag.svelte';
   import EditRules from './EditRules.svelte';
-  import { type Flag, isExact, isInactive, isOff, nextStep, pathOf, percent, readUsage, type Rule, served, splitOf, summary } from './flag';
+  import { type Flag, isInactive, isOff, nextStep, pathOf, percent, readUsage, type Rule, served, splitOf, summary } from './flag';
   import RollOut from './RollOut.svelte';
   import Switch from './Switch.svelte';
   import Trial from './Trial.svelte';
@@ -22,19 +23,21 @@
     environment: string;
     name: string;
     flag: Flag;
+    /** The revision at which it was read. */
+    revision: number;
     /** The names of all segments. */
     segments: readonly string[];
     environments: readonly string[];
     /** Whether the defaults have it, so that it can be switched off for all environments at once. */
     isInDefaults: boolean;
   }
-  const { application, environment, name, flag, segments, environments, isInDefaults }: Props = $props();
+  const { application, environment, name, flag, revision, segments, environments, isInDefaults }: Props = $props();
 
   const place = $derived(environment ? `environment/${environment}` : 'defaults');
   const may = new May(() => editing({ application, document: 'flags', place }));
   /** `killed` in the defaults applies to all environments, whatever they say. */
   const mayEverywhere = new May(() => editing({ application, document: 'flags', place: 'defaults' }));
-  const canEdit = $derived(isExact(flag) && may.is('write', 'propose'));
+  const canEdit = $derived(may.is('write', 'propose'));
 
   const usage = new Resource(() => {
     const [app, env] = [application, environment];
@@ -54,9 +57,9 @@
     <State tone={isInactive(flag) ? 'neutral' : 'good'}><strong>{summary(flag)}</strong></State>
     {#if flag.killed}
       <span class="muted">It was switched off for all environments.</span>
-    {:else if may.is('write', 'propose')}
+    {:else if canEdit}
       <button class="button" type="button" onclick={() => router.change({ do: isOff(flag) ? 'on' : 'off' })}>Switch {isOff(flag) ? 'on' : 'off'} in {environment || 'the defaults'}…</button>
-      {#if canEdit}<button class="button" type="button" onclick={() => router.change({ do: 'rollout' })}>Roll out…</button>{/if}
+      <button class="button" type="button" onclick={() => router.change({ do: 'rollout' })}>Roll out…</button>
     {/if}
     {#if isInDefaults && mayEverywhere.is('write', 'propose')}
       <button class="button" type="button" onclick={() => router.change({ do: flag.killed ? 'on-everywhere' : 'off-everywhere' })}>{flag.killed ? 'Switch on again' : 'Switch off everywhere'}…</button>
@@ -69,10 +72,7 @@
   <section class="form">
     <div class="row">
       <h2>Rules</h2>
-      {#if canEdit}<button class="button small" type="button" onclick={() => router.change({ do: 'rules' })}>Edit the rules…</button>
-      {:else if may.is('write', 'propose')}
-        <a class="button small" href={router.to('documents', { app: application, doc: 'flags', env: environment, view: 'edit' })}>Edit the definition</a>
-      {/if}
+      {#if canEdit}<button class="button small" type="button" onclick={() => router.change({ do: 'rules' })}>Edit the rules…</button>{/if}
     </div>
     <Table>
       <table>
@@ -133,7 +133,7 @@
             {@const number = used?.variants.find((one) => one.variant === variant)?.count ?? 0}
             <tr>
               <td class="data strong">{variant}</td>
-              <td class="mono data">{JSON.stringify(value)}</td>
+              <td class="mono data">{write(value)}</td>
               <td class="number">{count(number)}</td>
               <td class="number">{evaluations > 0 ? percent(number / evaluations) : 'none yet'}</td>
             </tr>
@@ -152,13 +152,13 @@
 </div>
 
 {#if /^(on|off)(-everywhere)?$/.test(action)}
-  <Switch {application} {place} {name} isOn={action.startsWith('on')} everywhere={action.endsWith('-everywhere')} {onclose} />
-{:else if action === 'rollout' && isExact(flag)}
-  <RollOut {application} {place} {name} {flag} {onclose} />
-{:else if action === 'rules' && isExact(flag)}
-  <EditRules {application} {environment} {name} {flag} {segments} {onclose} />
-{:else if action === 'details' && isExact(flag)}
-  <EditFlag {application} {environment} {name} {flag} {onclose} />
+  {#key action}<Switch {application} {environment} {name} {flag} isOn={action.startsWith('on')} everywhere={action.endsWith('-everywhere')} {onclose} />{/key}
+{:else if action === 'rollout'}
+  <RollOut {application} {place} {name} {flag} {revision} {onclose} />
+{:else if action === 'rules'}
+  <EditRules {application} {environment} {name} {flag} {revision} {segments} {onclose} />
+{:else if action === 'details'}
+  <EditFlag {application} {environment} {name} {flag} {revision} {onclose} />
 {/if}
 
 <style>

@@ -10,7 +10,7 @@
   import Table from '../../parts/Table.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { type Definitions, type Flag, hasState, isExact, isExpired, isInactive, isOff, readLastUse, summary, UNUSED, UNUSED_MS, USAGE_ENVIRONMENTS_MAX } from './flag';
+  import { type Definitions, type Flag, hasState, isExpired, isInactive, isOff, readLastUse, summary, UNUSED, UNUSED_MS, USAGE_ENVIRONMENTS_MAX } from './flag';
 
   interface Props {
     application: string;
@@ -49,7 +49,7 @@
   );
   const address = (name: string, environment: string | undefined, action?: string) =>
     router.to('flags', { app: application, flag: name, env: environment, do: action });
-  const canRollOut = (flag: Flag) => !isOff(flag) && isExact(flag) && may.is('write', 'propose');
+  const canRollOut = (flag: Flag) => !isOff(flag) && may.is('write', 'propose');
 </script>
 
 {#if wanted === UNUSED && !usage.isLoading && !isCertain}

@@ -1,6 +1,9 @@
 <!-- The feature flags and segments of an application. -->
 <script lang="ts">
+  import { untrack } from 'svelte';
+
   import { readEnvironments, readFlagApplications } from '../../api/configuration';
+  import { write } from '../../api/json';
   import { below, May } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
@@ -73,6 +76,11 @@
     return found.flat();
   }
 
+  const here = $derived(definitions.data?.find((one) => one.name === environment));
+  const content = $derived(isList ? '' : write([application, environment, here?.flags, here?.segments]));
+  /** What forms are based on. It stays while others change something else, so that their effect is not requested again. */
+  const revision = $derived(content ? untrack(() => here?.revision ?? 0) : 0);
+
   /** Why the flags cannot be requested. */
   const obstacle = $derived((application ? undefined : applications.problem) ?? (environments.data ? undefined : environments.problem));
   const names = $derived([...new Set((definitions.data ?? []).flatMap((one) => Object.keys(one.flags)))].sort());
@@ -130,13 +138,12 @@
   {:else}
     <Loaded of={definitions}>
       {#snippet children(all)}
-        {@const here = all.find((one) => one.name === environment)}
         {#if isList}
           {@const hidden = (JSON.parse(wanted) as string[]).filter((name) => !all.some((one) => one.name === name))}
           {#if hidden.length > 0}<p class="tools muted data">You may not read the flags of {hidden.map((name) => name || 'the defaults').join(', ')}.</p>{/if}
           <FlagTable {application} {all} {names} environments={environments.data ?? []} />
         {:else if isSegments}
-          {#if here}<Segments {application} {environment} definitions={here} />
+          {#if here}<Segments {application} {environment} definitions={here} {revision} />
           {:else}<p class="muted data">You may not read the flags of {environment || 'the defaults'}.</p>{/if}
         {:else if here?.flags[chosen]}
           {#key `${application} ${environment} ${chosen}`}
@@ -145,6 +152,7 @@
               {environment}
               name={chosen}
               flag={here.flags[chosen]}
+              {revision}
               segments={Object.keys(here.segments)}
               environments={environments.data ?? []}
               isInDefaults={!!all.find((one) => !one.name)?.flags[chosen]}
@@ -160,5 +168,5 @@
   {/if}
 </Screen>
 {#if isList && router.get('do') === 'new'}
-  <NewFlag {application} environments={environments.data ?? []} {names} onclose={() => router.change({ do: undefined })} />
+  <NewFlag {application} environments={environments.data ?? []} onclose={() => router.change({ do: undefined })} />
 {/if}

@@ -1,37 +1,34 @@
 <!-- Gives a variant to a share of the users, like `meridian flag rollout`. Shows the effect while the user types. -->
 <script lang="ts">
-  import type { Edit } from '../../api/configuration';
-  import { RawJson } from '../../api/json';
-  import ChangeDialog from '../../configuration/ChangeDialog.svelte';
   import { Fields } from '../../parts/fields.svelte';
   import { router } from '../../router.svelte';
-  import { type Flag, pathOf, rolledOut, rolloutOf } from './flag';
+  import { type Flag, rolloutOf } from './flag';
+  import FlagDialog from './FlagDialog.svelte';
 
   interface Props {
     application: string;
     place: string;
     name: string;
     flag: Flag;
+    revision: number;
     onclose: () => void;
   }
-  const { application, place, name, flag, onclose }: Props = $props();
+  const { application, place, name, flag, revision, onclose }: Props = $props();
 
   const draft = (() => `rollout ${application} ${place} ${name}`)();
-  const form = new Fields(draft, (() => ({ ...rolloutOf(flag), isSwitchedOn: true }))());
+  const form = new Fields(draft, () => ({ ...rolloutOf(flag), others: '', isSwitchedOn: true }), { revision: () => revision });
   const fields = $derived(form.values);
-  const percent = $derived(fields.percent.trim() === '' ? NaN : Number(fields.percent.replace('%', '')));
-  const isValid = $derived(percent >= 0 && percent <= 100);
-  const set = (field: string, value: unknown): Edit => ({
-    set_path: { layer: { application, document: 'flags', place }, path: pathOf(name, field), value: new RawJson(JSON.stringify(value)) },
-  });
-  const suggestion = $derived(isValid ? `Give ${name} = ${fields.variant} to ${percent} % of the users` : '');
+  const percent = $derived(fields.percent.replace('%', '').trim());
   const isOff = $derived(flag.enabled === false);
-  const edits = $derived<Edit[]>(
-    isValid ? [set('rules', rolledOut(flag.rules ?? [], fields.variant, percent)), ...(isOff && fields.isSwitchedOn ? [set('enabled', true)] : [])] : [],
-  );
+  /** A share of the default variant would limit nothing, so the other users need another one. */
+  const alternatives = $derived(flag.default === fields.variant ? Object.keys(flag.variants).filter((one) => one !== fields.variant) : []);
+  const others = $derived(Number(percent) === 100 ? undefined : [fields.others, flag.off, alternatives[0]].find((one) => one && alternatives.includes(one)));
+  const suggestion = $derived(`Give ${name} = ${fields.variant} to ${percent} % of the users${others ? `, and ${others} to the others` : ''}`);
+  const rollout = $derived({ percent, variant: fields.variant, ...(others && { others }), enable: isOff && fields.isSwitchedOn });
+  const request = $derived(percent ? { application, place, name, base: form.base, rollout } : undefined);
 </script>
 
-<ChangeDialog title="Roll out {name} in {place.replace('environment/', '')}" {edits} {form} name={draft} {suggestion} {onclose}>
+<FlagDialog title="Roll out {name} in {place.replace('environment/', '')}" {request} {form} name={draft} {suggestion} {onclose}>
   <div class="row">
     <button class="button" type="button" onclick={() => router.change({ do: 'off' })}>Switch off…</button>
     <button class="button" type="button" onclick={() => router.change({ do: 'rules' })}>Rules…</button>
@@ -40,8 +37,7 @@
   <label class="field">
     <span>Share of the users in %</span>
     <!-- svelte-ignore a11y_autofocus (the user opened the dialog to type a share) -->
-    <input class="input" bind:value={fields.percent} inputmode="decimal" placeholder="25" aria-invalid={fields.percent !== '' && !isValid} autofocus />
-    {#if fields.percent !== '' && !isValid}<span>Type a number from 0 to 100.</span>{/if}
+    <input class="input" bind:value={fields.percent} inputmode="decimal" placeholder="25" autofocus />
   </label>
   <label class="field">
     <span>Variant</span>
@@ -49,7 +45,18 @@
       {#each Object.keys(flag.variants) as variant (variant)}<option>{variant}</option>{/each}
     </select>
   </label>
-  {#if isOff}
+  {#if others}
+    <label class="field">
+      <span>The others get</span>
+      <select class="input" value={others} onchange={(event) => (fields.others = event.currentTarget.value)}>
+        {#each alternatives as variant (variant)}<option>{variant}</option>{/each}
+      </select>
+      <span class="muted data">Now everybody for whom no rule decides gets {fields.variant}. Most of them will lose it.</span>
+    </label>
+  {/if}
+  {#if flag.killed}
+    <p>Nobody gets the variant while the flag is switched off everywhere.</p>
+  {:else if isOff}
     <label class="row"><input type="checkbox" bind:checked={fields.isSwitchedOn} />Switch the flag on, too. Otherwise nobody gets the variant.</label>
   {/if}
-</ChangeDialog>
+</FlagDialog>

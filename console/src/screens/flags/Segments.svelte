@@ -14,8 +14,9 @@
     application: string;
     environment: string;
     definitions: Definitions;
+    revision: number;
   }
-  const { application, environment, definitions }: Props = $props();
+  const { application, environment, definitions, revision }: Props = $props();
 
   const USERS_MAX = 5;
 
@@ -75,6 +76,6 @@
 
 {#if asked === 'new' || (asked === 'edit' && definitions.segments[router.get('of')])}
   {#key router.get('of')}
-    <EditSegment {application} {environment} name={asked === 'edit' ? router.get('of') : ''} segments={definitions.segments} onclose={close} />
+    <EditSegment {application} {environment} name={asked === 'edit' ? router.get('of') : ''} segments={definitions.segments} {revision} onclose={close} />
   {/key}
 {/if}

@@ -1,7 +1,7 @@
 <!-- What do some users get, and which rule decides? With edits also: what would they get then? -->
 <script lang="ts">
   import type { Edit } from '../../api/configuration';
-  import { write } from '../../api/json';
+  import { read, write } from '../../api/json';
   import { May, onLayer } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
   import Choices, { choicesOf } from '../../parts/Choices.svelte';
@@ -12,7 +12,7 @@
   import Table from '../../parts/Table.svelte';
   import { router } from '../../router.svelte';
   import type { Explanation } from './flag';
-  import { deciding, PEOPLE_MAX, peopleOf, type Results, resultText, test, type TrialResult } from './trial';
+  import { deciding, PEOPLE_MAX, peopleOf, type Results, resultText, test, type TrialResult, typesOf } from './trial';
 
   interface Props {
     application: string;
@@ -36,7 +36,7 @@
 
   const results = new Resource(() => {
     const [app, flag] = [application, name];
-    const { people: some, edits: change, columns: places } = JSON.parse(settled.value) as { people: typeof people; edits: Edit[]; columns: string[] };
+    const { people: some, edits: change, columns: places } = read(settled.value) as { people: typeof people; edits: Edit[]; columns: string[] };
     if (some.length === 0) return undefined;
     return (signal) => Promise.all(places.map(async (place) => ({ place, people: some, ...(await test(app, place, flag, some, change, signal)) })));
   }, ['config']);
@@ -106,7 +106,7 @@
               <tbody>
                 {#each found[0]?.people ?? [] as person, row (person.name)}
                   <tr>
-                    <td class="data">{person.name}</td>
+                    <td class="data">{person.name}{#if typesOf(person)}<div class="muted">{typesOf(person)}</div>{/if}</td>
                     {#each found as one (one.place)}
                       {@const last = (one.then ?? one.now)[row]}
                       <td class="data">

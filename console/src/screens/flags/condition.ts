@@ -1,5 +1,9 @@
 // Conditions of rules and segments: in words, and as the rows of a form.
 
+import { RawJson, read, write } from '../../api/json';
+import { faultOfValue, guess, jsonOf, textOf, type Type, typeOf } from '../../api/typed';
+import { pretty } from '../../parts/format';
+
 /** What a row of the form tests. */
 interface Comparison {
   /** In a sentence: `country is one of DE, FR`. */
@@ -35,16 +39,18 @@ export const COMPARISONS: Record<string, Comparison> = {
 /** Whether a comparison has a first field: the attribute, the flag or the group. The others are about the user or the time. */
 export const hasSubject = (comparison: string): boolean => !['segment', 'time'].includes(COMPARISONS[comparison]?.value ?? '');
 
-const isRecord = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null && !Array.isArray(value);
+const isRecord = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof RawJson);
 
+/** A text that looks like a number has quotes. */
 const words = (value: unknown): string => {
   if (Array.isArray(value)) return value.map(words).join(', ');
-  return typeof value === 'string' ? value : JSON.stringify(value);
+  return typeof value === 'string' && !/^(true|false|-?[\d.]+)$/.test(value) ? value : write(value);
 };
 
 /** A condition in words. What has no words remains JSON, so that nothing is left out. */
 export function conditionText(condition: unknown): string {
-  const json = JSON.stringify(condition);
+  const json = write(condition);
   if (!isRecord(condition)) return json;
   const entries = Object.entries(condition);
   const [[kind, value] = ['', undefined]] = entries;
@@ -76,6 +82,8 @@ export interface Test {
   attribute: string;
   comparison: string;
   value: string;
+  /** Of the values of `is` and `is one of`; empty as long as it follows the text. */
+  type?: Type | '';
 }
 
 /** How many of the conditions must hold. */
@@ -97,26 +105,32 @@ export interface ConditionForm {
 
 export const isGroup = (part: Test | ConditionForm): part is ConditionForm => 'tests' in part;
 
-/** A value as people type it. Text that would be read as a number is quoted. */
-export function typed(value: unknown): string {
-  return typeof value === 'string' && scalarOf(value) === value && !/^\s|[,]|\s$/.test(value) && value !== '' ? value : JSON.stringify(value);
-}
-
-/** The value that a text stands for: numbers, `true` and `false` as in JSON, anything else is text. */
-function scalarOf(text: string): string | number | boolean {
-  const trimmed = text.trim();
-  try {
-    const value: unknown = JSON.parse(trimmed);
-    if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') return value;
-  } catch {
-    // Text without quotes.
-  }
-  return trimmed;
-}
+/** An element of a list as people type it. Quotes keep commas and outer spaces. */
+const elementText = (value: unknown): string => (typeof value === 'string' && /^[^\s,"]([^,"\n\r]*[^\s,"])?$/.test(value) ? value : write(value));
 
 /** Splits a list at its commas, except for those in quotes. */
-export const listOf = (text: string): (string | number | boolean)[] =>
-  (text.match(/"(?:[^"\\]|\\.)*"|[^,"]+/g) ?? []).map((one) => one.trim()).filter(Boolean).map(scalarOf);
+const elementsOf = (text: string): string[] => (text.match(/\s*"(?:[^"\\]|\\.)*"|[^,]+/g) ?? []).map((one) => one.trim()).filter(Boolean);
+
+/** A text without its quotes, if it has any. */
+export const unquoted = (text: string): string => (guess(text) === 'json' && text.trim().startsWith('"') ? (JSON.parse(text) as string) : text);
+
+/** Whether the user chooses the type of the value. Other comparisons have one type. */
+export const hasType = (comparison: string): boolean => /^(not )?(equals|in)$/.test(comparison);
+
+/** The typed values of a row. */
+function textsOf({ comparison, value, type }: Test): string[] {
+  if (COMPARISONS[comparison]?.value === 'list') return elementsOf(value).map(unquoted);
+  return [type || !hasType(comparison) ? value : unquoted(value)];
+}
+
+/** The type of the values of a row. */
+export function typeOfTest({ comparison, value, type }: Test): Type {
+  const kind = COMPARISONS[comparison]?.value;
+  if (!hasType(comparison)) return kind === 'number' ? 'number' : 'text';
+  if (type) return type;
+  const [first = 'text', ...others] = new Set((kind === 'list' ? elementsOf(value) : [value]).map(guess));
+  return others.length > 0 || first === 'json' ? 'text' : first;
+}
 
 /** The rows of a condition without further levels; `undefined` if they cannot express it. */
 function testsOf(condition: unknown): Test[] | undefined {
@@ -132,15 +146,17 @@ function testsOf(condition: unknown): Test[] | undefined {
     return inner && others.length === 0 && Object.hasOwn(COMPARISONS, comparison) ? [{ ...inner, comparison }] : undefined;
   }
   const { attribute, flag, variants, group, slot, ...tests } = condition;
-  if (names.length === 2 && typeof flag === 'string' && Array.isArray(variants)) return [{ attribute: flag, comparison: 'flag', value: variants.map(typed).join(', ') }];
+  if (names.length === 2 && typeof flag === 'string' && Array.isArray(variants)) return [{ attribute: flag, comparison: 'flag', value: variants.map(elementText).join(', ') }];
   if (names.length === 2 && typeof group === 'string' && typeof slot === 'string') return [{ attribute: group, comparison: 'slot', value: slot }];
   if (typeof attribute !== 'string' || [flag, variants, group, slot].some((one) => one !== undefined)) return undefined;
   const rows = Object.entries(tests).map(([name, expected]): Test | undefined => {
     if (name === 'exists') return { attribute, comparison: expected === false ? 'missing' : 'exists', value: '' };
     if (!Object.hasOwn(COMPARISONS, name)) return undefined;
-    if (Array.isArray(expected)) return { attribute, comparison: name, value: expected.map(typed).join(', ') };
-    const isText = COMPARISONS[name]?.value === 'text';
-    return { attribute, comparison: name, value: isText ? String(expected) : typed(expected) };
+    const [type = 'text', ...others] = new Set([expected].flat().map((one) => typeOf(write(one))));
+    // A row has one type and one line.
+    if (others.length > 0 || type === 'json' || (typeof expected === 'string' && expected.includes('\n'))) return undefined;
+    const value = Array.isArray(expected) ? expected.map(elementText).join(', ') : textOf(write(expected), type);
+    return { attribute, comparison: name, value, type: hasType(name) ? type : '' };
   });
   return rows.length > 0 && rows.every((row) => row !== undefined) ? rows : undefined;
 }
@@ -172,36 +188,37 @@ export function formOfCondition(condition: unknown): ConditionForm {
   const rows = testsOf(condition);
   if (rows) return { join: 'all', tests: rows, json: '' };
   const joined = joinOf(condition);
-  if (!joined) return { join: 'all', tests: [], json: JSON.stringify(condition, null, 2) };
+  if (!joined) return { join: 'all', tests: [], json: pretty(write(condition)) };
   return { join: joined.join, tests: joined.parts.flatMap((part) => partsOf(part, joined.join)), json: '' };
 }
 
-function conditionOfTest({ attribute, comparison, value }: Test): object {
-  if (comparison.startsWith('not ')) return { not: conditionOfTest({ attribute, comparison: comparison.slice(4), value }) };
+function conditionOfTest(test: Test): object {
+  const { attribute, comparison, value } = test;
+  if (comparison.startsWith('not ')) return { not: conditionOfTest({ ...test, comparison: comparison.slice(4) }) };
   if (comparison === 'exists' || comparison === 'missing') return { attribute, exists: comparison === 'exists' };
   if (!hasSubject(comparison)) return { [comparison]: value };
-  if (comparison === 'flag') return { flag: attribute, variants: listOf(value).map(String) };
+  if (comparison === 'flag') return { flag: attribute, variants: textsOf(test) };
   if (comparison === 'slot') return { group: attribute, slot: value.trim() };
-  const kind = COMPARISONS[comparison]?.value;
-  if (kind === 'list') return { attribute, [comparison]: listOf(value) };
-  return { attribute, [comparison]: kind === 'text' ? value : scalarOf(value) };
+  const values = textsOf(test).map((text) => read(jsonOf(text, typeOfTest(test)) ?? 'null'));
+  return { attribute, [comparison]: COMPARISONS[comparison]?.value === 'list' ? values : values[0] };
 }
 
 /** The condition of a form; `undefined` if it always holds. Fails if its JSON is invalid. */
 export function conditionOf({ join, tests, json }: ConditionForm): unknown {
-  if (json.trim()) return JSON.parse(json) as unknown;
+  if (json.trim()) return read(json);
   const parts = tests.map((part) => (isGroup(part) ? conditionOf(part) : conditionOfTest(part)));
   if (parts.length === 0) return undefined;
   const joined = parts.length === 1 ? parts[0] : { [join === 'all' || join === 'not all' ? 'all' : 'any']: parts };
   return join === 'none' || join === 'not all' ? { not: joined } : joined;
 }
 
-function faultOfTest({ attribute, comparison, value }: Test): string {
+function faultOfTest(test: Test): string {
+  const { attribute, comparison, value } = test;
   const { value: kind, subject = 'Attribute' } = COMPARISONS[comparison] ?? {};
   if (hasSubject(comparison) && !attribute.trim()) return `A condition has no ${subject.toLowerCase()}.`;
   if (kind !== 'none' && !value.trim()) return `The condition on ${attribute || 'the user'} has no value.`;
-  if (kind === 'number' && typeof scalarOf(value) !== 'number') return `${attribute} is compared with “${value}”, which is not a number.`;
-  return '';
+  if (kind === 'number' && faultOfValue(value, 'number')) return `${attribute} is compared with “${value}”, which is not a number.`;
+  return textsOf(test).map((text) => faultOfValue(text, typeOfTest(test))).find(Boolean) ?? '';
 }
 
 /** What is missing in a form; empty if it is complete. */

@@ -1,6 +1,8 @@
 // Definitions of flags, as in the documents `flags`.
 
-import { get, path, Problem } from '../../api/request';
+import { readExplained, type Stamp } from '../../api/configuration';
+import { read } from '../../api/json';
+import { get, path, Problem, send } from '../../api/request';
 import { conditionText } from './condition';
 
 export interface Rule {
@@ -44,15 +46,18 @@ export interface Segment {
 export interface Definitions {
   flags: Record<string, Flag>;
   segments: Record<string, Segment>;
+  /** The revision of the tenant at which it was read; zero if there is no such document. */
+  revision: number;
 }
 
 export async function readDefinitions(application: string, environment: string, signal: AbortSignal): Promise<Definitions> {
   try {
-    const found = await get<Partial<Definitions>>(path`/v1/config/${application}/flags`, { query: { environment }, signal });
-    return { flags: found.flags ?? {}, segments: found.segments ?? {} };
+    const response = await send('GET', path`/v1/config/${application}/flags`, { query: { environment }, signal });
+    const found = read(await response.text()) as Partial<Definitions>;
+    return { flags: found.flags ?? {}, segments: found.segments ?? {}, revision: Number(response.headers.get('Meridian-Read-Revision')) };
   } catch (error) {
     // The document can exist in some environments only.
-    if (error instanceof Problem && error.status === 404) return { flags: {}, segments: {} };
+    if (error instanceof Problem && error.status === 404) return { flags: {}, segments: {}, revision: 0 };
     throw error;
   }
 }
@@ -137,6 +142,16 @@ export function pathOf(...names: string[]): string {
 
 export const isOff = ({ enabled, killed }: Flag): boolean => killed === true || enabled === false;
 
+/** Whether a switch would leave the flag as it is. */
+export const isSwitched = (flag: Flag, isOn: boolean, everywhere: boolean): boolean => (everywhere ? flag.killed === true : isOff(flag)) !== isOn;
+
+/** Who has switched a flag off, and when. */
+export async function readSwitcher(application: string, environment: string, name: string, flag: Flag, signal: AbortSignal): Promise<Stamp | undefined> {
+  const find = pathOf(name, flag.killed ? 'killed' : 'enabled');
+  const { leaves } = await readExplained(application, 'flags', { environment }, signal, { find });
+  return leaves.find((leaf) => leaf.path === find)?.said.findLast((said) => said.counts)?.stamp ?? undefined;
+}
+
 const percentage = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
 export const percent = (share: number): string => `${percentage.format(100 * share)} %`;
 
@@ -160,14 +175,6 @@ export const nextStep = ({ ramp }: Rule, now: number): { at: string; percent: nu
 
 /** The name of the rule that `meridian flag rollout` changes. */
 const ROLLOUT = 'rollout';
-
-/** The rules after a variant was given to a share of the units. */
-export function rolledOut(rules: Rule[], variant: string, percent: number): Rule[] {
-  const before = rules.find((rule) => rule.name === ROLLOUT);
-  const { split: _split, logic: _logic, ramp: _ramp, ...others } = before ?? { name: ROLLOUT };
-  const after = { ...others, serve: variant, percent };
-  return before ? rules.map((rule) => (rule === before ? after : rule)) : [...rules, after];
-}
 
 /** The variant and the share of the rule for a rollout. */
 export function rolloutOf(flag: Flag): { variant: string; percent: string } {
@@ -227,6 +234,3 @@ export function hasState(flag: Flag, state: string): boolean {
   const isForAll = !flag.rules?.length && !Object.keys(flag.users ?? {}).length && !flag.requires?.length;
   return state === (isForAll ? 'on for everybody' : 'on for some');
 }
-
-/** JavaScript would change numbers with more digits, so such rules are only edited as text. */
-export const isExact = (flag: Flag): boolean => !/\d{16}/.test(JSON.stringify(flag));

@@ -1,6 +1,7 @@
 // Rules of a flag as the fields of a form. What the form does not show stays as it is.
 
-import { localTime } from '../../parts/format';
+import { read, write } from '../../api/json';
+import { localTime, pretty } from '../../parts/format';
 import { conditionOf, type ConditionForm, faultOfCondition, formOfCondition } from './condition';
 import type { Rule } from './flag';
 
@@ -19,26 +20,26 @@ export interface RuleForm {
   percent: string;
   /** A share that grows: local times without a zone, as browsers show them. */
   ramp: { at: string; percent: string }[];
-  /** The rule before it was changed. */
-  source: Rule | undefined;
+  /** The rule before it was changed, as JSON; empty for a new one. */
+  source: string;
 }
 
 /** `2026-12-01T08:00:00Z` */
 export const universalTime = (local: string): string => new Date(local).toISOString().replace('.000Z', 'Z');
 
-export function formOfRule(rule: Rule): RuleForm {
+export function formOfRule(rule: Rule, id = 0): RuleForm {
   return {
-    id: Math.random(),
+    id,
     name: rule.name,
     isOn: rule.enabled !== false,
     condition: formOfCondition(rule.if),
     result: rule.serve !== undefined ? 'serve' : rule.split ? 'split' : 'logic',
     serve: rule.serve ?? '',
     split: (rule.split ?? []).map(([variant, weight]) => ({ variant, weight: String(weight) })),
-    logic: rule.logic === undefined ? '' : JSON.stringify(rule.logic, null, 2),
+    logic: rule.logic === undefined ? '' : pretty(write(rule.logic)),
     percent: rule.percent === undefined || rule.percent === null ? '' : String(rule.percent),
     ramp: (rule.ramp ?? []).map((step) => ({ at: localTime(step.at), percent: String(step.percent) })),
-    source: rule,
+    source: write(rule),
   };
 }
 
@@ -46,14 +47,14 @@ export function formOfRule(rule: Rule): RuleForm {
 export function newRule(names: readonly string[], variant: string): RuleForm {
   let number = names.length + 1;
   while (names.includes(`rule-${number}`)) number += 1;
-  const rule = { ...formOfRule({ name: `rule-${number}`, serve: variant }), source: undefined };
-  return { ...rule, condition: { join: 'all', tests: [{ attribute: '', comparison: 'equals', value: '' }], json: '' } };
+  const rule = { ...formOfRule({ name: `rule-${number}`, serve: variant }, Math.random()), source: '' };
+  return { ...rule, condition: { join: 'all', tests: [{ attribute: '', comparison: 'equals', value: '', type: '' }], json: '' } };
 }
 
 const same = (one: unknown, other: unknown) => JSON.stringify(one) === JSON.stringify(other);
 
 export function ruleOf(form: RuleForm): Rule {
-  const { source } = form;
+  const source = form.source ? (read(form.source) as Rule) : undefined;
   const before = source && formOfRule(source);
   const { if: condition, serve: _serve, split: _split, logic: _logic, percent: _percent, ramp, enabled: _enabled, ...others } = source ?? { name: '' };
   // The form can express a condition in another way. It is only written if somebody has changed it.
@@ -64,7 +65,7 @@ export function ruleOf(form: RuleForm): Rule {
     ...(wanted !== undefined && { if: wanted }),
     ...(form.result === 'serve' && { serve: form.serve }),
     ...(form.result === 'split' && { split: form.split.map(({ variant, weight }): [string, number] => [variant, Number(weight)]) }),
-    ...(form.result === 'logic' && { logic: JSON.parse(form.logic) as unknown }),
+    ...(form.result === 'logic' && { logic: read(form.logic) }),
     ...(form.ramp.length === 0 && form.percent.trim() !== '' && { percent: Number(form.percent) }),
     ...(form.ramp.length > 0 && {
       ramp: before && same(before.ramp, form.ramp) ? (ramp ?? []) : form.ramp.map((step) => ({ at: universalTime(step.at), percent: Number(step.percent) })),

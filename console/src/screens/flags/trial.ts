@@ -2,7 +2,8 @@
 
 import type { Edit } from '../../api/configuration';
 import { path, post } from '../../api/request';
-import { listOf } from './condition';
+import { guess, TYPES } from '../../api/typed';
+import { unquoted } from './condition';
 import type { Explanation } from './flag';
 
 /** The server tests so many users at once. */
@@ -15,9 +16,17 @@ export interface Person {
 
 const ATTRIBUTE = /([^\s=]+)=("(?:[^"\\]|\\.)*"|\S+)/g;
 
+const valueOf = (text: string): unknown => (['number', 'boolean'].includes(guess(text)) ? JSON.parse(text) : unquoted(text));
+
 /** `team=qa age=30` */
 export function attributesOf(text: string): Record<string, unknown> {
-  return Object.fromEntries(Array.from(text.matchAll(ATTRIBUTE), ([, name = '', value = '']) => [name, listOf(value)[0] ?? '']));
+  return Object.fromEntries(Array.from(text.matchAll(ATTRIBUTE), ([, name = '', value = '']) => [name, valueOf(value)]));
+}
+
+/** The types of the attributes that could have another one: `age: number, version: text`. */
+export function typesOf({ context: { targetingKey: _, ...attributes } }: Person): string {
+  const doubtful = Object.entries(attributes).filter(([, value]) => /^(true|false|-?[\d.]+)$/.test(String(value)));
+  return doubtful.map(([name, value]) => `${name}: ${TYPES[typeof value === 'string' ? 'text' : guess(String(value))]}`).join(', ');
 }
 
 /** One person in each line, or between commas: a name or an ID, and attributes such as `team=qa`. */

@@ -13,6 +13,7 @@
   import State from '../../parts/State.svelte';
   import Table from '../../parts/Table.svelte';
   import { router } from '../../router.svelte';
+  import ApproveStep from './ApproveStep.svelte';
   import { type Run, type RunStep, toneOf } from './incident';
 
   const { number }: { number: number } = $props();
@@ -53,6 +54,8 @@
     connection.actor !== run.author &&
     !step.approved_by.includes(connection.actor);
   const kind = $derived(found.data?.kind ?? 'runbook');
+  const approved = $derived(router.get('do') === 'approve' ? found.data?.steps.find((step) => step.id === router.get('of')) : undefined);
+  const close = () => router.change({ do: undefined, of: undefined });
 </script>
 
 <Screen title={found.data?.name ?? `Run ${number}`} command={command(kind, 'show', String(number))}>
@@ -91,7 +94,7 @@
                     <td class="data">{step.approvals > 0 ? `${step.approved_by.length} of ${step.approvals}` : 'none needed'}</td>
                     <td class="actions">
                       {#if canApprove(run, step)}
-                        <button class="button small" type="button" disabled={isBusy} onclick={() => act('confirm', { step: step.id, confirmation: 'approve', note: fields.note })} aria-label="Approve {step.id}">Approve</button>
+                        <button class="button small" type="button" disabled={isBusy} onclick={() => router.change({ do: 'approve', of: step.id })} aria-label="Approve {step.id}…">Approve…</button>
                       {/if}
                       {#if step.state === 'active' && step.kind === 'person'}
                         <button class="button small" type="button" disabled={isBusy} onclick={() => act('confirm', { step: step.id, confirmation: 'done', note: fields.note })} aria-label="{step.id} is done">Done</button>
@@ -108,6 +111,10 @@
     {/snippet}
   </Loaded>
 </Screen>
+
+{#if found.data && approved && canApprove(found.data, approved)}
+  <ApproveStep run={found.data} step={approved} note={fields.note} onclose={close} ondone={() => (close(), (fields.note = ''), found.refresh())} />
+{/if}
 
 <style>
   .note {

@@ -1,8 +1,10 @@
 <!-- One rollout: its steps, the evidence, and the controls. -->
 <script lang="ts">
+  import { readWaitingPlan } from '../../api/configuration';
   import { May, onLayer } from '../../api/may.svelte';
   import { get, path, Problem, send } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
+  import PlanView from '../../configuration/PlanView.svelte';
   import Action from '../../parts/Action.svelte';
   import { clock } from '../../parts/clock.svelte';
   import { command } from '../../parts/command';
@@ -31,6 +33,10 @@
   const rollout = $derived(found.data ?? undefined);
   const isActive = $derived(rollout?.status === 'running' || rollout?.status === 'paused');
   repeat(found, PERIOD_MS, () => isActive);
+
+  const planned = new Resource(() => (isActive ? (signal) => readWaitingPlan(change, signal) : undefined), ['changes', 'config']);
+  /** Nobody brings the change to more instances without seeing it. */
+  const isSeen = $derived(!!planned.data && !planned.isOther);
 
   const first = $derived(rollout?.documents[0]);
   const may = new May(() => {
@@ -76,12 +82,18 @@
 
 <svelte:window onkeydown={press} />
 
+{#snippet effect()}
+  <Loaded of={planned}>
+    {#snippet children(plan)}<PlanView {plan} isWhole isBrief />{/snippet}
+  </Loaded>
+{/snippet}
+
 <Screen title="Rollout of {change}" command={command('rollout', 'show', change)}>
   {#snippet actions()}
     <a class="button quiet" href={router.to('rollouts')}>All rollouts</a>
     {#if isActive && rollout}
       {#if gate === 'approval' && may.is('approve')}
-        <button class="button" type="button" disabled={isBusy} onclick={() => act('approve')}>Approve the next step</button>
+        <button class="button" type="button" disabled={isBusy || !isSeen} onclick={() => act('approve')}>Approve the next step</button>
       {/if}
       {#if may.is('apply')}
         {#if rollout.status === 'running'}
@@ -110,6 +122,13 @@
               </p>
             {/if}
           </section>
+
+          {#if isActive}
+            <section class="form">
+              <h2>Effect</h2>
+              {@render effect()}
+            </section>
+          {/if}
 
           {#if data.instances}
             <section class="form">
@@ -224,6 +243,7 @@
     path={`${path`/v1/rollouts/${change}`}/finish`}
     body={{}}
     commands={[command('rollout', 'finish', change)]}
+    {effect}
     onclose={() => ask(undefined)}
     ondone={() => (ask(undefined), found.refresh())}
   >

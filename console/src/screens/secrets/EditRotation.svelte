@@ -13,9 +13,9 @@
   }
   const { secret, rotation, onclose, ondone }: Props = $props();
 
-  const policy = (() => rotation?.policy)();
-  const begun = intervalText(policy?.interval_seconds ?? 90 * 24 * HOUR_SECONDS);
-  const form = new Fields((() => `rotation ${secret}`)(), {
+  const policy = $derived(rotation?.policy);
+  const begun = $derived(intervalText(policy?.interval_seconds ?? 90 * 24 * HOUR_SECONDS));
+  const stored = () => ({
     isScheduled: policy ? policy.interval_seconds > 0 : true,
     number: begun.number,
     unit: begun.unit,
@@ -28,6 +28,7 @@
     days: String(policy?.certificate?.valid_days || 90),
     graceHours: policy?.grace_seconds === undefined || policy.grace_seconds === null ? '' : String(policy.grace_seconds / HOUR_SECONDS),
   });
+  const form = new Fields((() => `rotation ${secret}`)(), stored);
   const fields = $derived(form.values);
 
   const isNumber = (text: string) => /^\d+(\.\d+)?$/.test(text.trim()) && Number(text) > 0;

@@ -42,6 +42,6 @@ export function questions(name: string): Record<'write' | 'delete' | 'reveal' | 
 
 /** Reads a value. Each call is recorded in the audit trail. */
 export async function reveal(name: string, version: number): Promise<string> {
-  const { value } = await post<{ value: string }>('/v1/secrets/get', { name, version });
+  const { value } = await post<{ value: string }>('/v1/secrets/get', { name, version }, { isRead: true });
   return toText(fromBase64(value)) ?? value;
 }

@@ -11,9 +11,8 @@
   const MIB = 1 << 20;
   const DAY = 86_400;
 
-  // The form starts with the current limits; later changes by others must not replace what the user types.
-  const before = (() => tenant)();
-  const form = new Fields(`tenant ${before?.name ?? ''}`, {
+  const before = $derived(tenant);
+  const stored = () => ({
     name: before?.name ?? '',
     administrator: '',
     mebibytes: before?.quota.bytes ? before.quota.bytes / MIB : undefined,
@@ -21,6 +20,7 @@
     requests: before?.quota.requests_per_second || undefined,
     days: before?.retention.seconds ? before.retention.seconds / DAY : undefined,
   });
+  const form = new Fields((() => `tenant ${before?.name ?? ''}`)(), stored);
   const fields = $derived(form.values);
 
   const limits = $derived({

@@ -1,0 +1,69 @@
+// Operations on flags. The server turns the typed texts into edits, as it does for the command line.
+
+import type { Edit } from '../../api/configuration';
+import { RawJson, read } from '../../api/json';
+import { path, type Problem, send } from '../../api/request';
+import { Resource } from '../../api/resource.svelte';
+import { Settled } from '../../parts/settled.svelte';
+
+export type Operation =
+  | { create: { description: string; owner: string } }
+  | { rollout: { percent: string; variant: string; others?: string; enable: boolean } }
+  | { switch: { on: boolean; everywhere: boolean } }
+  /** The fields of a flag or a segment, as JSON. */
+  | { replace: string }
+  | { segment: string };
+
+export type Request = Operation & {
+  application: string;
+  place: string;
+  name: string;
+  /** The revision at which the form has read the definition. */
+  base?: number;
+};
+
+interface Answer {
+  edits: Edit[];
+  notices: string[];
+}
+
+/** The edits of an operation. Must be created while a component begins. */
+export class Prepared {
+  readonly #settled: Settled;
+  readonly #answer: Resource<Answer>;
+
+  /** `request` is called again when state that it reads changes. It returns `undefined` while the form is not complete. */
+  constructor(request: () => Request | undefined) {
+    this.#settled = new Settled(() => JSON.stringify(request() ?? null));
+    this.#answer = new Resource(() => {
+      const asked = this.#settled.value;
+      const wanted = JSON.parse(asked) as Request | null;
+      if (!wanted) return undefined;
+      const address = path`/v1/applications/${wanted.application}/flag-edits`;
+      const body = new RawJson(JSON.stringify({ ...wanted, application: undefined }));
+      return async (signal) => read(await (await send('POST', address, { body, signal })).text()) as Answer;
+    }, ['config']);
+  }
+
+  get edits(): Edit[] {
+    return this.#answer.data?.edits ?? [];
+  }
+
+  get notices(): readonly string[] {
+    return this.#answer.data?.notices ?? [];
+  }
+
+  get problem(): Problem | undefined {
+    return this.#answer.problem;
+  }
+
+  /** Whether the edits belong to an earlier state of the form. */
+  get isOutdated(): boolean {
+    return !this.#settled.isCurrent || this.#answer.isOther;
+  }
+
+  /** Whether the definition is already as the form says. */
+  get isNothing(): boolean {
+    return !this.isOutdated && this.#answer.data?.edits.length === 0;
+  }
+}
