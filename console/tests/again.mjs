@@ -126,6 +126,48 @@ export function again(visit) {
     await visit.close(page);
   });
 
+  test('a switch names the environments in which the flag stays on, and reaches them with a button', async () => {
+    const isOn = async (name) => Promise.all(['prod', 'prod-eu'].map(async (one) => (await definitions(one)).flags[name].enabled !== false));
+    for (const name of ['pinned-a', 'pinned-b']) {
+      await cli(`flag create checkout ${name}`, ...UNAPPROVED);
+      await cli(`flag on checkout ${name} --env prod-eu`, ...UNAPPROVED);
+    }
+    const page = await visit.open('flags?app=checkout&env=prod&flag=pinned-a&do=off');
+    const dialog = page.getByRole('dialog');
+    const follow = dialog.getByRole('button', { name: 'Change it in prod-eu, too' });
+    async function switchOff(result) {
+      await dialog.getByLabel('Reason').fill('payments fail');
+      await dialog.getByRole('button', { name: 'Switch off now' }).click();
+      await dialog.getByText(result).waitFor();
+    }
+    await dialog.getByText('pinned-a stays on in prod-eu').waitFor();
+    await follow.click();
+    await switchOff('The change is in force.');
+    assert.deepEqual(await isOn('pinned-a'), [false, false]);
+    await close(dialog);
+
+    // Switching on leaves nothing behind that would hide the next switch.
+    await page.getByRole('button', { name: 'Switch on in prod…' }).click();
+    await dialog.getByRole('button', { name: 'Apply now, without approval…' }).click();
+    await dialog.getByLabel('Reason').fill('repaired');
+    await dialog.getByRole('button', { name: 'Apply now', exact: true }).click();
+    await dialog.getByText('The change is in force.').waitFor();
+    assert.ok(!('enabled' in (await definitions('prod-eu')).flags['pinned-a']));
+
+    // The first person has overlooked it.
+    await go(page, 'flags?app=checkout&env=prod&flag=pinned-b&do=off');
+    await switchOff('The change is in force, but not everywhere.');
+    await follow.waitFor();
+    await close(dialog);
+    await go(page, 'flags?app=checkout&env=prod&flag=pinned-b&do=off');
+    await dialog.getByRole('link', { name: 'Switch off in prod-eu…' }).click();
+    await dialog.getByRole('heading', { name: 'Switch pinned-b off in prod-eu' }).waitFor();
+    await switchOff('The change is in force.');
+    assert.deepEqual(await isOn('pinned-b'), [false, false]);
+    await close(dialog);
+    await visit.close(page);
+  });
+
   test('the search never offers the opposite switch, and knows environments', async () => {
     await cli('flag create checkout lighthouse', ...UNAPPROVED);
     await cli('--as bob flag off checkout lighthouse --env prod', ...UNAPPROVED);

@@ -92,8 +92,8 @@ export function daily(visit) {
 
   test('a secret gets new values on a schedule', async () => {
     const page = await visit.open();
-    await context.member.cli(['secret', 'put', 'storefront/session'], { input: 'first' });
-    await go(page, 'secrets?name=storefront/session');
+    await context.member.cli(['secret', 'put', 'storefront/session', '--env', 'staging'], { input: 'first' });
+    await go(page, 'secrets?name=storefront/session@staging');
     await page.getByRole('button', { name: 'Rotate it on a schedule…' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Interval', { exact: true }).fill('30');
@@ -102,7 +102,7 @@ export function daily(visit) {
     await page.getByRole('button', { name: 'Pause…' }).click();
     await dialog.getByRole('button', { name: 'Pause' }).click();
     await page.getByText('paused', { exact: true }).waitFor();
-    assert.match(await context.member.cli(['rotation', 'show', 'storefront/session']), /paused/);
+    assert.match(await context.member.cli(['rotation', 'show', 'storefront/session', '--env', 'staging']), /paused/);
     await page.getByRole('button', { name: 'End…' }).click();
     await dialog.getByRole('button', { name: 'End the rotation' }).click();
     await page.getByText('The value changes only if somebody stores another one.').waitFor();

@@ -176,9 +176,19 @@ export function users() {
       await dialog.getByRole('link', { name: 'Undo…' }).click();
       await dialog.getByRole('heading', { name: 'Undo “orders fail”' }).waitFor();
 
-      // Approvers review it afterwards.
+      // Approvers review it afterwards, however many changes have followed.
+      const { token } = await member.post('/v3/auth/authenticate', { name: 'ann', password: PASSWORD });
+      const layer = { application: 'payments', document: 'pipeline', place: 'environment/staging' };
+      for (let value = 0; value < 51; value += 1) await member.post('/v1/changes', { edits: [{ set_path: { layer, path: '/build', value } }] }, { Authorization: `Bearer ${token}` });
       await shared.signIn('cat');
-      await page.getByRole('listitem').filter({ hasText: 'applied without approval' }).getByRole('link', { name: 'orders fail' }).waitFor();
+      await page.getByRole('link', { name: /^payments.database: maximumPoolSize.*77 in prod/ }).waitFor();
+      const open = page.getByRole('listitem').filter({ hasText: 'applied without approval' }).getByRole('link', { name: 'orders fail' });
+      await open.click();
+      await page.locator('section', { hasText: 'Effect' }).locator('.added', { hasText: '77' }).first().waitFor();
+      await page.getByRole('button', { name: 'Mark as reviewed' }).click();
+      await page.locator('dl > div', { hasText: 'Reviewed by' }).getByText('cat').waitFor();
+      await go(page, 'home');
+      assert.equal(await open.count(), 0);
 
       await shared.signIn('ann', change);
       await dialog.getByLabel('Value').fill('78');

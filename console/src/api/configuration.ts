@@ -85,6 +85,8 @@ export interface Difference {
   path: string;
   before?: string;
   after?: string;
+  /** The complete difference, unless both values are short. */
+  lines?: { mark: string; text: string }[];
 }
 
 export interface Item {
@@ -136,9 +138,37 @@ export interface Remark {
   settled: boolean;
 }
 
+/** An environment in which a change alters something. */
+export interface ReachedEnvironment {
+  name: string;
+  approvals_needed: number;
+  frozen: boolean;
+}
+
+export interface SecretVersion {
+  name: string;
+  version: number;
+}
+
+/** An edited value that some environments do not get. */
+export interface Unreached {
+  path: string;
+  /** The layer that overrides it. */
+  layer: Layer | null;
+  text: string;
+}
+
 export interface Plan {
   id: string;
   hash: string;
+  /** Of a waiting change and of this effect. */
+  effect_hash?: string;
+  /** Protected and frozen ones first. */
+  environments?: ReachedEnvironment[];
+  secrets?: { name: string; environment: string; before: SecretVersion | null; after: SecretVersion | null }[];
+  unreached?: Unreached[];
+  /** What disappears or becomes empty. */
+  warnings?: string[];
   items: Item[];
   effects: Effect[];
   checked: number;
@@ -194,6 +224,9 @@ export interface Applied {
   ticket: string;
   approvals: Approval[];
   bypassed: string[];
+  /** The exception from approvals and freeze windows that it has used. */
+  exception?: string;
+  review?: { who: string; unix_ms: number; text: string } | null;
   items: Item[];
 }
 
@@ -204,6 +237,7 @@ export type Edit =
   | { remove_content: { layer: Layer; base?: number } }
   | { set_path: { layer: Layer; path: string; value: RawJson } }
   | { unset_path: { layer: Layer; path: string } }
+  | { set_secret: { name: string; value: string; expected_version?: number } }
   | { revert: string }
   | { restore: { revision: number; application?: string } }
   | { set_environment: { name: string; state: Partial<NonNullable<Environment['state']>>; base?: number } }
@@ -324,6 +358,14 @@ export function plan(edits: RawJson, signal: AbortSignal): Promise<Plan> {
 export function readWaitingPlan(id: string, signal: AbortSignal): Promise<Plan> {
   return get(path`/v1/waiting/${id}`, { signal });
 }
+
+/** The effect that an applied change had. */
+export function readEffect(id: string, signal: AbortSignal): Promise<Plan> {
+  return get(path`/v1/changes/${id}/effect`, { signal });
+}
+
+/** What a decision refers to: the change with the effect that the user has seen. */
+export const hashOf = (plan: Plan): string => plan.effect_hash || plan.hash;
 
 /** All waiting changes, the newest ones with their plans. */
 export async function readWaiting(signal: AbortSignal, plans = 0): Promise<Waiting[]> {

@@ -1,6 +1,6 @@
 <!-- The result of a change that was applied or proposed. -->
 <script module lang="ts">
-  import type { Running } from '../api/configuration';
+  import type { Running, Unreached as UnreachedValue } from '../api/configuration';
   import type { Asked } from './AskFor.svelte';
 
   export interface Result {
@@ -11,6 +11,8 @@
     warnings: readonly string[];
     /** The documents of an applied change that instances use; `undefined` for a proposal. */
     used?: readonly Running[] | undefined;
+    /** Where an applied change has not arrived. */
+    unreached?: readonly UnreachedValue[] | undefined;
     /** The address that undoes an applied change. */
     undo?: string | undefined;
     /** A change that others must approve. */
@@ -22,13 +24,15 @@
   import State from '../parts/State.svelte';
   import AskFor from './AskFor.svelte';
   import Spread from './Spread.svelte';
+  import Unreached from './Unreached.svelte';
 
-  const { result }: { result: Result } = $props();
+  const { result, onfollow }: { result: Result; onfollow?: (value: UnreachedValue) => void } = $props();
 </script>
 
 <!-- The button with the focus has disappeared. -->
 <div class="form" role="status" tabindex="-1" {@attach (result) => result.focus()}>
-  <p><State tone="good">{result.text}</State> <a href={result.address}>Show it</a></p>
+  <p><State tone={result.unreached?.length ? 'warning' : 'good'}>{result.text}</State> <a href={result.address}>Show it</a></p>
+  <Unreached of={result.unreached ?? []} {onfollow} />
   {#each result.warnings as warning (warning)}<p class="data"><State tone="warning">{warning}</State></p>{/each}
 </div>
 {#if result.asked}<AskFor {...result.asked} />{/if}

@@ -1,14 +1,16 @@
 <!-- The plan of a change: affected instances, violations, missing approvals, and the changed values. -->
 <script lang="ts">
   import { objectionsOf } from '../api/approval';
-  import { type Difference, type Item, nameOf, type Plan } from '../api/configuration';
+  import { type Difference, type Item, nameOf, type Plan, type Unreached as UnreachedValue } from '../api/configuration';
   import { clock } from '../parts/clock.svelte';
   import Differences from '../parts/Differences.svelte';
-  import { count, plural } from '../parts/format';
+  import { count, plural, sentence } from '../parts/format';
   import State from '../parts/State.svelte';
   import { router } from '../router.svelte';
   import { groupEffects, needsOf, reach } from './effects';
   import Needs from './Needs.svelte';
+  import Reached from './Reached.svelte';
+  import Unreached from './Unreached.svelte';
 
   interface Props {
     plan: Plan;
@@ -18,8 +20,10 @@
     isWhole?: boolean;
     /** Whether only the effect is shown, without counts, conditions and instances. */
     isBrief?: boolean;
+    /** Called to remove an override that keeps the change from an environment. */
+    onfollow?: (value: UnreachedValue) => void;
   }
-  const { plan, hidesNeeds = false, isWhole = false, isBrief = false }: Props = $props();
+  const { plan, hidesNeeds = false, isWhole = false, isBrief = false, onfollow }: Props = $props();
 
   /** Environments that are named in a heading. */
   const TARGETS_MAX = (() => (isWhole ? Infinity : 6))();
@@ -57,6 +61,10 @@
         </div>
       </dl>
     {/if}
+
+    <Reached {plan} />
+    <Unreached of={plan.unreached ?? []} {onfollow} />
+    {#each new Set(plan.warnings) as warning (warning)}<p class="data"><State tone="warning">{sentence(warning)}</State></p>{/each}
 
     {#if plan.violations.length > 0}
       <section>

@@ -1,6 +1,6 @@
 <!-- Reviews edits before they are written: their plan, a reason, and applying or proposing them. -->
 <script lang="ts">
-  import { type Edit, type Plan, plan } from '../api/configuration';
+  import { type Edit, type Plan, plan, type Unreached as UnreachedValue } from '../api/configuration';
   import { RawJson, write } from '../api/json';
   import { MayChange } from '../api/may.svelte';
   import { post, Problem } from '../api/request';
@@ -19,6 +19,7 @@
   import Emergency from './Emergency.svelte';
   import { titleOfChange } from './pending';
   import PlanView from './PlanView.svelte';
+  import Unreached from './Unreached.svelte';
 
   interface Props {
     edits: Edit[];
@@ -39,7 +40,15 @@
     /** Called after the change was applied or proposed. */
     ondone?: (result: Result) => void;
   }
-  const { edits, isOutdated, name, suggestion = '', emergency, isLong = false, onplan, oncancel, ondone }: Props = $props();
+  const { edits: own, isOutdated, name, suggestion = '', emergency, isLong = false, onplan, oncancel, ondone }: Props = $props();
+
+  /** Overrides that the user removes, so that the change arrives there, too. */
+  let followed = $state.raw<UnreachedValue[]>([]);
+  /** Whether the change itself is in force, and only these remain. */
+  let isRest = $state(false);
+  // The value is set first, so that the removal also succeeds if somebody else was faster.
+  const removals = $derived(followed.flatMap(({ layer, path }): Edit[] => (layer ? [{ set_path: { layer, path, value: new RawJson('null') } }, { unset_path: { layer, path } }] : [])));
+  const edits = $derived(isRest ? removals : own.length > 0 ? [...own, ...removals] : []);
 
   const written = $derived(write(edits));
   const settled = new Settled(() => written, (() => (isOutdated === undefined ? undefined : 0))());
@@ -56,7 +65,7 @@
   const current = $derived(planned.data);
   $effect(() => onplan?.(current, planned.problem));
   /** Not while it is read again after changes of others: a button would lose the focus. The server checks the edits anyway. */
-  const isSettled = $derived(!isOutdated && settled.isCurrent && !planned.isOther);
+  const isSettled = $derived((isRest || !isOutdated) && settled.isCurrent && !planned.isOther);
   const isPossible = $derived(
     isSettled && !planned.problem && !!current && current.violations.length === 0 && current.items.length > 0,
   );
@@ -78,6 +87,12 @@
   const dueMs = $derived(fields.time ? new Date(fields.time).getTime() : 0);
   const isScheduled = $derived(dueMs > 0 && !isBypass);
 
+  function follow(value: UnreachedValue): void {
+    followed = done ? [value] : [...followed, value];
+    isRest ||= !!done;
+    done = undefined;
+  }
+
   type Way = 'apply' | 'propose' | 'bypass';
 
   function proposedText(): string {
@@ -97,6 +112,7 @@
     isBusy = true;
     problem = undefined;
     const used = current?.running.filter((one) => one.instances > 0);
+    const unreached = current?.unreached;
     const change = {
       edits,
       ticket: fields.ticket,
@@ -110,7 +126,8 @@
         way === 'propose'
           ? { text: proposedText(), address: router.to('changes', { waiting: id }), warnings, asked: askedFor(id) }
           : {
-              text: 'The change is in force.',
+              text: unreached?.length ? 'The change is in force, but not everywhere.' : 'The change is in force.',
+              unreached,
               address: router.to('changes', { applied: id }),
               warnings,
               used,
@@ -127,7 +144,7 @@
 
 {#snippet effect()}
   <Loaded of={planned}>
-    {#snippet children(data)}<PlanView plan={data} hidesNeeds={isBypass} />{/snippet}
+    {#snippet children(data)}<PlanView plan={emergency ? { ...data, unreached: [] } : data} hidesNeeds={isBypass} onfollow={follow} />{/snippet}
   </Loaded>
 {/snippet}
 
@@ -137,9 +154,16 @@
 
 <div class="review">
   {#if done}
-    <Done result={done} />
+    <Done result={done} onfollow={follow} />
     {@render cancel()}
   {:else}
+    {#if emergency}<Unreached of={current?.unreached ?? []} onfollow={follow} />{/if}
+    {#each followed as one, place (place)}
+      <p class="row data">
+        Removes the override of {one.path} in {one.layer?.place.replace('environment/', '')}.
+        {#if !isRest || place > 0}<button class="button quiet small" type="button" onclick={() => (followed = followed.toSpliced(place, 1))}>Keep it</button>{/if}
+      </p>
+    {/each}
     {#if !emergency && !isLong}{@render effect()}{/if}
     {#if may.isForbidden('apply') && may.isForbidden('propose')}
       {#if current}<p class="muted">You may look at the effect, but not make this change.</p>{/if}

@@ -1,6 +1,6 @@
 // The plan of a change: the effects, grouped by environments with the same differences, and the conditions.
 
-import type { Difference, Effect, Plan } from '../api/configuration';
+import type { Difference, Effect, Plan, ReachedEnvironment } from '../api/configuration';
 import { nameOf } from '../api/configuration';
 import { time } from '../parts/format';
 
@@ -28,6 +28,9 @@ export function groupEffects(effects: readonly Effect[]): EffectGroup[] {
   return [...groups.values()];
 }
 
+/** Whether a change of an environment must wait. */
+export const isGuarded = ({ approvals_needed: needed, frozen }: ReachedEnvironment): boolean => needed > 0 || frozen;
+
 /** A row of a list shows no more lines of an effect, and no longer ones. */
 const ROW_LINES_MAX = 10;
 const ROW_CHARS_MAX = 200;
@@ -41,7 +44,10 @@ export function isShort(plan: Plan): boolean {
   if (plan.effects_hidden > 0 || differences.some(({ path }) => /^\/segments\/[^/]+\/keys$/.test(path))) return false;
   const lines = [
     ...groups.map((group) => group.targets.join(', ')),
-    ...differences.flatMap(({ before = '', after = '' }) => (before.length > after.length ? before : after)),
+    ...differences.flatMap(({ before = '', after = '', lines: all }) => (all?.length ? all.map((line) => line.text) : [before.length > after.length ? before : after])),
+    ...new Set((plan.secrets ?? []).map((one) => JSON.stringify([one.before, one.after]))),
+    ...(plan.unreached ?? []).map((one) => one.text),
+    ...(plan.warnings ?? []),
   ];
   return lines.length <= ROW_LINES_MAX && lines.every((line) => line.length <= ROW_CHARS_MAX);
 }
@@ -82,7 +88,7 @@ export function missingText(needs: readonly Need[]): string {
 /** How many environments, documents and instances a change reaches. Instances report what they use, also without an open connection. */
 export function reach(plan: Plan): { documents: number; environments: number; instances: number } {
   const documents = new Set(plan.effects.map(nameOf));
-  const environments = new Set(plan.effects.map((effect) => effect.environment).filter(Boolean));
+  const environments = new Set([...plan.effects.map((effect) => effect.environment), ...(plan.environments ?? []).map((one) => one.name)].filter(Boolean));
   const reported = new Map<string, number>();
   for (const one of plan.running) reported.set(nameOf(one), (reported.get(nameOf(one)) ?? 0) + one.instances);
   const instances = Math.max(plan.instances_count, ...reported.values());

@@ -5,6 +5,8 @@
     /** JSON; absent if there was no value, empty if the user may not see it. */
     before?: string | undefined;
     after?: string | undefined;
+    /** The comparison of the server; empty if both values are short. Absent if the console has read the two values itself. */
+    lines?: readonly { mark: string; text: string }[];
   }
 </script>
 
@@ -22,15 +24,25 @@
 
   const text = (json: string) => (json === '' ? '(hidden)' : visible(pretty(json)));
   /** Of two long values, only the lines that differ are shown. */
-  const isLong = ({ before, after }: Difference) => !!before && !!after && pretty(before).includes('\n') && pretty(after).includes('\n');
+  const isLong = ({ before, after, lines }: Difference) => !lines && !!before && !!after && pretty(before).includes('\n') && pretty(after).includes('\n');
+  const MARKS: Record<string, { kind: string; sign: string; word: string }> = {
+    '-': { kind: 'removed', sign: '−', word: 'removed:' },
+    '+': { kind: 'added', sign: '+', word: 'added:' },
+    '~': { kind: 'changed', sign: '~', word: 'changed:' },
+  };
   const isShort = (json = '') => json.length <= SHORT && !text(json).includes('\n');
 </script>
 
 <ul>
   {#each of.slice(0, shown) as one (one.path)}
-    <li class:short={isShort(one.before) && isShort(one.after)}>
+    <li class:short={!one.lines?.length && isShort(one.before) && isShort(one.after)}>
       <code class="data path">{visible(one.path) || '/'}</code>
-      {#if isLong(one)}
+      {#if one.lines?.length}
+        {#each one.lines as line, place (place)}
+          {@const { kind, sign, word } = MARKS[line.mark] ?? { kind: 'muted', sign: '', word: '' }}
+          <pre class="data {kind}"><span aria-hidden="true">{sign}</span><span class="unseen">{word}</span>{visible(line.text)}</pre>
+        {/each}
+      {:else if isLong(one)}
         <Lines before={pretty(one.before ?? '')} after={pretty(one.after ?? '')} />
       {:else}
         {#if one.before !== undefined}
@@ -94,6 +106,10 @@
   .added {
     background: var(--added-ground);
     color: var(--added);
+  }
+
+  .changed {
+    box-shadow: inset 0 0 0 1px var(--warning);
   }
 
   .removed {

@@ -20,6 +20,9 @@ export function plural(value: number, noun: string, nouns = `${noun}s`): string 
   return `${count(value)} ${value === 1 ? noun : nouns}`;
 }
 
+/** A message of the server as a sentence. It can begin with a name, which must stay as it is. */
+export const sentence = (text: string): string => `${text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase())}.`;
+
 /** A user as people write it. Other actors, such as tokens, keep their kind. */
 export const personOf = (actor: string): string => actor.replace(/^user:/, '');
 

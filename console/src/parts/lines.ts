@@ -11,7 +11,7 @@ const LINES_MAX = 2_000;
 
 /** The lines that differ, in order. */
 export function compareLines(before: string, after: string): Line[] {
-  const [old, now] = [before.split('\n'), after.split('\n')];
+  const [old, now] = [before ? before.split('\n') : [], after ? after.split('\n') : []];
   while (old.length > 0 && now.length > 0 && old.at(-1) === now.at(-1)) {
     old.pop();
     now.pop();

@@ -1,9 +1,11 @@
 <!-- An applied change with its values, and undoing it. -->
 <script lang="ts">
-  import { type Edit, nameOf, readApplied } from '../../api/configuration';
+  import { type Edit, nameOf, readApplied, readEffect } from '../../api/configuration';
+  import { exceptionText, readToReview } from '../../api/exceptions';
   import { below, May, onLayer } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
   import { titleOfChange } from '../../configuration/pending';
+  import PlanView from '../../configuration/PlanView.svelte';
   import Review from '../../configuration/Review.svelte';
   import Ticket from '../../configuration/Ticket.svelte';
   import { command } from '../../parts/command';
@@ -16,11 +18,16 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
+  import ReviewException from './ReviewException.svelte';
 
   const { id }: { id: string } = $props();
 
-  const change = new Resource(() => async (signal) => ({ found: await readApplied(id, signal) }), ['config']);
+  const change = new Resource(() => async (signal) => ({ found: await readApplied(id, signal) }), ['config', 'changes']);
   const found = $derived(change.data?.found);
+  const isFound = $derived(!!found);
+  const effect = new Resource(() => (isFound ? (signal) => readEffect(id, signal) : undefined));
+  const isOpen = $derived(!!found?.exception && !found.review);
+  const toReview = new Resource(() => (isOpen ? readToReview : undefined));
   const edits = $derived<Edit[]>([{ revert: id }]);
   const may = new May(() => {
     if (!found) return undefined;
@@ -54,9 +61,26 @@
             <div><dt>Applied</dt><dd class="data"><When unixMs={found.unix_ms} />{found.applied_by ? ` by ${personOf(found.applied_by)}` : ''}</dd></div>
             <div><dt>Revision</dt><dd>{count(found.revision)}</dd></div>
             <div><dt>Approved by</dt><dd class="data">{found.approvals.map((approval) => personOf(approval.who)).join(', ') || 'nobody'}</dd></div>
+            {#if found.exception}
+              <div><dt>Exception</dt><dd>{exceptionText(found.exception)}</dd></div>
+              <div>
+                <dt>Reviewed by</dt>
+                <dd class="data">
+                  {#if found.review}<bdi>{personOf(found.review.who)}</bdi>, <When unixMs={found.review.unix_ms} />{found.review.text ? `: ${found.review.text}` : ''}{:else}nobody yet{/if}
+                </dd>
+              </div>
+            {/if}
             {#if found.ticket}<div><dt>Ticket</dt><dd><Ticket ticket={found.ticket} /></dd></div>{/if}
           </dl>
           {#if found.bypassed.length > 0}<State tone="warning">Bypassed: {found.bypassed.join(', ')}</State>{/if}
+          <section class="form">
+            <h2>Effect</h2>
+            <Loaded of={effect}>
+              {#snippet children(plan)}<PlanView {plan} isWhole={isOpen} isBrief />{/snippet}
+            </Loaded>
+          </section>
+          {#if isOpen && effect.data && toReview.data?.some((one) => one.id === id)}<ReviewException {id} ondone={() => change.refresh()} />{/if}
+          <h2>Edits</h2>
           {#each found.items.slice(0, shown) as item, place (place)}
             <section class="form">
               <h3 class="data">

@@ -1,7 +1,7 @@
 <!-- A change that waits: its plan, comments, and approving, declining, applying or withdrawing it. -->
 <script lang="ts">
   import { awaits, hasDeclined, objectionsOf } from '../../api/approval';
-  import { readWaitingPlan } from '../../api/configuration';
+  import { hashOf, readWaitingPlan } from '../../api/configuration';
   import { connection } from '../../api/connection.svelte';
   import { May, onLayer } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
@@ -35,16 +35,16 @@
     return { approve: onLayer('approve', layer), apply: onLayer('apply', layer), write: onLayer('write', layer), propose: onLayer('propose', layer) };
   });
   const me = $derived(connection.access.state === 'signed-in' ? connection.access.actor : undefined);
-  /** The user approves what was shown first. If the content changes, they must look again. */
+  /** The user approves what was shown first. If the content or its effect changes, they must look again. */
   let seen = $state('');
   let isBusy = $state(false);
   let problem = $state.raw<Problem>();
 
   $effect(() => {
-    if (plan.data && seen === '') seen = plan.data.hash;
+    if (plan.data && seen === '') seen = hashOf(plan.data);
   });
 
-  const isOther = $derived(!!plan.data && seen !== '' && plan.data.hash !== seen);
+  const isOther = $derived(!!plan.data && seen !== '' && hashOf(plan.data) !== seen);
   const isOwn = $derived(plan.data?.author === me);
   const isComplete = $derived(!!plan.data && isReady(plan.data, clock.now));
   const canApply = $derived(isComplete && may.is(...APPLYING));
@@ -106,8 +106,8 @@
     {#if problem}<ProblemNote {problem} />{/if}
     {#if isOther}
       <div class="card row" role="alert">
-        <State tone="warning">The change is not the one that you were looking at any more. Read it again.</State>
-        <button class="button" type="button" onclick={() => (seen = plan.data?.hash ?? '')}>I have read it</button>
+        <State tone="warning">The change or its effect is not what you were looking at any more. Read it again.</State>
+        <button class="button" type="button" onclick={() => (seen = '')}>I have read it</button>
       </div>
     {/if}
     <Loaded of={plan}>

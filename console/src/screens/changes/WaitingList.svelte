@@ -1,6 +1,7 @@
 <!-- The waiting changes with their effects. Small ones are approved and applied here, larger ones must be opened first. -->
 <script lang="ts">
   import { awaits, hasDeclined, objectionsOf } from '../../api/approval';
+  import { hashOf } from '../../api/configuration';
   import { connection } from '../../api/connection.svelte';
   import { May, onLayer } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
@@ -55,7 +56,7 @@
     isBusy = true;
     failed = undefined;
     try {
-      await decide(change.id, decision, change.plan?.hash ?? change.hash);
+      await decide(change.id, decision, change.plan ? hashOf(change.plan) : change.hash);
       ondone(change, decision);
     } catch (error) {
       failed = { id: change.id, problem: Problem.from(error) };

@@ -170,12 +170,9 @@
   }
 
   .value {
-    display: flex;
+    display: grid;
+    grid-auto-flow: column;
+    grid-template-columns: minmax(0, 1fr);
     gap: 6px;
-  }
-
-  .value input {
-    flex: 1;
-    min-width: 0;
   }
 </style>

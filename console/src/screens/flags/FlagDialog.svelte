@@ -4,6 +4,7 @@
 
   import type { Edit } from '../../api/configuration';
   import ChangeDialog from '../../configuration/ChangeDialog.svelte';
+  import { sentence } from '../../parts/format';
   import ProblemNote from '../../parts/ProblemNote.svelte';
   import State from '../../parts/State.svelte';
   import { Prepared, type Request } from './operation.svelte';
@@ -27,7 +28,7 @@
   {#if prepared.problem}<ProblemNote problem={prepared.problem} />
   {:else if prepared.isNothing}<p class="muted">This changes nothing.</p>
   {:else if edits.length === 0}<p class="muted">The effect appears here while you type.</p>{/if}
-  {#each prepared.notices as notice (notice)}<p class="data"><State tone="warning">{notice.charAt(0).toUpperCase()}{notice.slice(1)}.</State></p>{/each}
+  {#each prepared.notices as notice (notice)}<p class="data"><State tone="warning">{sentence(notice)}</State></p>{/each}
 {/snippet}
 
 <ChangeDialog {...others} {edits} {notes} isOutdated={prepared.isOutdated} ondone={() => ((isDone = true), ondone?.())}>

@@ -51,7 +51,7 @@
       <select class="input" value={others} onchange={(event) => (fields.others = event.currentTarget.value)}>
         {#each alternatives as variant (variant)}<option>{variant}</option>{/each}
       </select>
-      <span class="muted data">Now everybody for whom no rule decides gets {fields.variant}. Most of them will lose it.</span>
+      <span class="muted data">The default variant is <code>{fields.variant}</code> now. Users outside of the share lose it.</span>
     </label>
   {/if}
   {#if flag.killed}

@@ -1,5 +1,6 @@
 <!-- Switches a flag on or off, in one layer or in all environments. -->
 <script lang="ts">
+  import { chosenEnvironment } from '../../api/environment.svelte';
   import { Resource } from '../../api/resource.svelte';
   import Review from '../../configuration/Review.svelte';
   import Dialog from '../../parts/Dialog.svelte';
@@ -8,7 +9,7 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { type Flag, isSwitched, readSwitcher } from './flag';
+  import { type Flag, isSwitched, readStillOn, readSwitcher } from './flag';
   import { Prepared } from './operation.svelte';
 
   interface Props {
@@ -35,6 +36,14 @@
     const [app, env, wanted, definition] = [application, environment, name, flag];
     return isAlready && !isOn ? (signal) => readSwitcher(app, env, wanted, definition, signal) : undefined;
   });
+  // A switch that changes nothing has no plan that could name them.
+  const chosen = chosenEnvironment();
+  const stillOn = new Resource(() => {
+    if (!isAlready || isOn || flag.killed) return undefined;
+    const [app, wanted] = [application, name];
+    const below = (chosen.all ?? []).filter((one) => one.name !== environment && (!environment || chosen.lineageOf(one).includes(environment)));
+    return (signal) => readStillOn(app, wanted, below.map((one) => one.name), signal);
+  });
 </script>
 
 <Dialog {title} {onclose} wide>
@@ -45,6 +54,9 @@
         <State tone="good"><strong>Already {isOn ? 'on' : 'off'} in {everywhere && isOn ? 'all environments without a switch of their own' : where}</strong></State>{#if stamp}, by
           <bdi>{personOf(stamp.who)}</bdi>, <When unixMs={stamp.unix_ms} />. <a href={router.to('changes', { applied: stamp.change })}>Show why</a>{/if}
       </p>
+      {#each stillOn.data ?? [] as one (one)}
+        <p class="row data"><State tone="warning"><strong>It is still on in {one}.</strong></State><a class="button small" href={router.with({ env: one })}>Switch off in {one}…</a></p>
+      {/each}
     {:else if isOn && !everywhere && flag.killed}
       <p><State tone="warning">It stays off, because it was switched off everywhere.</State> <a href={router.with({ do: 'on-everywhere' })}>Switch it on again…</a></p>
     {/if}

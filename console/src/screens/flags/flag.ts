@@ -152,6 +152,13 @@ export async function readSwitcher(application: string, environment: string, nam
   return leaves.find((leaf) => leaf.path === find)?.said.findLast((said) => said.counts)?.stamp ?? undefined;
 }
 
+/** The environments in which a flag is on, among the first ones that the user may read. */
+export async function readStillOn(application: string, name: string, environments: readonly string[], signal: AbortSignal): Promise<string[]> {
+  const some = environments.slice(0, USAGE_ENVIRONMENTS_MAX);
+  const all = await Promise.allSettled(some.map(async (one) => (await readDefinitions(application, one, signal)).flags[name]));
+  return some.filter((_, place) => all[place]?.status === 'fulfilled' && !!all[place].value && !isOff(all[place].value));
+}
+
 const percentage = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
 export const percent = (share: number): string => `${percentage.format(100 * share)} %`;
 

@@ -1,8 +1,9 @@
 <!-- What needs the user, what happened lately, and the ways to begin. It contains only what the user may see. -->
 <script lang="ts">
   import { readCluster } from '../../api/cluster';
-  import { ALL, type Document, findDocuments, nameOf, readApplied, readHistory } from '../../api/configuration';
+  import { ALL, type Applied, type Document, findDocuments, nameOf, readApplied, readHistory } from '../../api/configuration';
   import { chosenEnvironment } from '../../api/environment.svelte';
+  import { exceptionText, readToReview } from '../../api/exceptions';
   import { below, everywhere, May, onLayer } from '../../api/may.svelte';
   import { probe } from '../../api/probe.svelte';
   import { readVisits } from '../../api/recent';
@@ -10,11 +11,12 @@
   import { Tasks } from '../../api/tasks.svelte';
   import FirstDialog from '../../configuration/first/FirstDialog.svelte';
   import FirstSteps from '../../configuration/first/FirstSteps.svelte';
-  import { contentOfChange, type Pending, readPending, titleOfChange } from '../../configuration/pending';
+  import { contentOfChange, type Pending, readPending } from '../../configuration/pending';
   import { clock } from '../../parts/clock.svelte';
   import { command } from '../../parts/command';
   import { personOf, plural } from '../../parts/format';
   import Icon from '../../parts/Icon.svelte';
+  import ProblemNote from '../../parts/ProblemNote.svelte';
   import Screen from '../../parts/Screen.svelte';
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
@@ -31,8 +33,8 @@
   /** Of each kind of task. The others are on the screen of that kind. */
   const TASKS_SHOWN = 5;
   const CHANGES_READ = 50;
-  /** Emergency changes are listed for a review afterwards. */
-  const REVIEW_MS = 7 * 86_400_000;
+  /** Older changes are searched for so many protected layers. */
+  const PLACES_MAX = 8;
   /** Each of these permissions is sufficient to undo a change, at once or after approval. */
   const UNDOING = ['rollback', 'propose'] as const;
 
@@ -54,8 +56,26 @@
   const waits = $derived(tasks.waiting.length > 0);
   const pending = new Resource(() => (waits ? readPending : undefined), ['changes', 'config']);
   const documents = new Resource(() => (mayList ? (signal) => findDocuments(signal, { enough: DOCUMENTS_SHOWN }) : undefined), ['config']);
-  const history = new Resource(() => (mayRead ? (signal) => readHistory({ limit: CHANGES_READ }, signal) : undefined), ['config']);
+  /** As text: equal ones are not read again. */
+  const places = $derived(['defaults', ...(environment.all ?? []).map(({ name }) => `environment/${name}`)].filter((place) => environment.isProtected(place)).join(' '));
+  const history = new Resource(() => {
+    const wanted = places;
+    return mayRead && wanted ? (signal) => readProtected(wanted.split(' '), signal) : undefined;
+  }, ['config']);
   const cluster = new Resource(() => (maySeeCluster ? readCluster : undefined), ['cluster']);
+
+  /** The latest changes of protected environments, however many others there were since then. */
+  async function readProtected(protectedPlaces: readonly string[], signal: AbortSignal): Promise<Applied[]> {
+    const isImportant = ({ items }: Applied) => items.some(({ layer }) => layer && environment.isProtected(layer.place));
+    const found = await readHistory({ limit: CHANGES_READ }, signal);
+    const before = found.at(CHANGES_READ - 1)?.revision;
+    if (before && found.filter(isImportant).length < CHANGES_SHOWN) {
+      const searches = protectedPlaces.slice(0, PLACES_MAX).map((text) => readHistory({ text, before, limit: CHANGES_SHOWN }, signal));
+      found.push(...(await Promise.all(searches)).flat());
+    }
+    const distinct = new Map(found.filter(isImportant).map((one) => [one.revision, one]));
+    return [...distinct.values()].sort((a, b) => b.revision - a.revision).slice(0, CHANGES_SHOWN);
+  }
 
   /** Without authentication, all changes are those of the same anonymous user. */
   const isOwn = (author: string) => !tasks.me || author === tasks.me;
@@ -64,16 +84,11 @@
   const mine = $derived(
     (pending.data ?? []).filter((one) => isOwn(one.author) || toApprove.has(one.id) || (may.is(...APPLYING) && !!one.plan && isReady(one.plan, clock.now))),
   );
-  const toReview = $derived(
-    may.is('approve') ? (history.data ?? []).filter((one) => one.bypassed.length > 0 && !isOwn(one.author) && clock.now - one.unix_ms < REVIEW_MS) : [],
-  );
-  const important = $derived(
-    (history.data ?? [])
-      .filter((one) => one.items.some(({ layer }) => layer && environment.isProtected(layer.place)))
-      .slice(0, CHANGES_SHOWN)
-      .map(({ id }) => id)
-      .join(' '),
-  );
+  const mayReview = $derived(may.is('approve'));
+  const exceptions = new Resource(() => (mayReview ? readToReview : undefined), ['changes', 'config']);
+  const toReview = $derived(exceptions.data ?? []);
+  let reviewsShown = $state(TASKS_SHOWN);
+  const important = $derived((history.data ?? []).map(({ id }) => id).join(' '));
   /** The list of changes has no values. */
   const changes = new Resource(() => {
     const ids = important.split(' ').filter(Boolean);
@@ -112,6 +127,8 @@
 
     {#if decided}{#key decided}<Decided {...decided} />{/key}{/if}
 
+    {#if exceptions.problem && exceptions.problem.status !== 403}<ProblemNote problem={exceptions.problem} />{/if}
+
     {#if needsUser}
       <section>
         <h2>Needs you</h2>
@@ -134,14 +151,20 @@
             </li>
           {/each}
           {@render others(tasks.rollouts, 'paused rollout', router.to('rollouts'))}
-          {#each toReview.slice(0, TASKS_SHOWN) as change (change.id)}
+          {#each toReview.slice(0, reviewsShown) as one (one.id)}
             <li class="data line">
               <State tone="warning">applied without approval</State>
-              <a href={router.to('changes', { applied: change.id })}>{titleOfChange(change)}</a>
-              <span class="muted">by <bdi>{personOf(change.author)}</bdi>, <When unixMs={change.unix_ms} /></span>
+              <a href={router.to('changes', { applied: one.id })}>{one.reason || one.id}</a>
+              <span class="muted">
+                {exceptionText(one.exception)}{one.environments.length > 0 ? ` in ${one.environments.join(', ')}` : ''} by <bdi>{personOf(one.author)}</bdi>, <When unixMs={one.unix_ms} />
+              </span>
             </li>
           {/each}
-          {@render others(toReview, 'emergency change', router.to('changes', { view: 'applied' }))}
+          {#if toReview.length > reviewsShown}
+            <li class="line">
+              <button class="button small" type="button" onclick={() => (reviewsShown += 20 * TASKS_SHOWN)}>{plural(toReview.length - reviewsShown, 'more change')} to review</button>
+            </li>
+          {/if}
         </ul>
       </section>
     {:else if may.isKnown && !isNothing && documents.data?.documents.length !== 0}

@@ -1,8 +1,8 @@
 <!-- How a secret gets new values by itself. -->
 <script lang="ts">
-  import Action from '../../parts/Action.svelte';
   import { Fields } from '../../parts/fields.svelte';
   import { HOUR_SECONDS, intervalText, type Rotation, rotationCommand, UNITS } from './rotation';
+  import SecretAction from './SecretAction.svelte';
 
   interface Props {
     /** `application/name`, possibly with `@environment`. */
@@ -63,7 +63,8 @@
   ]);
 </script>
 
-<Action
+<SecretAction
+  {secret}
   title="Rotation of {secret}"
   action="Save"
   path="/v1/rotations/set"
@@ -106,7 +107,7 @@
       The old value stays valid for <input class="input short" bind:value={fields.graceHours} inputmode="decimal" placeholder="1" aria-label="Hours for which the old value stays valid" /> hours
     </label>
   {/if}
-</Action>
+</SecretAction>
 
 <style>
   .short {

@@ -1,57 +1,66 @@
-<!-- Stores a new value. -->
+<!-- Stores a new value, by default for the environment of the page. -->
 <script lang="ts">
-  import { fromText, toBase64 } from '../../api/bytes';
+  import { toBase64 } from '../../api/bytes';
   import { readApplications } from '../../api/configuration';
   import { chosenEnvironment } from '../../api/environment.svelte';
   import { Resource } from '../../api/resource.svelte';
   import { creating, isNew } from '../../configuration/application';
   import ApplicationField from '../../configuration/ApplicationField.svelte';
-  import Action from '../../parts/Action.svelte';
   import { router } from '../../router.svelte';
-  import { secretCommand } from './secret';
+  import { currentOf, parts, readSecrets, secretCommand } from './secret';
+  import SecretAction from './SecretAction.svelte';
+  import ValueField from './ValueField.svelte';
 
-  interface Props {
-    /** Empty for a new secret. */
-    name: string;
-    /** The number of the current version, which must not have changed. */
-    current?: number;
-    onclose: () => void;
-  }
-  const { name, current = 0, onclose }: Props = $props();
+  /** `name` is empty for a new secret. */
+  const { name, onclose }: { name: string; onclose: () => void } = $props();
 
   const applications = new Resource(() => readApplications, ['config']);
+  const secrets = new Resource(() => readSecrets, ['secrets', 'config']);
   const environment = chosenEnvironment();
+  const [named, own] = (() => parts(name))();
   let application = $state('');
   let key = $state('');
-  /** The environment to which a new secret belongs; empty for all. */
-  let place = $state('');
-  const fullName = $derived(name || (application && key ? `${application}/${key}${place && '@'}${place}` : ''));
-  let value = $state('');
-  /** The version that the user has seen and replaces. */
-  let seen = $state((() => current)());
-  const isMoved = $derived(current > 0 && current !== seen);
+  let chosen = $state<string>();
+  /** The environment that gets the value; empty for all. The secret of another environment than that of the page stays one of that. */
+  const place = $derived(chosen ?? (own && !environment.lineage.includes(own) ? own : router.environment));
+  const base = $derived(named || (application && key ? `${application}/${key}` : ''));
+  const fullName = $derived(base && `${base}${place && '@'}${place}`);
+  let value = $state<string>();
 
-  /** The application of a new secret is created with it. If that needs approvals, the secret is stored alone. */
-  const isFirst = $derived(!name && isNew(application, applications.data) && !environment.isProtected('defaults'));
-  const body = $derived.by(() => {
-    if (!fullName) return undefined;
-    const secret = { name: fullName, value: toBase64(fromText(value)), expected_version: seen };
-    return isFirst ? { edits: [creating(application), { set_secret: secret }], reason: `Create ${fullName}` } : secret;
+  const current = $derived.by(() => {
+    const found = secrets.data?.find((one) => one.name === fullName);
+    return (found && currentOf(found)?.number) ?? 0;
   });
+  /** The versions that the user has seen and replaces, by the names of their secrets. */
+  let seen = $state.raw<Record<string, number>>();
+  $effect(() => {
+    if (secrets.data) seen ??= Object.fromEntries(secrets.data.map((one) => [one.name, name ? (currentOf(one)?.number ?? 0) : 0]));
+  });
+  const expected = $derived(seen?.[fullName] ?? 0);
+  let isSent = $state(false);
+  const isMoved = $derived(!!seen && !isSent && current !== expected);
+
+  const body = $derived(fullName && value !== undefined && seen ? { name: fullName, value: toBase64(value), expected_version: expected } : undefined);
 
   function finish(): void {
+    isSent = true;
+    const address = router.to('secrets', { name: fullName });
     onclose();
-    router.open(router.to('secrets', { name: fullName }));
+    router.open(address);
   }
 </script>
 
-<Action
-  title={name ? `New value of ${name}` : 'New secret'}
+<SecretAction
+  title={name ? `New value of ${named}` : 'New secret'}
   action="Save"
-  path={isFirst ? '/v1/changes' : '/v1/secrets/put'}
+  secret={fullName}
+  path="/v1/secrets/put"
   {body}
+  edit={{ set_secret: body ?? { name: fullName, value: '' } }}
+  first={!name && isNew(application, applications.data) ? [creating(application)] : []}
+  isReplacement={name !== '' || current > 0}
   commands={[secretCommand('put', fullName || 'checkout/db-password')]}
-  obstacle={isMoved ? `Somebody stored version ${current} while this dialog was open.` : undefined}
+  obstacle={secrets.problem?.message ?? (isMoved ? (name ? `Somebody stored version ${current} while this dialog was open.` : 'There is already a secret with this name.') : undefined)}
   {onclose}
   ondone={finish}
 >
@@ -61,19 +70,16 @@
       <span>Name</span>
       <input class="input" bind:value={key} required placeholder="db-password" autocapitalize="none" spellcheck="false" />
     </label>
-    <label class="field">
-      <span>Environment</span>
-      <select class="input" bind:value={place}>
-        <option value="">all that have no value of their own</option>
-        {#each environment.all ?? [] as one (one.name)}<option value={one.name}>{one.name} and those below it</option>{/each}
-      </select>
-    </label>
   {/if}
+  <ValueField onchange={(bytes) => (value = bytes)} />
   <label class="field">
-    <span>Value</span>
-    <input class="input" type="password" bind:value autocomplete="off" />
+    <span>Environment</span>
+    <select class="input" value={place} onchange={(event) => (chosen = event.currentTarget.value)}>
+      <option value="">all that have none of their own</option>
+      {#each new Set([...(environment.all ?? []).map((one) => one.name), place].filter(Boolean)) as one (one)}<option value={one}>{one} and those below it</option>{/each}
+    </select>
   </label>
   {#if isMoved}
-    <div><button class="button" type="button" onclick={() => (seen = current)}>Replace that version, too</button></div>
+    <div><button class="button" type="button" onclick={() => (seen = { ...seen, [fullName]: current })}>Replace version {current}</button></div>
   {/if}
-</Action>
+</SecretAction>

@@ -15,7 +15,8 @@
   import PutSecret from './PutSecret.svelte';
   import EditRotation from './EditRotation.svelte';
   import { intervalText, readRotations, rotationCommand } from './rotation';
-  import { currentOf, questions, reveal, type Secret, secretCommand } from './secret';
+  import { questions, reveal, type Secret, secretCommand } from './secret';
+  import SecretAction from './SecretAction.svelte';
 
   const { name }: { name: string } = $props();
 
@@ -84,7 +85,7 @@
                   </td>
                   <td><When unixMs={version.created_unix_ms} /></td>
                   <td>
-                    {#if shown?.version === version.number}<code class="data">{shown.value || '(empty)'}</code>
+                    {#if shown?.version === version.number}<code class="data value">{shown.value || '(empty)'}</code>
                     {:else}<span class="muted">hidden</span>{/if}
                   </td>
                   <td class="number">
@@ -142,10 +143,12 @@
 </Screen>
 
 {#if asked === 'put' && secret.data}
-  <PutSecret {name} current={currentOf(secret.data.secret)?.number ?? 0} onclose={finish} />
+  <PutSecret {name} onclose={finish} />
 {:else if asked === 'rotate'}
   <!-- A rotation also changes the credential in the system that checks it. -->
-  <Action
+  <SecretAction
+    secret={name}
+    isReplacement
     title="Replace the value with a new one?"
     action="Rotate now"
     path={rotation ? '/v1/rotations/run' : '/v1/secrets/rotate'}
@@ -155,9 +158,9 @@
     onclose={close}
     ondone={finish}
   >
-    <p class="muted">Programs that follow the documents below receive it. The old value stays available as the previous version.</p>
+    <p class="muted">Programs that follow documents with this secret receive it. The old value stays available as the previous version.</p>
     {#if !rotation}<p><State tone="warning">A system that checks this value, such as a database, does not learn the new one.</State></p>{/if}
-  </Action>
+  </SecretAction>
 {:else if asked === 'schedule' && rotations.data}
   <EditRotation secret={name} {rotation} onclose={close} ondone={finishRotation} />
 {:else if asked === 'pause' && rotation}
@@ -173,7 +176,8 @@
     <p class="muted">{rotation.paused ? 'The value is replaced again on its schedule.' : 'The value stays the same until somebody resumes the rotation. One that has begun is finished.'}</p>
   </Action>
 {:else if asked === 'unschedule' && rotation}
-  <Action
+  <SecretAction
+    secret={name}
     title="End the rotation?"
     action="End the rotation"
     isDangerous
@@ -184,9 +188,11 @@
     ondone={finishRotation}
   >
     <p class="muted">The secret keeps its value, which is not replaced any more.</p>
-  </Action>
+  </SecretAction>
 {:else if asked === 'rollback'}
-  <Action
+  <SecretAction
+    secret={name}
+    isReplacement
     title="Use version {router.get('version')} again?"
     action="Use version {router.get('version')}"
     path="/v1/secrets/rollback"
@@ -195,10 +201,11 @@
     onclose={close}
     ondone={finish}
   >
-    <p class="muted">Programs that follow the documents below receive its value.</p>
-  </Action>
+    <p class="muted">Programs that follow documents with this secret receive its value.</p>
+  </SecretAction>
 {:else if asked === 'delete'}
-  <Action
+  <SecretAction
+    secret={name}
     title="Delete this secret with all versions?"
     action="Delete"
     isDangerous
@@ -209,10 +216,14 @@
     ondone={() => router.open(router.to('secrets'))}
   >
     <p class="muted">This is only possible while no document refers to it.</p>
-  </Action>
+  </SecretAction>
 {/if}
 
 <style>
+  .value {
+    white-space: pre-wrap;
+  }
+
   td.number {
     white-space: nowrap;
   }

@@ -2,7 +2,6 @@
 <script lang="ts">
   import { chosenEnvironment } from '../../api/environment.svelte';
   import { allBelow, below, May } from '../../api/may.svelte';
-  import { get } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
   import Empty from '../../parts/Empty.svelte';
@@ -16,13 +15,10 @@
   import { router } from '../../router.svelte';
   import PutSecret from './PutSecret.svelte';
   import { readRotations } from './rotation';
-  import { currentOf, type Secret } from './secret';
+  import { currentOf, readSecrets, type Secret } from './secret';
   import SecretDetails from './SecretDetails.svelte';
 
-  const secrets = new Resource(
-    () => async (signal) => (await get<{ secrets: Secret[] }>('/v1/secrets', { signal })).secrets,
-    ['secrets', 'config'],
-  );
+  const secrets = new Resource(() => readSecrets, ['secrets', 'config']);
   const rotations = new Resource(() => readRotations, ['secrets', 'config']);
   const may = new May(() => ({ write: below('write', 'secret') }));
   const chosen = $derived(router.get('name'));

@@ -5,7 +5,7 @@
   import State from '../../parts/State.svelte';
 
   /** Called with the bytes, or with `undefined` while there is no value. */
-  const { onchange, autofocus = false }: { onchange: (bytes: string | undefined) => void; autofocus?: boolean } = $props();
+  const { onchange }: { onchange: (bytes: string | undefined) => void } = $props();
 
   const BYTES_MAX = 1 << 20;
 
@@ -46,8 +46,7 @@
 {:else}
   <label class="field">
     <span>Value</span>
-    <!-- svelte-ignore a11y_autofocus (the user opened the dialog to type a value) -->
-    <textarea class="input" class:masked={!isShown} rows="4" bind:value={typed} onpaste={paste} autocomplete="off" autocapitalize="none" spellcheck="false" {autofocus}></textarea>
+    <textarea class="input" class:masked={!isShown} rows="4" bind:value={typed} onpaste={paste} autocomplete="off" autocapitalize="none" spellcheck="false"></textarea>
   </label>
 {/if}
 <div class="row">

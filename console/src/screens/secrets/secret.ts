@@ -2,7 +2,7 @@
 
 import { fromBase64, toText } from '../../api/bytes';
 import { on, type Question } from '../../api/may.svelte';
-import { post } from '../../api/request';
+import { get, post } from '../../api/request';
 import { command, option } from '../../parts/command';
 
 export interface Version {
@@ -19,10 +19,14 @@ export interface Secret {
   changed_unix_ms: number;
 }
 
+export async function readSecrets(signal: AbortSignal): Promise<Secret[]> {
+  return (await get<{ secrets: Secret[] }>('/v1/secrets', { signal })).secrets;
+}
+
 export const currentOf = ({ versions }: Secret): Version | undefined => versions.find((one) => one.label === 'CURRENT');
 
 /** The API writes `app/name@environment`, the command line `app/name --env environment`. */
-function parts(name: string): [string, string] {
+export function parts(name: string): [string, string] {
   const [secret = '', environment = ''] = name.split('@');
   return [secret, environment];
 }
@@ -33,11 +37,12 @@ export function secretCommand(verb: string, name: string, ...more: string[]): st
 }
 
 /** What the user may do with a secret. */
-export function questions(name: string): Record<'write' | 'delete' | 'reveal' | 'rotate', Question> {
+export function questions(name: string): Record<'write' | 'delete' | 'reveal' | 'rotate' | 'propose' | 'bypass', Question> {
   const [secret, environment] = parts(name);
   const place = environment ? `environment/${environment}` : 'defaults';
   const path = `secret/${place}/${secret}`;
-  return { write: on('write', path), delete: on('delete', path), reveal: on('reveal', path), rotate: on('rotation.run', path) };
+  const ask = (verb: string) => on(verb, path);
+  return { write: ask('write'), delete: ask('delete'), reveal: ask('reveal'), rotate: ask('rotation.run'), propose: ask('propose'), bypass: ask('bypass') };
 }
 
 /** Reads a value. Each call is recorded in the audit trail. */

@@ -1,0 +1,35 @@
+// Changes that took effect without their approvals or in a freeze window, and that nobody has reviewed yet.
+
+import { get } from './request';
+
+export interface OpenException {
+  /** Of the change. */
+  id: string;
+  exception: string;
+  author: string;
+  unix_ms: number;
+  reason: string;
+  /** The protected or frozen environments that it has changed. */
+  environments: string[];
+  may_review: boolean;
+}
+
+/** The largest page of the server. */
+const PAGE_MAX = 1_000;
+/** Older ones appear when these are reviewed. */
+const PAGES_MAX = 10;
+
+/** Those that the user may review, newest first. */
+export async function readToReview(signal: AbortSignal): Promise<OpenException[]> {
+  const found: OpenException[] = [];
+  let before = 0;
+  for (let pages = 0; pages < PAGES_MAX && (pages === 0 || before > 0); pages += 1) {
+    const page = await get<{ exceptions: OpenException[]; next: number }>('/v1/exceptions', { query: { limit: PAGE_MAX, before: before || undefined }, signal });
+    found.push(...page.exceptions.filter((one) => one.may_review));
+    before = page.next;
+  }
+  return found;
+}
+
+/** `kill-switch` as `kill switch`. */
+export const exceptionText = (name: string): string => name.replaceAll('-', ' ');
