@@ -85,6 +85,8 @@ pub enum JwtError {
     Early,
     /// The subject is missing or invalid.
     Name,
+    /// The name is an e-mail address that the issuer has not verified.
+    UnverifiedEmail,
     /// The groups are invalid.
     Groups,
 }
@@ -182,6 +184,9 @@ impl<'a> Jwt<'a> {
         }
         let claim = if issuer.name_claim.is_empty() { "sub" } else { &issuer.name_claim };
         let name = self.claim(claim).and_then(name_of).ok_or(JwtError::Name)?;
+        if claim == "email" && self.has_unverified_email() {
+            return Err(JwtError::UnverifiedEmail);
+        }
         Ok(Claims {
             name,
             groups: self.groups(&issuer.groups_claim).ok_or(JwtError::Groups)?,
@@ -189,6 +194,12 @@ impl<'a> Jwt<'a> {
             from_s,
             until_s,
         })
+    }
+
+    /// Whether the subject may have entered the address of somebody else (OpenID Connect Core 1.0, 5.1). Issuers that manage all
+    /// addresses themselves omit the claim.
+    fn has_unverified_email(&self) -> bool {
+        self.claims.get("email_verified").is_some_and(|value| !is_true(value))
     }
 
     /// Returns start and end of the validity. All present times must be numbers, including those that are not needed.
@@ -223,8 +234,7 @@ impl<'a> Jwt<'a> {
         }
         let references = self.claims.get("_claim_names").and_then(Value::as_object);
         let has_groups = self.claims.get("hasgroups");
-        references.is_some_and(|names| names.contains_key(claim))
-            || has_groups.is_some_and(|value| *value == true || value.as_str() == Some("true"))
+        references.is_some_and(|names| names.contains_key(claim)) || has_groups.is_some_and(is_true)
     }
 
     /// Returns a claim by its name, or by a path with dots, because some issuers nest claims.
@@ -236,6 +246,11 @@ impl<'a> Jwt<'a> {
         let first = self.claims.get(path.next()?)?;
         path.try_fold(first, |value, name| value.as_object()?.get(name))
     }
+}
+
+/// Some issuers send booleans as texts.
+fn is_true(value: &Value) -> bool {
+    *value == true || value.as_str() == Some("true")
 }
 
 fn decode(part: &[u8]) -> Option<Vec<u8>> {

@@ -117,6 +117,27 @@ fn verify(text: &str, issuer: &Issuer, keys: &Keys) -> Result<Claims, JwtError> 
 }
 
 #[test]
+fn an_address_that_the_issuer_has_not_verified_is_no_name() {
+    let authority = Authority::new();
+    let keys = authority.keys();
+    let by_email = Issuer { name_claim: "email".into(), ..issuer() };
+    let name = |issuer: &Issuer, verified: Option<Value>| {
+        let mut claims = with("email", json!("ann@example.com"));
+        if let Some(verified) = verified {
+            claims["email_verified"] = verified;
+        }
+        verify(&authority.ed(&claims), issuer, &keys).map(|claims| claims.name)
+    };
+    for verified in [None, Some(json!(true)), Some(json!("true"))] {
+        assert_eq!(name(&by_email, verified), Ok("ann@example.com".into()));
+    }
+    for verified in [json!(false), json!("false"), json!(null), json!(1)] {
+        assert_eq!(name(&by_email, Some(verified.clone())), Err(JwtError::UnverifiedEmail));
+        assert_eq!(name(&issuer(), Some(verified)), Ok("ann".into()));
+    }
+}
+
+#[test]
 fn only_the_signatures_of_the_rfc_examples_are_valid() {
     const CLAIMS: &str = "eyJpc3MiOiJqb2UiLA0KICJleHAiOjEzMDA4MTkzODAsDQogImh0dHA6Ly9leGFt\
                           cGxlLmNvbS9pc19yb290Ijp0cnVlfQ";
