@@ -76,6 +76,16 @@ pub struct Binding {
     pub roles: Vec<Assignment>,
 }
 
+/// The security policy of a tenant, and what the member enforces.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PolicyStatus {
+    /// The policy; the defaults if none was set.
+    pub policy: Policy,
+    /// The length that new passwords need. In development mode it is 1 until a policy is set.
+    pub enforced_password_chars_min: u32,
+}
+
 /// The parameters of a new API token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Issue {
@@ -406,10 +416,22 @@ impl Client {
 
     /// Returns the tenant's security policy.
     pub async fn access_policy(&self) -> Result<Policy> {
+        Ok(self.access_policy_status().await?.policy)
+    }
+
+    /// Returns the tenant's security policy, and what the member enforces.
+    pub async fn access_policy_status(&self) -> Result<PolicyStatus> {
         let operation = "policy show";
         let request = api::GetPolicyRequest {};
         let answer = call!(self, Call::read(operation), request, get_policy)?;
-        wire::policy_of(answer.policy).map_err(|rejection| decode_error(operation, &rejection))
+        let policy = wire::policy_of(answer.policy);
+        let policy = policy.map_err(|rejection| decode_error(operation, &rejection))?;
+        let enforced_password_chars_min = match answer.enforced_password_chars_min {
+            // Earlier versions do not say it.
+            0 => policy.password_chars_min,
+            chars => chars,
+        };
+        Ok(PolicyStatus { policy, enforced_password_chars_min })
     }
 
     /// Replaces the tenant's security policy.

@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::access::{
-    AuthMethod, AuthMethods, Network, Policy as Rules, ReadAuditLevel, ReadAuditRule, Scope,
-    Trust as TrustSettings,
+    AuthMethod, AuthMethods, Network, Policy as Rules, PolicyStatus, ReadAuditLevel, ReadAuditRule,
+    Scope, Trust as TrustSettings,
 };
 use meridian_domain::key::Space;
 use meridian_proto::api::access as wire;
@@ -126,22 +126,29 @@ impl SetArgs {
 
 impl Policy {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
-        let current = client.access_policy().await?;
-        match &self.verb {
-            PolicyVerb::Show => show_policy(out, &current),
-            PolicyVerb::Set(args) => {
-                let wanted = args.applied_to(current.clone())?;
-                if wanted == current {
-                    return show_policy(out, &current);
-                }
-                let revision = client.access_policy_set(&wanted).await?;
-                match out.format_or(OutputFormat::Table) {
-                    OutputFormat::Json => report_change(out, revision, ""),
-                    OutputFormat::Simple | OutputFormat::Table => show_policy(out, &wanted),
-                }
-            }
+        let mut status = client.access_policy_status().await?;
+        let PolicyVerb::Set(args) = &self.verb else {
+            return show_policy(out, &status);
+        };
+        let wanted = args.applied_to(status.policy.clone())?;
+        let starts_enforcing = args.password_chars_min.is_some() && !is_enforced(&status);
+        if wanted == status.policy && !starts_enforcing {
+            return show_policy(out, &status);
+        }
+        let revision = client.access_policy_set(&wanted).await?;
+        // The new policy may exclude this caller, so it is not read again.
+        status.enforced_password_chars_min = wanted.password_chars_min;
+        status.policy = wanted;
+        match out.format_or(OutputFormat::Table) {
+            OutputFormat::Json => report_change(out, revision, ""),
+            OutputFormat::Simple | OutputFormat::Table => show_policy(out, &status),
         }
     }
+}
+
+/// Whether new passwords need the length that the policy names.
+fn is_enforced(status: &PolicyStatus) -> bool {
+    status.enforced_password_chars_min >= status.policy.password_chars_min
 }
 
 /// A policy as a JSON object in the format of `policy set --file`.
@@ -165,16 +172,23 @@ pub(super) fn to_json(out: &Out, policy: &Rules) -> Value {
     })
 }
 
-fn show_policy(out: &mut Out, policy: &Rules) -> Result<(), Failure> {
+fn show_policy(out: &mut Out, status: &PolicyStatus) -> Result<(), Failure> {
     if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let object = to_json(out, policy);
+        let object = to_json(out, &status.policy);
         return Ok(out.json(&object)?);
     }
-    Ok(out.properties(["POLICY", ""], policy_rows(policy))?)
+    Ok(out.properties(["POLICY", ""], policy_rows(status))?)
 }
 
 /// The names and values of a policy for people.
-fn policy_rows(policy: &Rules) -> Vec<(&'static str, String)> {
+fn policy_rows(status: &PolicyStatus) -> Vec<(&'static str, String)> {
+    let policy = &status.policy;
+    let chars = policy.password_chars_min;
+    let length = if is_enforced(status) {
+        format!("at least {chars}")
+    } else {
+        format!("any, in development mode; at least {chars} once a policy is set")
+    };
     let or_any = |names: Vec<String>| {
         if names.is_empty() { "any".into() } else { names.join(", ") }
     };
@@ -186,7 +200,7 @@ fn policy_rows(policy: &Rules) -> Vec<(&'static str, String)> {
     vec![
         ("methods", or_any(methods.into_iter().map(str::to_owned).collect())),
         ("networks", or_any(wire::networks(&policy.networks))),
-        ("password length", format!("at least {}", policy.password_chars_min)),
+        ("password length", length),
         (
             "lock",
             format!(

@@ -91,6 +91,14 @@ async fn production_mode_requires_authentication_and_issues_a_token_to_the_first
     kv.put(with(&token, put("a", "v"))).await.unwrap();
     let error = auth.auth_disable(with(&token, pb::AuthDisableRequest {})).await;
     assert_eq!(error.unwrap_err().code(), Code::FailedPrecondition);
+    // The default policy applies, although none is stored.
+    let weak = |password: &str| {
+        let (name, password) = ("weak".into(), password.into());
+        with(&token, pb::AuthUserAddRequest { name, password, ..Default::default() })
+    };
+    let error = auth.user_add(weak("elevenchars")).await.unwrap_err();
+    assert!(error.message().contains("12"), "{error}");
+    auth.user_add(weak("twelve-chars")).await.unwrap();
 
     // A new tenant requires authentication from the start, and the administrator of the default tenant has no access to
     // it.

@@ -125,3 +125,21 @@ async fn undoing_a_change_does_not_show_what_the_editor_may_not_read() {
     expect(&secured, &steps).await;
     secured.member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_policy_shows_the_length_of_passwords_that_is_enforced() {
+    let secured = SecuredMember::start().await;
+    let root = &*secured.root;
+    let short = |name: &str| {
+        let mut request = user(name);
+        request.password = "x".into();
+        with(root, request)
+    };
+    expect(&secured, &[(root, "access policy show", "ok any, in development mode")]).await;
+    secured.auth().await.user_add(short("one")).await.unwrap();
+    expect(&secured, &[(root, "access policy set --password-chars-min 12", "ok")]).await;
+    let (_, shown) = run(&secured, root, "access policy show").await;
+    assert!(shown.contains("at least 12") && !shown.contains("development"), "{shown}");
+    secured.auth().await.user_add(short("two")).await.unwrap_err();
+    secured.member.stop().await;
+}

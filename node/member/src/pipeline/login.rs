@@ -233,15 +233,21 @@ impl Pipeline {
         self.hash_new_password(&tenant, password).await
     }
 
+    /// The length that a new password needs. In development mode, a tenant without a policy accepts all non-empty passwords, as
+    /// etcd does.
+    pub fn password_chars_min(&self, tenant: &Tenant) -> Result<u32, Rejection> {
+        let stored: Option<Policy> = document::find(&tenant.view(), &document::Location::policy())?;
+        let policy = stored.or_else(|| self.settings.is_production().then(Policy::default));
+        Ok(policy.map_or(1, |policy| policy.password_chars_min.max(1)))
+    }
+
     /// Hashes a new password, if the tenant's policy accepts it.
     pub async fn hash_new_password(
         &self,
         tenant: &Arc<Tenant>,
         password: String,
     ) -> Result<Box<str>, RequestError> {
-        // A tenant without a policy accepts all non-empty passwords, as etcd does.
-        let policy: Option<Policy> = document::find(&tenant.view(), &document::Location::policy())?;
-        let least = policy.map_or(1, |policy| policy.password_chars_min.max(1));
+        let least = self.password_chars_min(tenant)?;
         let chars = password.chars().count();
         if u64::try_from(chars).unwrap_or(u64::MAX) < u64::from(least) || password.len() > BYTES_MAX
         {

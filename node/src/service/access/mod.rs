@@ -183,7 +183,12 @@ impl AccessService for Access {
 
     async fn get_policy(&self, request: Request<GetPolicyRequest>) -> Answer<GetPolicyResponse> {
         let policy = self.pipeline.read_for(&request, query::Policy).await?;
-        Ok(Response::new(GetPolicyResponse { policy: Some(wire::policy(&policy)) }))
+        let tenant = self.pipeline.tenant(&self.pipeline.context(&request)?, &mut true).await?;
+        let chars_min = self.pipeline.password_chars_min(&tenant).map_err(RequestError::from)?;
+        Ok(Response::new(GetPolicyResponse {
+            policy: Some(wire::policy(&policy)),
+            enforced_password_chars_min: chars_min,
+        }))
     }
 
     async fn set_policy(&self, request: Request<SetPolicyRequest>) -> Answer<SetPolicyResponse> {
