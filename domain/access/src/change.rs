@@ -60,7 +60,7 @@ pub enum AccessChange {
         /// The hash of the password; `None` disables password login.
         password: Option<Box<str>>,
     },
-    /// Delete a user.
+    /// Delete a user, and revoke their tokens.
     UserDelete { name: Box<str> },
     /// Change a user's password. Sessions that were opened with the old password end.
     UserPassword {

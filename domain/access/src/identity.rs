@@ -63,6 +63,20 @@ pub enum Subject {
 }
 
 impl Subject {
+    /// Reads a subject as `Display` writes it.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (kind, name) = text.split_once(':')?;
+        let subject = match kind {
+            "user" => Self::User,
+            "certificate" => Self::Certificate,
+            "jwt" => Self::Jwt,
+            "group" => Self::Group,
+            "token" => Self::Token,
+            _ => return None,
+        };
+        Some(subject(name.into()))
+    }
+
     /// The name without its kind.
     pub fn name(&self) -> &str {
         match self {

@@ -36,6 +36,8 @@ pub mod user;
 
 pub mod acceptance;
 pub mod document;
+pub mod person;
+pub mod rejection;
 
 pub mod compile;
 pub mod coverage;

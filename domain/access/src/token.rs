@@ -13,7 +13,7 @@ pub struct Token {
     pub id: Box<str>,
     /// A keyed hash of the secret, computed by the receiving member.
     pub digest: [u8; 32],
-    /// The person or program that it was issued to; informational.
+    /// The holder as the issuer named it; [`crate::person::holder`] says who that is.
     pub holder: Box<str>,
     pub roles: Vec<Assignment>,
     /// The time of issue, in milliseconds since 1970-01-01T00:00:00Z.
@@ -24,6 +24,15 @@ pub struct Token {
     pub networks: Vec<Network>,
     /// The name of the client certificate with which it may be used; `None`: no certificate is needed.
     pub bound_to: Option<Box<str>>,
+    /// Set by planning. Tokens that were issued below [`meridian_core::level::PERSONS`] have none.
+    pub origin: Option<Origin>,
+}
+
+/// The people behind a token, as they were determined when it was issued.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Origin {
+    /// The holder with its kind, such as `user:ann` or `program:ci`.
+    pub person: Box<str>,
 }
 
 impl Token {

@@ -95,6 +95,9 @@ pub const GUARD_RECORDS: u32 = VERSION_0_2_0;
 /// Proposals contain their operation in words, from which every member derives the same audit record.
 pub const AUDITED_OPERATIONS: u32 = VERSION_0_2_0;
 
+/// Tokens and records name the person behind a credential. Older members cannot read such tokens, and would not recognise authors.
+pub const PERSONS: u32 = VERSION_0_2_0;
+
 /// The highest level that this program supports.
 pub const NEWEST: u32 = VERSION_0_2_0;
 

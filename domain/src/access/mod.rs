@@ -6,7 +6,7 @@ pub mod required;
 pub use meridian_access::amend::plan_change;
 pub use meridian_access::{
     Caller, Identity, IdentityKind, Principal, builtin, change, compile, coverage, decide,
-    document, duties, filter, grant, key, policy, query, reach, role, scope, shares, sign_in,
+    document, duties, filter, grant, key, person, policy, query, reach, role, scope, shares, sign_in,
     token, user,
 };
 pub use meridian_configuration::permissions::can_read_any_configuration;

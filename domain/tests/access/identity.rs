@@ -80,6 +80,7 @@ fn token(networks: Vec<Network>) -> Token {
         expires_ms: NOW_MS + 1_000,
         networks,
         bound_to: None,
+        origin: None,
     }
 }
 

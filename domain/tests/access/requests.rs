@@ -114,6 +114,7 @@ fn changes() -> Vec<AccessChange> {
         expires_ms: 1,
         networks: vec![],
         bound_to: None,
+        origin: None,
     };
     let all = vec![
         AccessChange::RoleAdd { name: name() },

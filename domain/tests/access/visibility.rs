@@ -326,6 +326,7 @@ fn a_token_approves_as_its_holder() {
             expires_ms: test_tenant::NOW_MS + 1_000,
             networks: vec![],
             bound_to: None,
+            origin: None,
         };
         let issue = AccessChange::TokenIssue(token);
         fixture.tenant.change("root", issue).unwrap();

@@ -255,6 +255,7 @@ fn identity_change(command: &str, args: &Arguments) -> Result<AccessChange, Fail
             expires_ms: NOW_MS + 1000 * args.ttl.as_deref().unwrap_or("60").parse::<u64>()?,
             networks: vec![],
             bound_to: None,
+            origin: None,
         }),
         "token-revoke" => AccessChange::TokenRevoke { id: args.name(0)? },
         "enable" => AccessChange::Enable,

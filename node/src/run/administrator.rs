@@ -134,6 +134,7 @@ async fn create(
         expires_ms: now_ms.saturating_add(TTL_MS),
         networks: vec![],
         bound_to: None,
+        origin: None,
     };
     let change = AccessChange::Bootstrap { administrator: None, token: Some(issued) };
     pipeline.write(&ctx, Intent::Access(change)).await?;

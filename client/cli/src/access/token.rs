@@ -36,7 +36,8 @@ enum Verb {
 
 #[derive(Debug, Args)]
 struct IssueArgs {
-    /// Name of the person or program that uses the token
+    /// Who uses the token: a user, `jwt:ISSUER|SUBJECT`, `certificate:NAME` or `program:NAME`. Any other name is that of a program.
+    /// The token ends with its holder
     holder: String,
     /// A role of the token; can be repeated
     #[arg(long, value_name = "ROLE", required = true)]
@@ -98,6 +99,7 @@ impl IssueArgs {
             expires_ms: self.ttl.as_secs().saturating_mul(1000),
             networks: self.network.clone(),
             bound_to: self.bound_to.as_deref().map(Into::into),
+            origin: None,
         }
     }
 

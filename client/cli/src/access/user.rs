@@ -86,11 +86,19 @@ impl User {
             }
             Verb::Delete { name } => {
                 let revision = client.access_user_delete(name).await?;
-                report_change(out, revision, format!("user {name} deleted"))
+                report_change(
+                    out,
+                    revision,
+                    format!("user {name} deleted; their API tokens have ended"),
+                )
             }
             Verb::Disable { name } => {
                 let revision = client.access_user_disable(name, true).await?;
-                report_change(out, revision, format!("user {name} disabled"))
+                report_change(
+                    out,
+                    revision,
+                    format!("user {name} disabled; their API tokens are not accepted meanwhile"),
+                )
             }
             Verb::Enable { name } => {
                 let revision = client.access_user_disable(name, false).await?;

@@ -1,10 +1,10 @@
 //! Plans changes of tokens, and of the secret keys of the cluster.
 
 use meridian_core::key::KeyRange;
-use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::{Compare, Op, Operand, Txn};
 use meridian_core::view::View;
+use meridian_core::{level, limits};
 
 use super::assignments::{check_assignments, check_role_exists};
 use super::{
@@ -14,7 +14,8 @@ use super::{
 use crate::coverage::check_scope;
 use crate::document::{self, Location};
 use crate::key::SecretKey;
-use crate::token::Token;
+use crate::person;
+use crate::token::{Origin, Token};
 
 /// Plans a new token. The transaction compares that the id is unused; if it is used, nothing is written.
 pub(super) fn issue(view: &dyn View, token: &Token) -> Result<Txn, Rejection> {
@@ -45,7 +46,9 @@ pub(super) fn issue(view: &dyn View, token: &Token) -> Result<Txn, Rejection> {
     check_assignments(view, &token.roles)?;
     check_capacity(view, Location::tokens(), limits::TOKENS_PER_TENANT_MAX, "tokens")?;
     let location = Location::token(&token.id);
-    let mut txn = put(location.clone(), token);
+    let origin = Origin { person: person::named(view, &token.holder)? };
+    let origin = (view.cluster().level() >= level::PERSONS).then_some(origin);
+    let mut txn = put(location.clone(), &Token { origin, ..token.clone() });
     txn.compares.push(Compare::equal(
         location.space,
         KeyRange::single(location.key),
@@ -75,6 +78,19 @@ pub(super) fn revoke(view: &dyn View, id: &str) -> Result<Txn, Rejection> {
     let mut txn = Txn::single(delete_op(Location::token(id)));
     txn.success.push(end_sessions(view)?);
     Ok(txn)
+}
+
+/// Returns the writes that remove the tokens of a person. Those that do not fit into one transaction stay, but are not accepted
+/// without their holder.
+pub(super) fn remove_all_of(view: &dyn View, holder: &str) -> Result<Vec<Op>, Rejection> {
+    let mut ops = vec![];
+    document::each(view, Location::tokens(), |_, token: Token| {
+        if ops.len() < limits::ROLE_HOLDERS_MAX && *person::holder(view, &token)? == *holder {
+            ops.push(delete_op(Location::token(&token.id)));
+        }
+        Ok(())
+    })?;
+    Ok(ops)
 }
 
 /// Ends all sessions. Tokens are not part of the rules, so this writes a document that increments the rules revision,

@@ -5,9 +5,9 @@ use meridian_core::txn::Txn;
 use meridian_core::view::View;
 use meridian_core::{level, limits};
 
-use super::{check_capacity, check_name_length, delete_op, put};
+use super::{check_capacity, check_name_length, delete_op, put, tokens};
 use crate::document::{self, Location};
-use crate::identity::{Identity, IdentityKind};
+use crate::identity::{Identity, IdentityKind, Subject};
 use crate::user::{self, User};
 
 /// The initial generation of a new user. It is greater than that of any earlier user of the same name, so that sessions
@@ -51,7 +51,9 @@ pub(super) fn delete(view: &dyn View, name: &str) -> Result<Txn, Rejection> {
         return Err(Rejection::InvalidAuthManagement);
     }
     document::user(view, name)?.ok_or(Rejection::UserNotFound)?;
-    Ok(Txn::single(delete_op(Location::user(name))))
+    let mut txn = Txn::single(delete_op(Location::user(name)));
+    txn.success.extend(tokens::remove_all_of(view, &Subject::User(name.into()).to_string())?);
+    Ok(txn)
 }
 
 pub(super) fn set_password(

@@ -56,6 +56,7 @@ pub(super) fn holders(
     })?;
     document::each(view, Location::tokens(), |_, token: Token| {
         let is_alive = question.at.now_ms.is_some_and(|now| token.is_alive(now));
+        let is_alive = is_alive && crate::person::lapse_of_holder(view, &token)?.is_none();
         let roles = if is_alive { token.roles } else { vec![] };
         search.add(Subject::Token(token.id), Some(token.holder), roles)
     })?;

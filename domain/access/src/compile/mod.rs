@@ -28,7 +28,7 @@ use crate::grant::{AccessContext, AuthMethod, Effect, Window};
 use crate::identity::{Identity, IdentityKind, Subject};
 use crate::role::{Assignment, Role};
 use crate::scope::{self, CLUSTER_WIDE, Interval, Region, Scope};
-use crate::{acceptance, builtin, document, inheritance};
+use crate::{acceptance, builtin, document, inheritance, person};
 
 pub use interval_set::{IntervalSet, RegionIndex};
 
@@ -159,7 +159,7 @@ struct GrantRegion {
 ///
 /// A certificate whose name has no rules has no permissions.
 ///
-/// Returns [`Rejection::InvalidToken`] if the user or token no longer exists, is disabled or has expired, and
+/// Returns [`Rejection::InvalidToken`] if the user, the token or its holder no longer exists, is disabled or has expired, and
 /// [`Rejection::PermissionDenied`] if the identity belongs to another tenant or the policy does not accept its
 /// authentication method or network.
 pub fn compile(
@@ -280,7 +280,10 @@ impl<'a> Compiler<'a> {
                     self.at.source.is_some_and(holds)
                 };
                 let alive = self.at.now_ms.is_some_and(|now| token.is_alive(now));
-                if !network_accepted || !alive {
+                if !network_accepted
+                    || !alive
+                    || person::lapse_of_holder(self.view, &token)?.is_some()
+                {
                     return Err(Rejection::InvalidToken);
                 }
                 self.limit_validity(token.expires_ms);

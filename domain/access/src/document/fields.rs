@@ -14,7 +14,7 @@ use crate::role::{Assignment, Role};
 use crate::scope::Scope;
 use crate::shares::BreakGlassShares;
 use crate::sign_in::EndedSignIn;
-use crate::token::Token;
+use crate::token::{Origin, Token};
 use crate::trust::{Algorithm, Issuer, SKEW_SECONDS, Trust};
 use crate::user::User;
 
@@ -225,6 +225,13 @@ impl Document for User {
 }
 
 impl Document for Token {
+    const NEWEST: u8 = 2;
+
+    /// Version 1 has no origin.
+    fn version(&self) -> u8 {
+        if self.origin.is_some() { 2 } else { 1 }
+    }
+
     fn write(&self, to: &mut Writer) {
         to.text(&self.id);
         to.fixed_bytes(&self.digest);
@@ -234,6 +241,9 @@ impl Document for Token {
         to.number(self.expires_ms);
         to.list(&self.networks, |to, network| network.write(to));
         to.option(self.bound_to.as_deref(), Writer::text);
+        if let Some(origin) = &self.origin {
+            origin.write(to);
+        }
     }
 
     fn read(from: &mut Reader<'_>) -> Option<Self> {
@@ -246,7 +256,18 @@ impl Document for Token {
             expires_ms: from.number()?,
             networks: from.list(Network::read)?,
             bound_to: from.option(Reader::text)?,
+            origin: if from.version() > 1 { Some(Origin::read(from)?) } else { None },
         })
+    }
+}
+
+impl Document for Origin {
+    fn write(&self, to: &mut Writer) {
+        to.text(&self.person);
+    }
+
+    fn read(from: &mut Reader<'_>) -> Option<Self> {
+        Some(Self { person: from.text()? })
     }
 }
 

@@ -28,6 +28,7 @@ use meridian_core::codec::{Reader, Writer};
 use meridian_core::key::{KeyRange, RangeEnd, Space};
 use meridian_core::kv::{Order, Range};
 use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
 use crate::identity::{Binding, Subject};
@@ -201,6 +202,15 @@ pub fn decode<D: Document>(value: &[u8]) -> Result<D, Rejection> {
 pub fn find<D: Document>(view: &dyn View, location: &Location) -> Result<Option<D>, Rejection> {
     let value = find_value(view, location)?;
     value.as_deref().map(decode).transpose()
+}
+
+/// Reads a document with the revision at which it was created; `None` if it does not exist.
+pub fn find_dated<D: Document>(
+    view: &dyn View,
+    location: Location,
+) -> Result<Option<(D, Revision)>, Rejection> {
+    let row = location.space.row(view, location.key)?;
+    row.map(|row| Ok((decode(&row.value)?, row.create_revision))).transpose()
 }
 
 /// Reads the encoded document at a location; `None` if it does not exist.

@@ -70,6 +70,7 @@ fn sample_token() -> Token {
         expires_ms: 2_000,
         networks: vec![],
         bound_to: Some("spiffe://a/b".into()),
+        origin: None,
     }
 }
 

@@ -18,10 +18,9 @@ use meridian_access::decide::is_allowed;
 use meridian_access::document::{self, Location};
 use meridian_access::grant::{AccessContext, Address, AuthMethod, Network};
 use meridian_access::identity::{Identity, IdentityKind, Subject};
+use meridian_access::person;
 use meridian_access::principal::Principal;
 use meridian_access::role::Role;
-use meridian_access::user::User;
-use meridian_core::key::KeyRange;
 use meridian_core::kv::Range;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
@@ -34,32 +33,7 @@ use crate::change::{Approval, ChangeOperation, WaitingChange, permissions};
 use crate::name::ChangeId;
 use crate::reader::{DecodedRow, RowReader};
 
-/// Why a person does not count any more.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lapse {
-    /// The user was deleted, or the token revoked.
-    Deleted,
-    /// The user was deleted, and a new one has the same name.
-    Replaced,
-    Disabled,
-    /// The person lacks a permission.
-    NotPermitted,
-    /// Authentication was disabled at that time, so that nobody knows who it was.
-    Unverified,
-}
-
-impl Lapse {
-    /// The reason, to be read after the name of the person.
-    pub const fn text(self) -> &'static str {
-        match self {
-            Self::Deleted => "does not exist any more",
-            Self::Replaced => "was deleted, and a new user has the same name",
-            Self::Disabled => "is disabled",
-            Self::NotPermitted => "does not have the permission any more",
-            Self::Unverified => "was not authenticated",
-        }
-    }
-}
+pub use meridian_access::person::Lapse;
 
 /// Why the author of a scheduled change does not count any more; `None` if the change can take effect.
 pub fn of_author(
@@ -79,7 +53,9 @@ pub(super) fn of_proposer(
     waiting: &WaitingChange,
 ) -> Result<Option<Lapse>, Rejection> {
     match parse(&waiting.author) {
-        Some((IdentityKind::User, name)) => of_user(view, name, acted_at(held, &waiting.author)),
+        Some((IdentityKind::User, _)) => {
+            person::lapse(view, &waiting.author, acted_at(held, &waiting.author))
+        }
         _ => Ok(None),
     }
 }
@@ -170,7 +146,7 @@ fn of_person(
     let mut now_ms = now_ms;
     match kind {
         IdentityKind::User => {
-            if let Some(lapse) = of_user(view, name, since)? {
+            if let Some(lapse) = person::lapse(view, actor, since)? {
                 return Ok(Some(lapse));
             }
         }
@@ -178,9 +154,7 @@ fn of_person(
             let Some(token) = document::token(view, name)? else {
                 return Ok(Some(Lapse::Deleted));
             };
-            if let Some(holder) = token.holder.strip_prefix("user:")
-                && let Some(lapse) = of_user(view, holder, since)?
-            {
+            if let Some(lapse) = person::lapse_of_holder(view, &token)? {
                 return Ok(Some(lapse));
             }
             // A token can end before the change that it scheduled. Only a revoked one is a reason to stop.
@@ -208,20 +182,6 @@ fn parse(actor: &str) -> Option<(IdentityKind, &str)> {
 /// Whether the name was claimed while authentication was disabled.
 fn is_unverified(actor: &str) -> bool {
     actor == Principal::Anonymous.name() || actor.starts_with("as:")
-}
-
-fn of_user(view: &dyn View, name: &str, since: Revision) -> Result<Option<Lapse>, Rejection> {
-    let Location { space, key } = Location::user(name);
-    let found = view.range(&Range::of(space, KeyRange::single(key)))?;
-    let Some(held) = found.kvs.first() else {
-        return Ok(Some(Lapse::Deleted));
-    };
-    // A proposal and an approval create a revision, a new user does not: it belongs to the present one.
-    if held.create_revision >= since {
-        return Ok(Some(Lapse::Replaced));
-    }
-    let user: User = document::decode(&held.value)?;
-    Ok(user.disabled.then_some(Lapse::Disabled))
 }
 
 /// Whether an identity has permissions, whatever the address and the credentials that it used: they are not known any more.

@@ -50,6 +50,7 @@ async fn issue(secured: &SecuredMember, expires_ms: u64) -> token::NewToken {
         expires_ms,
         networks: vec![],
         bound_to: None,
+        origin: None,
     };
     change(&secured.member, &secured.root, AccessChange::TokenIssue(token)).await;
     issued

@@ -13,6 +13,7 @@ pub mod jwt;
 mod logins;
 mod methods;
 mod permissions;
+mod persons;
 mod protocols;
 mod table;
 pub mod team;

@@ -77,6 +77,7 @@ pub(super) fn new_token(request: v1::IssueTokenRequest) -> Result<Token, Rejecti
         expires_ms: now_ms.saturating_add(ttl_ms),
         networks: wire::networks_of(&request.networks)?,
         bound_to: (!request.bound_to.is_empty()).then(|| request.bound_to.into()),
+        origin: None,
     })
 }
 
