@@ -84,12 +84,14 @@ pub struct PolicyStatus {
     pub policy: Policy,
     /// The length that new passwords need. In development mode it is 1 until a policy is set.
     pub enforced_password_chars_min: u32,
+    /// Whether administrators need a second person for credentials with more permissions than their own.
+    pub second_person: bool,
 }
 
 /// The parameters of a new API token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Issue {
-    /// The holder, as a description for people.
+    /// The holder: a user, `jwt:ISSUER|SUBJECT`, `certificate:NAME` or `program:NAME`. Any other name is that of a program.
     pub holder: String,
     /// The roles of the token.
     pub roles: Vec<Assignment>,
@@ -407,6 +409,13 @@ impl Client {
         pages!(self, "token list", list_tokens, ListTokensRequest, tokens, wire::token_of)
     }
 
+    /// Lets an API token have permissions that its issuer does not have. The caller must be a second person.
+    pub async fn access_token_confirm(&self, id: &str) -> Result<i64> {
+        let request = api::ConfirmTokenRequest { id: id.to_owned() };
+        let answer = change!(self, Call::write("token confirm"), request, confirm_token)?;
+        Ok(answer.revision)
+    }
+
     /// Revokes an API token by its public id.
     pub async fn access_token_revoke(&self, id: &str) -> Result<i64> {
         let request = api::RevokeTokenRequest { id: id.to_owned() };
@@ -431,7 +440,11 @@ impl Client {
             0 => policy.password_chars_min,
             chars => chars,
         };
-        Ok(PolicyStatus { policy, enforced_password_chars_min })
+        Ok(PolicyStatus {
+            policy,
+            enforced_password_chars_min,
+            second_person: answer.second_person,
+        })
     }
 
     /// Replaces the tenant's security policy.
@@ -439,6 +452,13 @@ impl Client {
         let policy = Some(wire::policy(policy));
         let request = api::SetPolicyRequest { policy };
         let answer = change!(self, Call::write("policy set"), request, set_policy)?;
+        Ok(answer.revision)
+    }
+
+    /// Sets whether administrators need a second person for credentials with more permissions than their own.
+    pub async fn access_second_person_set(&self, required: bool) -> Result<i64> {
+        let request = api::SetSecondPersonRequest { required };
+        let answer = change!(self, Call::write("policy set"), request, set_second_person)?;
         Ok(answer.revision)
     }
 

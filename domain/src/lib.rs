@@ -32,8 +32,8 @@ pub use meridian_backup as backup;
 pub use meridian_compliance as compliance;
 pub use meridian_configuration::change;
 pub use meridian_core::{
-    changes, codec, command, epoch, hex, key, level, limits, name, rejection, rejections, revision,
-    stamp, swap, tenant, txn, view, words,
+    actor, changes, codec, command, epoch, hex, key, level, limits, name, rejection, rejections,
+    revision, stamp, swap, tenant, txn, view, words,
 };
 pub use meridian_cost as cost;
 pub use meridian_drift as drift;

@@ -96,7 +96,7 @@ pub fn plan(call: Call<'_>, intent: Intent) -> Result<Plan, Rejection> {
         Intent::Activate => Command::Txn(Txn::default()),
         Intent::Access(change) => {
             check_alarms(view, false)?;
-            let txn = plan_change(view, principal.identity(), &change)?;
+            let txn = plan_change(view, principal.caller(), &change)?;
             guard::check(view, &txn)?;
             Command::Txn(txn)
         }

@@ -88,6 +88,11 @@ pub enum AccessChange {
     },
     /// Issue a token.
     TokenIssue(Token),
+    /// Let a token have permissions that its issuer does not have.
+    TokenConfirm {
+        /// The token's public id.
+        id: Box<str>,
+    },
     /// Revoke a token.
     TokenRevoke {
         /// The token's public id.
@@ -112,6 +117,8 @@ pub enum AccessChange {
     Disable,
     /// Set the security policy.
     PolicySet(Policy),
+    /// Set whether administrators need a second person; see [`crate::policy::SecondPerson`].
+    SecondPersonSet { is_required: bool },
     /// Set the trusted issuers and domains.
     TrustSet(Trust),
     /// Create the first administrator of a tenant without rules, and enable authentication.
@@ -276,11 +283,23 @@ pub struct TokenInfo {
     pub networks: Vec<Network>,
     /// The name of the client certificate with which it may be used; `None`: no certificate is needed.
     pub bound_to: Option<Box<str>>,
+    /// The holder with its kind, such as `user:ann` or `program:ci`. Empty for tokens of earlier versions.
+    pub person: Box<str>,
+    /// The other people who have seen its secret.
+    pub issued_by: Vec<Box<str>>,
+    /// Whether it has only permissions of its issuer, until a second person confirms it.
+    pub is_unconfirmed: bool,
 }
 
 impl From<Token> for TokenInfo {
     fn from(token: Token) -> Self {
+        let is_unconfirmed = token.limit().is_some_and(|limit| limit.is_unconfirmed);
+        let origin = token.origin.map(|origin| (origin.person, origin.issuers));
+        let (person, issued_by) = origin.unwrap_or_default();
         Self {
+            person,
+            issued_by,
+            is_unconfirmed,
             id: token.id,
             holder: token.holder,
             roles: token.roles,

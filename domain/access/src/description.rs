@@ -119,12 +119,15 @@ impl Describe for AccessChange {
                 let what = format!("issue the token {} to {}", token.id, token.holder);
                 return Description::listing(&what, token.roles.iter().map(assignment).map(Some));
             }
+            Self::TokenConfirm { id } => format!("confirm the token {id}"),
             Self::TokenRevoke { id } => format!("revoke the token {id}"),
             Self::SignInEnd { holder, .. } => format!("end a sign-in of {holder}"),
             Self::KeyCreate { name, .. } => format!("create the key {name} for credentials"),
             Self::Enable => "enable authentication".into(),
             Self::Disable => "disable authentication".into(),
             Self::PolicySet(_) => "set the security policy".into(),
+            Self::SecondPersonSet { is_required: true } => "require a second person".into(),
+            Self::SecondPersonSet { is_required: false } => "stop requiring a second person".into(),
             Self::TrustSet(trust) => {
                 let issuers = trust.issuers.iter().map(|issuer| &issuer.issuer);
                 let parts = issuers.chain(&trust.domains).map(Some);

@@ -9,15 +9,46 @@
 //!
 //! A new user with the name of a deleted one is another person, so users are compared by the revision at which they were created.
 
+use meridian_core::actor::Actor;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
 use crate::document::{self, Location};
-use crate::identity::Subject;
+use crate::identity::{Identity, IdentityKind, Subject};
 use crate::rejection::AccessRejection;
 use crate::token::Token;
 use crate::user::User;
+
+/// Resolves a credential to the people behind it.
+pub fn resolve(view: &dyn View, identity: &Identity) -> Result<Actor, Rejection> {
+    let plain = Actor::of(&identity.actor());
+    match identity.kind {
+        IdentityKind::Token => match document::token(view, &identity.name)? {
+            Some(token) => of_token(view, &token),
+            None => Ok(plain),
+        },
+        IdentityKind::Jwt => {
+            let mut groups = vec![];
+            for group in &identity.groups {
+                if document::binding(view, &Subject::Group(group.clone()))?.is_some() {
+                    groups.push(group.clone());
+                }
+            }
+            Ok(Actor { groups: Some(groups), ..plain })
+        }
+        IdentityKind::User | IdentityKind::Certificate | IdentityKind::BreakGlass => Ok(plain),
+    }
+}
+
+/// The people behind a stored token.
+pub fn of_token(view: &dyn View, token: &Token) -> Result<Actor, Rejection> {
+    Ok(Actor {
+        person: holder(view, token)?,
+        issuers: token.origin.as_ref().map(|origin| origin.issuers.clone()).unwrap_or_default(),
+        ..Actor::of(&Subject::Token(token.id.clone()).to_string())
+    })
+}
 
 /// Why a person does not count any more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

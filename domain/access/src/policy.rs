@@ -105,6 +105,14 @@ impl Policy {
     }
 }
 
+/// Whether administrators need a second person to obtain a credential with more permissions than their own.
+///
+/// It is not a field of [`Policy`], so that programs that replace the whole policy do not end it unknowingly.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SecondPerson {
+    pub is_required: bool,
+}
+
 /// Whether authentication is enabled. This one document controls it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AuthState {

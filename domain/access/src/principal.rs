@@ -11,7 +11,8 @@
 use std::sync::Arc;
 
 use crate::compile::CompiledRights;
-use crate::identity::Identity;
+use crate::identity::{Identity, IdentityKind};
+use crate::role::ROOT;
 
 /// The sender of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,6 +34,13 @@ pub struct Caller {
     pub rights: Arc<CompiledRights>,
 }
 
+impl Caller {
+    /// Whether the caller is exempt from the rules against obtaining permissions alone.
+    pub fn is_root(&self) -> bool {
+        self.identity.kind == IdentityKind::BreakGlass || self.rights.has_role(ROOT)
+    }
+}
+
 impl Principal {
     /// The name that is recorded in proposals.
     pub fn name(&self) -> &str {
@@ -40,6 +48,14 @@ impl Principal {
             Self::Anonymous => "anonymous",
             Self::System => "system",
             Self::Caller(caller) => caller.rights.actor(),
+        }
+    }
+
+    /// The caller, if it is authenticated.
+    pub fn caller(&self) -> Option<&Caller> {
+        match self {
+            Self::Anonymous | Self::System => None,
+            Self::Caller(caller) => Some(caller),
         }
     }
 

@@ -48,6 +48,10 @@ pub struct Tokens;
 #[derive(Clone, Copy, Debug)]
 pub struct Policy;
 
+/// Whether administrators need a second person.
+#[derive(Clone, Copy, Debug)]
+pub struct SecondPerson;
+
 /// The trusted issuers and domains.
 #[derive(Clone, Copy, Debug)]
 pub struct Trust;

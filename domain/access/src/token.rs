@@ -1,6 +1,9 @@
 //! API tokens as they are stored, which is without their secret.
 
+use meridian_core::verb::{Verb, Verbs};
+
 use crate::grant::Network;
+use crate::identity::Subject;
 use crate::role::Assignment;
 
 /// The file in a member's data directory that holds the token of the first administrator.
@@ -33,9 +36,37 @@ pub struct Token {
 pub struct Origin {
     /// The holder with its kind, such as `user:ann` or `program:ci`.
     pub person: Box<str>,
+    /// The other people who have seen its secret: its issuer, then those behind a token that issued it.
+    pub issuers: Vec<Box<str>>,
+    /// `None` if the issuer had the role `root`, or authentication was disabled.
+    pub limit: Option<Limit>,
+}
+
+/// The verbs that no token has beyond its issuer, because they replace a second person.
+pub const DECISIONS: Verbs = Verbs::of(&[Verb::Approve, Verb::Bypass]);
+
+/// Limits verbs of a token to where its issuer has them at the time of each request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Limit {
+    /// The subjects whose roles the issuer had.
+    pub subjects: Vec<Subject>,
+    /// Whether all verbs are limited, until a second person confirms the token. Otherwise only [`DECISIONS`] are.
+    pub is_unconfirmed: bool,
+}
+
+impl Limit {
+    /// The limited verbs.
+    pub const fn verbs(&self) -> Verbs {
+        if self.is_unconfirmed { Verbs::of(Verb::ALL) } else { DECISIONS }
+    }
 }
 
 impl Token {
+    /// How the permissions of its issuer limit the token.
+    pub fn limit(&self) -> Option<&Limit> {
+        self.origin.as_ref()?.limit.as_ref()
+    }
+
     /// Whether the token has not expired.
     pub fn is_alive(&self, now_ms: u64) -> bool {
         now_ms < self.expires_ms

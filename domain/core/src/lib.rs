@@ -17,6 +17,7 @@ pub mod limits;
 pub mod revision;
 pub mod words;
 
+pub mod actor;
 pub mod caller;
 pub mod name;
 pub mod stamp;

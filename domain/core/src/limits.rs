@@ -175,6 +175,8 @@ pub const ENDED_SIGN_INS_PER_HOLDER_MAX: usize = 1_000;
 /// The maximum number of holders from which a deleted role is revoked automatically. With more, revoke the role from some
 /// holders first.
 pub const ROLE_HOLDERS_MAX: usize = 4_096;
+/// The issuers that a token names, if tokens issue tokens. Every record of its holder contains them.
+pub const TOKEN_ISSUERS_MAX: usize = 8;
 
 /// The largest key set of an issuer, inline or fetched, in bytes. The largest sets of public providers have a third of
 /// it.

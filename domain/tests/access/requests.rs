@@ -140,6 +140,8 @@ fn changes() -> Vec<AccessChange> {
         AccessChange::RolePut { name: name(), parents: vec![], grants: vec![] },
         AccessChange::UserDisable { name: name(), disabled: true },
         AccessChange::TokenIssue(token),
+        AccessChange::TokenConfirm { id: name() },
+        AccessChange::SecondPersonSet { is_required: true },
         AccessChange::TokenRevoke { id: name() },
         AccessChange::SignInEnd {
             id: SignInId { until_ms: u64::MAX, random: 0 },
@@ -177,6 +179,8 @@ fn changes() -> Vec<AccessChange> {
             | AccessChange::UserDisable { .. }
             | AccessChange::OwnPassword { .. }
             | AccessChange::TokenIssue(_)
+            | AccessChange::TokenConfirm { .. }
+            | AccessChange::SecondPersonSet { .. }
             | AccessChange::TokenRevoke { .. }
             | AccessChange::SignInEnd { .. }
             | AccessChange::Enable

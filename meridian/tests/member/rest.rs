@@ -195,7 +195,7 @@ fn access(operation: &str) -> &'static str {
         }
         "unbind" => r#"{"subject":{"kind":"SUBJECT_KIND_USER","name":"newcomer"},"role":"reader"}"#,
         "token_issue" => r#"{"holder":"ci","roles":[{"role":"reader"}],"ttl_seconds":60}"#,
-        "token_revoke" => r#"{"id":"none"}"#,
+        "token_confirm" | "token_revoke" => r#"{"id":"none"}"#,
         "policy_set" => {
             r#"{"policy":{"password_chars_min":12,"lock_after":10,"lock_seconds":60,"token_ttl_seconds_max":3600}}"#
         }
@@ -377,6 +377,7 @@ fn expected_status(operation: &str) -> u16 {
             | "post_runs_run_confirm"
             | "post_rollouts_change_approve" => 403,
             "delete_waiting_change"
+            | "post_access_token_confirm"
             | "post_access_token_revoke"
             // No environment is protected, so no change has used an exception.
             | "post_exceptions_change_review"

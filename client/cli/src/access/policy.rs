@@ -67,6 +67,10 @@ struct SetArgs {
     /// Whether API tokens must be bound to networks or a certificate
     #[arg(long, value_name = "BOOL")]
     token_binding: Option<bool>,
+    /// Whether a token needs a second administrator for permissions that its issuer does not have. Then only root sets passwords,
+    /// changes the trust, and ends this
+    #[arg(long, value_name = "BOOL")]
+    second_person: Option<bool>,
     /// Record reads below a path on the audit trail: `full:PATH`, `summary:PATH` or `off:PATH`; an empty path is
     /// everything. Can be repeated; the first match applies. Replaces the current list
     #[arg(long, value_parser = audited, value_name = "DETAIL:PATH", conflicts_with = "audit_no_reads")]
@@ -132,13 +136,20 @@ impl Policy {
         };
         let wanted = args.applied_to(status.policy.clone())?;
         let starts_enforcing = args.password_chars_min.is_some() && !is_enforced(&status);
-        if wanted == status.policy && !starts_enforcing {
-            return show_policy(out, &status);
+        let mut revision = None;
+        if let Some(required) = args.second_person.filter(|new| *new != status.second_person) {
+            revision = Some(client.access_second_person_set(required).await?);
+            status.second_person = required;
         }
-        let revision = client.access_policy_set(&wanted).await?;
-        // The new policy may exclude this caller, so it is not read again.
-        status.enforced_password_chars_min = wanted.password_chars_min;
-        status.policy = wanted;
+        if wanted != status.policy || starts_enforcing {
+            revision = Some(client.access_policy_set(&wanted).await?);
+            // The new policy may exclude this caller, so it is not read again.
+            status.enforced_password_chars_min = wanted.password_chars_min;
+            status.policy = wanted;
+        }
+        let Some(revision) = revision else {
+            return show_policy(out, &status);
+        };
         match out.format_or(OutputFormat::Table) {
             OutputFormat::Json => report_change(out, revision, ""),
             OutputFormat::Simple | OutputFormat::Table => show_policy(out, &status),
@@ -211,6 +222,7 @@ fn policy_rows(status: &PolicyStatus) -> Vec<(&'static str, String)> {
         ),
         ("token validity", time(policy.token_ttl_seconds_max)),
         ("token binding", if policy.token_binding { "required" } else { "optional" }.into()),
+        ("second person", if status.second_person { "required" } else { "optional" }.into()),
         ("audited reads", if audited.is_empty() { "none".into() } else { audited.join("\n") }),
         ("regions", or_any(policy.regions.iter().map(std::string::ToString::to_string).collect())),
     ]

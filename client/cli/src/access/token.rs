@@ -27,6 +27,11 @@ enum Verb {
     Issue(Box<IssueArgs>),
     /// List tokens, without their secrets
     List,
+    /// Let a token of another administrator have permissions that its issuer does not have
+    Confirm {
+        /// Id of the token, from `meridian access token list`
+        id: String,
+    },
     /// Revoke a token and end the connections that use it
     Revoke {
         /// Id of the token, from `meridian access token list`
@@ -60,7 +65,7 @@ impl Token {
     pub(super) fn change(&self) -> Option<AccessChange> {
         match &self.verb {
             Verb::Issue(args) => Some(AccessChange::TokenIssue(args.token())),
-            Verb::List => None,
+            Verb::List | Verb::Confirm { .. } => None,
             Verb::Revoke { id } => Some(AccessChange::TokenRevoke { id: id.as_str().into() }),
         }
     }
@@ -69,6 +74,10 @@ impl Token {
         match &self.verb {
             Verb::Issue(args) => args.run(client, out).await,
             Verb::List => list(out, &client.access_tokens().await?),
+            Verb::Confirm { id } => {
+                let revision = client.access_token_confirm(id).await?;
+                report_change(out, revision, format!("token {id} confirmed"))
+            }
             Verb::Revoke { id } => {
                 let revision = client.access_token_revoke(id).await?;
                 report_change(out, revision, format!("token {id} revoked"))
@@ -126,14 +135,25 @@ impl IssueArgs {
                 eprintln!(
                     "token {} for {} expires {}; it is not shown again",
                     token.id,
-                    token.holder,
+                    holder(token),
                     rfc3339_ms(token.expires_ms)
                 );
+                if token.is_unconfirmed {
+                    eprintln!(
+                        "it has only permissions that you have, unless another administrator runs `meridian access token confirm {}`",
+                        token.id
+                    );
+                }
                 out.line(issued.secret)?;
             }
         }
         Ok(())
     }
+}
+
+/// The holder with its kind, if the member knows it.
+fn holder(token: &TokenInfo) -> &str {
+    if token.person.is_empty() { &token.holder } else { &token.person }
 }
 
 fn to_json(out: &Out, token: &TokenInfo) -> Value {
@@ -142,6 +162,9 @@ fn to_json(out: &Out, token: &TokenInfo) -> Value {
     json!({
         "id": token.id,
         "holder": token.holder,
+        "person": (!token.person.is_empty()).then_some(&token.person),
+        "issued_by": token.issued_by,
+        "unconfirmed": token.is_unconfirmed,
         "roles": roles,
         "issued": rfc3339_ms(token.issued_ms),
         "expires": rfc3339_ms(token.expires_ms),
@@ -165,16 +188,19 @@ fn list(out: &mut Out, tokens: &[TokenInfo]) -> Result<(), Failure> {
             let rows = tokens.iter().map(|token| {
                 let mut from = wire::networks(&token.networks);
                 from.extend(token.bound_to.as_ref().map(|name| format!("with {name}")));
+                let mut issuers = token.issued_by.clone();
+                issuers.extend(token.is_unconfirmed.then(|| "not confirmed".into()));
                 vec![
                     token.id.to_string(),
-                    token.holder.to_string(),
+                    holder(token).to_owned(),
                     rfc3339_ms(token.expires_ms),
                     from.join("\n"),
                     show::assignments(&token.roles),
+                    issuers.join("\n"),
                 ]
             });
             let rows = rows.collect();
-            out.table(&["TOKEN", "HOLDER", "EXPIRES", "BOUND TO", "ROLES"], rows)?;
+            out.table(&["TOKEN", "HOLDER", "EXPIRES", "BOUND TO", "ROLES", "ISSUED BY"], rows)?;
         }
     }
     Ok(())

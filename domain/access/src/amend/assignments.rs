@@ -12,6 +12,7 @@ use crate::document::{self, Location};
 use crate::identity::{Binding, Identity, Subject};
 use crate::role::{Assignment, ROOT, Role};
 use crate::scope::Scope;
+use crate::token::{DECISIONS, Token};
 use crate::{builtin, duties, inheritance, user};
 
 pub(super) fn assign(
@@ -29,6 +30,11 @@ pub(super) fn assign(
         && !document::assignments(view, subject)?.iter().any(|assigned| *assigned.role == *ROOT)
     {
         return Err(Rejection::SelfAssignment);
+    }
+    if let Subject::Token(id) = subject
+        && let Some(limit) = document::token(view, id)?.as_ref().and_then(Token::limit)
+    {
+        super::tokens::check_issuer_has(view, limit, std::slice::from_ref(assignment), DECISIONS)?;
     }
     let mut assigned = document::assignments(view, subject)?;
     let same = |existing: &&mut Assignment| {
@@ -139,7 +145,7 @@ pub(super) fn check_duties(verbs: Verbs, has_end_date: bool) -> Result<(), Rejec
     }
 }
 
-fn all_verbs(view: &dyn View, assignments: &[Assignment]) -> Result<Verbs, Rejection> {
+pub(super) fn all_verbs(view: &dyn View, assignments: &[Assignment]) -> Result<Verbs, Rejection> {
     let names = assignments.iter().map(|assignment| assignment.role.clone());
     let roles = inheritance::with_inherited_roles(names, |name| document::role(view, name))?;
     Ok(verbs_of(&roles))

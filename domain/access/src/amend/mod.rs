@@ -6,7 +6,9 @@
 
 mod assignments;
 mod bootstrap;
+pub(crate) mod difference;
 mod holders;
+mod own_rights;
 mod roles;
 mod sign_ins;
 mod tokens;
@@ -14,16 +16,16 @@ mod users;
 
 use meridian_core::command::MemberRecord;
 use meridian_core::key::KeyRange;
-use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::{Op, Txn};
 use meridian_core::view::View;
+use meridian_core::{level, limits};
 
 use crate::change::AccessChange;
 use crate::document::{self, Document, Location};
 use crate::grant::{Network, Window};
-use crate::identity::Identity;
-use crate::policy::Policy;
+use crate::policy::{Policy, SecondPerson};
+use crate::principal::Caller;
 use crate::role::{Assignment, ROOT};
 use crate::scope::Scope;
 use crate::user;
@@ -34,9 +36,22 @@ use self::tokens::end_sessions;
 /// Plans a change. The caller has already been authorized.
 pub fn plan_change(
     view: &dyn View,
-    identity: Option<&Identity>,
+    caller: Option<&Caller>,
     change: &AccessChange,
 ) -> Result<Txn, Rejection> {
+    let mut txn = transaction(view, caller, change)?;
+    if let Some(caller) = caller {
+        own_rights::check(view, caller, change, &mut txn)?;
+    }
+    Ok(txn)
+}
+
+fn transaction(
+    view: &dyn View,
+    caller: Option<&Caller>,
+    change: &AccessChange,
+) -> Result<Txn, Rejection> {
+    let identity = caller.map(|caller| &*caller.identity);
     match change {
         AccessChange::RoleAdd { name } => roles::add(view, name),
         AccessChange::RoleDelete { name } => roles::delete(view, name),
@@ -69,7 +84,8 @@ pub fn plan_change(
         AccessChange::Unassign { subject, role, scope } => {
             assignments::unassign(view, subject, role, scope.as_ref())
         }
-        AccessChange::TokenIssue(token) => tokens::issue(view, token),
+        AccessChange::TokenIssue(token) => tokens::issue(view, caller, token),
+        AccessChange::TokenConfirm { id } => tokens::confirm(view, caller, id),
         AccessChange::TokenRevoke { id } => tokens::revoke(view, id),
         AccessChange::SignInEnd { id, holder, now_ms } => sign_ins::end(view, *id, holder, *now_ms),
         AccessChange::KeyCreate { name, key } => tokens::create_key(view, name, key),
@@ -91,6 +107,7 @@ pub fn plan_change(
             }
             Ok(put(Location::policy(), policy))
         }
+        AccessChange::SecondPersonSet { is_required } => set_second_person(view, *is_required),
         AccessChange::TrustSet(trust) => {
             trust.check()?;
             Ok(put(Location::trust(), trust))
@@ -129,6 +146,14 @@ fn enable(view: &dyn View) -> Result<Txn, Rejection> {
     }
     auth_state.enabled = true;
     Ok(put(Location::auth_state(), &auth_state))
+}
+
+fn set_second_person(view: &dyn View, is_required: bool) -> Result<Txn, Rejection> {
+    if document::requires_second_person(view)? == is_required {
+        return Ok(Txn::default());
+    }
+    view.cluster().require_level(level::PERSONS)?;
+    Ok(put(Location::second_person(), &SecondPerson { is_required }))
 }
 
 fn valid_policy(policy: &Policy) -> Result<(), Rejection> {

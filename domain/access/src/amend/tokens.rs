@@ -1,24 +1,34 @@
 //! Plans changes of tokens, and of the secret keys of the cluster.
 
+use meridian_core::actor::Actor;
 use meridian_core::key::KeyRange;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::{Compare, Op, Operand, Txn};
+use meridian_core::verb::Verbs;
 use meridian_core::view::View;
 use meridian_core::{level, limits};
 
-use super::assignments::{check_assignments, check_role_exists};
+use super::assignments::{all_verbs, check_assignments, check_role_exists};
 use super::{
     check_capacity, check_name_length, check_network_count, delete_op, put, put_op,
     valid_assignment_scope, valid_window,
 };
 use crate::coverage::check_scope;
 use crate::document::{self, Location};
+use crate::identity::Subject;
 use crate::key::SecretKey;
 use crate::person;
-use crate::token::{Origin, Token};
+use crate::principal::Caller;
+use crate::rejection::AccessRejection;
+use crate::role::Assignment;
+use crate::token::{Limit, Origin, Token};
 
 /// Plans a new token. The transaction compares that the id is unused; if it is used, nothing is written.
-pub(super) fn issue(view: &dyn View, token: &Token) -> Result<Txn, Rejection> {
+pub(super) fn issue(
+    view: &dyn View,
+    caller: Option<&Caller>,
+    token: &Token,
+) -> Result<Txn, Rejection> {
     if token.id.is_empty() || token.id.contains('/') {
         return Err(Rejection::InvalidAuthManagement);
     }
@@ -46,7 +56,7 @@ pub(super) fn issue(view: &dyn View, token: &Token) -> Result<Txn, Rejection> {
     check_assignments(view, &token.roles)?;
     check_capacity(view, Location::tokens(), limits::TOKENS_PER_TENANT_MAX, "tokens")?;
     let location = Location::token(&token.id);
-    let origin = Origin { person: person::named(view, &token.holder)? };
+    let origin = origin_of(view, caller, token)?;
     let origin = (view.cluster().level() >= level::PERSONS).then_some(origin);
     let mut txn = put(location.clone(), &Token { origin, ..token.clone() });
     txn.compares.push(Compare::equal(
@@ -54,6 +64,81 @@ pub(super) fn issue(view: &dyn View, token: &Token) -> Result<Txn, Rejection> {
         KeyRange::single(location.key),
         Operand::Create(0),
     ));
+    Ok(txn)
+}
+
+/// Determines the people behind a new token, and how its issuer limits it.
+fn origin_of(view: &dyn View, caller: Option<&Caller>, token: &Token) -> Result<Origin, Rejection> {
+    let holder = person::named(view, &token.holder)?;
+    if let Some(subject) = Subject::parse(&holder) {
+        // Duties are separated between people, whichever credential has them.
+        let mut roles = document::assignments(view, &subject)?;
+        roles.extend(token.roles.iter().cloned());
+        check_assignments(view, &roles)?;
+    }
+    let Some(caller) = caller else {
+        return Ok(Origin { person: holder, issuers: vec![], limit: None });
+    };
+    let issuer = caller.rights.person();
+    let issuers: Vec<Box<str>> =
+        issuer.people().filter(|one| **one != *holder).map(Into::into).collect();
+    if issuers.len() > limits::TOKEN_ISSUERS_MAX {
+        let (what, limit) = ("issuers behind one token", limits::TOKEN_ISSUERS_MAX);
+        return Err(Rejection::AccessTooLarge { what, limit });
+    }
+    if caller.is_root() {
+        return Ok(Origin { person: holder, issuers, limit: None });
+    }
+    let groups = issuer.groups.iter().flatten().cloned().map(Subject::Group);
+    let subjects = Subject::parse(&issuer.credential).into_iter().chain(groups).collect();
+    // A program may replace its own tokens, as it may issue those of other programs.
+    let is_own = issuer.people().any(|one| {
+        Subject::parse(one).is_some() && Actor::of(one).shared_person(&Actor::of(&holder)).is_some()
+    });
+    let mut limit = Limit { subjects, is_unconfirmed: is_own };
+    check_issuer_has(view, &limit, &token.roles, limit.verbs())?;
+    limit.is_unconfirmed |= document::requires_second_person(view)?;
+    Ok(Origin { person: holder, issuers, limit: Some(limit) })
+}
+
+/// Rejects roles of a token with a limited verb that its issuer has nowhere. The limit would take the verb away at each request, and
+/// nobody would know why.
+pub(super) fn check_issuer_has(
+    view: &dyn View,
+    limit: &Limit,
+    roles: &[Assignment],
+    limited: Verbs,
+) -> Result<(), Rejection> {
+    let mut missing = all_verbs(view, roles)?;
+    for subject in &limit.subjects {
+        missing = missing.without(all_verbs(view, &document::assignments(view, subject)?)?);
+    }
+    match missing.iter().find(|verb| limited.has(*verb)) {
+        Some(verb) => Err(AccessRejection::BeyondIssuer { verb: verb.name() }.into()),
+        None => Ok(()),
+    }
+}
+
+/// Lets a token have permissions that its issuer does not have, except for [`crate::token::DECISIONS`].
+pub(super) fn confirm(
+    view: &dyn View,
+    caller: Option<&Caller>,
+    id: &str,
+) -> Result<Txn, Rejection> {
+    let mut token = document::token(view, id)?.ok_or(Rejection::TokenNotFound)?;
+    let behind = person::of_token(view, &token)?;
+    let limit = token.origin.as_mut().and_then(|origin| origin.limit.as_mut());
+    let Some(limit) = limit.filter(|limit| limit.is_unconfirmed) else {
+        return Ok(Txn::default());
+    };
+    if let Some(caller) = caller.filter(|caller| !caller.is_root())
+        && let Some(person) = caller.rights.person().shared_person(&behind)
+    {
+        return Err(AccessRejection::OwnConfirmation { person: person.into() }.into());
+    }
+    limit.is_unconfirmed = false;
+    let mut txn = put(Location::token(id), &token);
+    txn.success.push(end_sessions(view)?);
     Ok(txn)
 }
 

@@ -177,6 +177,18 @@ impl Read for query::Policy {
     }
 }
 
+impl Read for query::SecondPerson {
+    type Answer = bool;
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_tenant(Verb::PolicyRead))
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<bool, Rejection> {
+        document::requires_second_person(call.view)
+    }
+}
+
 impl Read for query::Trust {
     type Answer = Trust;
 
@@ -369,7 +381,7 @@ impl Read for query::PreviewChange {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Preview, Rejection> {
-        preview::preview(call.view, call.principal.identity(), &self.0)
+        preview::preview(call.view, call.principal.caller(), &self.0)
     }
 
     /// It checks the permissions of every caller before and after the change.

@@ -10,6 +10,7 @@
 //! Verbs with the same set of grants share one table. The result depends on the rules revision, the identity and the
 //! circumstances of the request. The receiving member caches it under these until [`CompiledRights::valid_until_ms`].
 
+mod ceiling;
 mod interval_set;
 mod prefix_index;
 
@@ -17,6 +18,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use meridian_core::actor::Actor;
 use meridian_core::key::Space;
 use meridian_core::limits;
 use meridian_core::name::TenantId;
@@ -28,6 +30,7 @@ use crate::grant::{AccessContext, AuthMethod, Effect, Window};
 use crate::identity::{Identity, IdentityKind, Subject};
 use crate::role::{Assignment, Role};
 use crate::scope::{self, CLUSTER_WIDE, Interval, Region, Scope};
+use crate::token::Token;
 use crate::{acceptance, builtin, document, inheritance, person};
 
 pub use interval_set::{IntervalSet, RegionIndex};
@@ -84,7 +87,7 @@ impl Table {
 pub struct CompiledRights {
     tenant: TenantId,
     rules_revision: u64,
-    actor: Box<str>,
+    person: Actor,
     grants: Box<[GrantId]>,
     tables: Box<[Table]>,
     /// Maps the number of a verb to the index of its table plus one; zero: no grant.
@@ -106,9 +109,14 @@ impl CompiledRights {
         self.rules_revision
     }
 
-    /// The name of the caller, as recorded in proposals.
+    /// The credential of the caller, such as `user:ann` or `token:ID`.
     pub fn actor(&self) -> &str {
-        &self.actor
+        &self.person.credential
+    }
+
+    /// The people behind the credential.
+    pub fn person(&self) -> &Actor {
+        &self.person
     }
 
     /// The time from which they must be compiled again, in milliseconds since 1970-01-01T00:00:00Z; `None`: no time
@@ -146,6 +154,7 @@ impl CompiledRights {
 }
 
 /// A region of a grant, before it is added to a table.
+#[derive(Clone)]
 struct GrantRegion {
     verbs: Verbs,
     effect: Effect,
@@ -173,11 +182,9 @@ pub fn compile(
         work.add_role(&builtin::break_glass(), &Assignment::default())?;
     }
     for subject in identity.subjects() {
-        for assignment in work.assignments(&subject)? {
-            work.add_assignment(&assignment)?;
-        }
+        work.add_subject(&subject)?;
     }
-    Ok(work.finish())
+    Ok(work.finish(person::resolve(view, identity)?))
 }
 
 /// Compiles the permissions that an identity would have with these assignments and no others. Returns
@@ -192,7 +199,7 @@ pub fn compile_assignments(
     for assignment in assignments {
         work.add_assignment(assignment)?;
     }
-    Ok(work.finish())
+    Ok(work.finish(Actor::of(&identity.actor())))
 }
 
 struct Compiler<'a> {
@@ -260,14 +267,15 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    fn assignments(&mut self, subject: &Subject) -> Result<Vec<Assignment>, Rejection> {
-        match subject {
+    /// Adds the roles of one of the caller's subjects, if it may act.
+    fn add_subject(&mut self, subject: &Subject) -> Result<(), Rejection> {
+        let assignments = match subject {
             Subject::User(name) => {
                 match document::user(self.view, name)? {
-                    Some(user) if !user.disabled => Ok(user.roles),
+                    Some(user) if !user.disabled => user.roles,
                     // As in etcd, a certificate proves its name also if there is no such user.
-                    None if self.identity.auth_method == AuthMethod::Certificate => Ok(vec![]),
-                    _ => Err(Rejection::InvalidToken),
+                    None if self.identity.auth_method == AuthMethod::Certificate => vec![],
+                    _ => return Err(Rejection::InvalidToken),
                 }
             }
             Subject::Token(id) => {
@@ -287,12 +295,53 @@ impl<'a> Compiler<'a> {
                     return Err(Rejection::InvalidToken);
                 }
                 self.limit_validity(token.expires_ms);
-                Ok(token.roles)
+                return self.add_token(&token, 0);
             }
             Subject::Certificate(_) | Subject::Jwt(_) | Subject::Group(_) => {
                 let binding = document::binding(self.view, subject)?;
-                Ok(binding.unwrap_or_default().roles)
+                binding.unwrap_or_default().roles
             }
+        };
+        assignments.iter().try_for_each(|assignment| self.add_assignment(assignment))
+    }
+
+    /// Adds the roles of a token, within the present permissions of its issuer. `depth` counts the tokens that it has issued.
+    fn add_token(&mut self, token: &Token, depth: usize) -> Result<(), Rejection> {
+        let first = self.raws.len();
+        token.roles.iter().try_for_each(|assignment| self.add_assignment(assignment))?;
+        let Some(limit) = token.limit() else {
+            return Ok(());
+        };
+        let own = self.raws.split_off(first);
+        let assigned = std::mem::take(&mut self.assigned);
+        if own.iter().any(|raw| raw.verbs.intersects(limit.verbs())) {
+            let since = person::issued_before(self.view, token)?;
+            for subject in &limit.subjects {
+                if person::lapse(self.view, &subject.to_string(), since)?.is_none() {
+                    self.add_issuer(subject, depth)?;
+                }
+            }
+        }
+        let of_issuer = self.raws.split_off(first);
+        self.raws.extend(ceiling::limit(own, &of_issuer, limit.verbs())?);
+        self.assigned = if limit.is_unconfirmed { vec![] } else { assigned };
+        Ok(())
+    }
+
+    /// Adds the roles of the issuer of a token. A token that has issued another one may have expired, but not be revoked.
+    fn add_issuer(&mut self, subject: &Subject, depth: usize) -> Result<(), Rejection> {
+        let Subject::Token(id) = subject else {
+            let assignments = document::assignments(self.view, subject)?;
+            return assignments.iter().try_for_each(|assignment| self.add_assignment(assignment));
+        };
+        match document::token(self.view, id)? {
+            Some(token)
+                if depth < limits::TOKEN_ISSUERS_MAX
+                    && person::lapse_of_holder(self.view, &token)?.is_none() =>
+            {
+                self.add_token(&token, depth + 1)
+            }
+            _ => Ok(()),
         }
     }
 
@@ -378,7 +427,7 @@ impl<'a> Compiler<'a> {
         Ok(())
     }
 
-    fn finish(self) -> CompiledRights {
+    fn finish(self, person: Actor) -> CompiledRights {
         let tenant = self.identity.tenant;
         let counts = |raw: &GrantRegion| {
             let on_cluster = matches!(raw.region, Region::In(CLUSTER_WIDE, _));
@@ -413,7 +462,7 @@ impl<'a> Compiler<'a> {
         CompiledRights {
             tenant,
             rules_revision: self.view.rules_revision(),
-            actor: self.identity.actor().into(),
+            person,
             grants: self.grants.into(),
             tables: tables.into(),
             by_verb,

@@ -7,14 +7,14 @@ use meridian_core::verb::Verbs;
 
 use super::Document;
 use crate::grant::{AuthMethods, Conditions, Effect, Grant, Network, Window};
-use crate::identity::Binding;
+use crate::identity::{Binding, Subject};
 use crate::key::SecretKey;
-use crate::policy::{AuthState, Policy, ReadAuditLevel, ReadAuditRule};
+use crate::policy::{AuthState, Policy, ReadAuditLevel, ReadAuditRule, SecondPerson};
 use crate::role::{Assignment, Role};
 use crate::scope::Scope;
 use crate::shares::BreakGlassShares;
 use crate::sign_in::EndedSignIn;
-use crate::token::{Origin, Token};
+use crate::token::{Limit, Origin, Token};
 use crate::trust::{Algorithm, Issuer, SKEW_SECONDS, Trust};
 use crate::user::User;
 
@@ -264,10 +264,32 @@ impl Document for Token {
 impl Document for Origin {
     fn write(&self, to: &mut Writer) {
         to.text(&self.person);
+        to.list(&self.issuers, |to, issuer| to.text(issuer));
+        to.option(self.limit.as_ref(), |to, limit| {
+            to.list(&limit.subjects, |to, subject| to.text(&subject.to_string()));
+            to.flag(limit.is_unconfirmed);
+        });
     }
 
     fn read(from: &mut Reader<'_>) -> Option<Self> {
-        Some(Self { person: from.text()? })
+        Some(Self {
+            person: from.text()?,
+            issuers: from.list(Reader::text)?,
+            limit: from.option(|from| {
+                let subjects = from.list(|from| Subject::parse(&from.text()?))?;
+                Some(Limit { subjects, is_unconfirmed: from.flag()? })
+            })?,
+        })
+    }
+}
+
+impl Document for SecondPerson {
+    fn write(&self, to: &mut Writer) {
+        to.flag(self.is_required);
+    }
+
+    fn read(from: &mut Reader<'_>) -> Option<Self> {
+        Some(Self { is_required: from.flag()? })
     }
 }
 

@@ -3,6 +3,7 @@
 //! ```text
 //!   space access        door                     whether authentication is enabled
 //!                       policy                   the tenant's security policy
+//!                       second-person            whether administrators need a second person
 //!                       trust                    the trusted issuers and domains
 //!                       role/<name>              a role
 //!                       user/<name>              a user
@@ -33,7 +34,7 @@ use meridian_core::view::View;
 
 use crate::identity::{Binding, Subject};
 use crate::key::SecretKey;
-use crate::policy::{AuthState, Policy};
+use crate::policy::{AuthState, Policy, SecondPerson};
 use crate::role::{Assignment, Role};
 use crate::shares::BreakGlassShares;
 use crate::sign_in::{EndedSignIn, SignInId};
@@ -82,6 +83,10 @@ impl Location {
         Self::in_access(&["policy"])
     }
 
+    pub fn second_person() -> Self {
+        Self::in_access(&["second-person"])
+    }
+
     pub fn trust() -> Self {
         Self::in_access(&["trust"])
     }
@@ -117,15 +122,21 @@ impl Location {
         }
     }
 
-    /// The binding of a subject; `None` for users and tokens, which contain their roles.
-    pub fn binding(subject: &Subject) -> Option<Self> {
+    /// The document with the roles of a subject.
+    pub fn of(subject: &Subject) -> Self {
         let kind = match subject {
-            Subject::User(_) | Subject::Token(_) => return None,
+            Subject::User(name) => return Self::user(name),
+            Subject::Token(id) => return Self::token(id),
             Subject::Certificate(_) => "certificate/",
             Subject::Jwt(_) => "jwt/",
             Subject::Group(_) => "group/",
         };
-        Some(Self::in_access(&["bind/", kind, subject.name()]))
+        Self::in_access(&["bind/", kind, subject.name()])
+    }
+
+    /// The binding of a subject; `None` for users and tokens, which contain their roles.
+    pub fn binding(subject: &Subject) -> Option<Self> {
+        (!matches!(subject, Subject::User(_) | Subject::Token(_))).then(|| Self::of(subject))
     }
 
     /// Returns the subject of the binding at a key; `None` if the key is not that of a binding.
@@ -293,6 +304,12 @@ pub fn binding(view: &dyn View, subject: &Subject) -> Result<Option<Binding>, Re
 /// Returns the tenant's policy, or the default.
 pub fn policy(view: &dyn View) -> Result<Policy, Rejection> {
     Ok(find(view, &Location::policy())?.unwrap_or_default())
+}
+
+/// Returns whether administrators need a second person.
+pub fn requires_second_person(view: &dyn View) -> Result<bool, Rejection> {
+    let stored: Option<SecondPerson> = find(view, &Location::second_person())?;
+    Ok(stored.unwrap_or_default().is_required)
 }
 
 /// Returns the trusted issuers and domains.

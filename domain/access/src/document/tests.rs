@@ -122,6 +122,18 @@ fn frozen_bytes_of_version_1() {
     hold(&EndedSignIn { holder }, FROZEN_ENDED_SIGN_IN);
 }
 
+#[test]
+fn frozen_bytes_of_a_token_with_its_origin() {
+    let subjects = vec![crate::identity::Subject::User("a".into())];
+    let limit = Some(crate::token::Limit { subjects, is_unconfirmed: true });
+    let (person, issuers) = ("program:ci".into(), vec!["user:a".into()]);
+    let token =
+        Token { origin: Some(crate::token::Origin { person, issuers, limit }), ..sample_token() };
+    let origin = "0a70726f6772616d3a63690106757365723a61010106757365723a6101";
+    assert_eq!(hex(encode(&token)), format!("02{}{origin}", &FROZEN_TOKEN[2..]));
+    assert_eq!(decode::<Token>(&encode(&token)), Ok(token));
+}
+
 const FROZEN_DOOR: &str = "0101ac02";
 const FROZEN_ROLE: &str = "\
     010172010f6d6572696469616e3a766965776572080701008f040001ac02050100000000000000000000ffff0a0000006802\

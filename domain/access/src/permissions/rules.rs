@@ -58,9 +58,10 @@ pub fn change(
         AccessChange::Unassign { subject, role, scope } => {
             unassign(view, subject, role, scope.as_ref(), required)?;
         }
-        AccessChange::TokenIssue(token) => {
-            require(required, Verb::AuthWrite, Target::Tenant);
-            manage_assignments(view, &token.roles, required)?;
+        AccessChange::TokenIssue(token) => manage_token(view, &token.roles, required)?,
+        AccessChange::TokenConfirm { id } => {
+            let roles = document::assignments(view, &Subject::Token(id.clone()))?;
+            manage_token(view, &roles, required)?;
         }
         AccessChange::TokenRevoke { id } => {
             if !is_token(identity, id) {
@@ -81,7 +82,9 @@ pub fn change(
         AccessChange::Enable | AccessChange::Disable => {
             require(required, Verb::AuthWrite, Target::Everything);
         }
-        AccessChange::PolicySet(_) | AccessChange::TrustSet(_) => {
+        AccessChange::PolicySet(_)
+        | AccessChange::SecondPersonSet { .. }
+        | AccessChange::TrustSet(_) => {
             require(required, Verb::AuthWrite, Target::Everything);
             require(required, Verb::PolicyWrite, Target::Everything);
         }
@@ -106,6 +109,16 @@ fn own_password_target(identity: Option<&Identity>) -> Target {
     } else {
         Target::SystemOnly
     }
+}
+
+/// Requires the permission to issue a token with these roles.
+fn manage_token(
+    view: &dyn View,
+    roles: &[Assignment],
+    required: &mut Requirements,
+) -> Result<(), Rejection> {
+    require(required, Verb::AuthWrite, Target::Tenant);
+    manage_assignments(view, roles, required)
 }
 
 fn is_token(identity: Option<&Identity>, id: &str) -> bool {

@@ -410,6 +410,8 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
     ("meridian.v1.AccessService/IssueToken", AllowedCallers::Permitted, r#"{"holder":"x"}"#),
     ("meridian.v1.AccessService/ListTokens", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.AccessService/RevokeToken", AllowedCallers::Permitted, r#"{"id":"none"}"#),
+    ("meridian.v1.AccessService/ConfirmToken", AllowedCallers::Permitted, r#"{"id":"none"}"#),
+    ("meridian.v1.AccessService/SetSecondPerson", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.AccessService/GetPolicy", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.AccessService/SetPolicy", AllowedCallers::Permitted, r#"{"policy":{}}"#),
     ("meridian.v1.AccessService/GetTrust", AllowedCallers::Permitted, "{}"),

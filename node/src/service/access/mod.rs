@@ -18,16 +18,18 @@ use meridian_proto::api::v1::access_service_server::AccessService;
 use meridian_proto::api::v1::{
     AddGrantRequest, AddGrantResponse, BindRequest, BindResponse, Binding, CanManyRequest,
     CanManyResponse, CanRequest, CanResponse, ChangePasswordRequest, ChangePasswordResponse,
-    CreateUserRequest, CreateUserResponse, DeleteRoleRequest, DeleteRoleResponse,
-    DeleteUserRequest, DeleteUserResponse, DisableUserRequest, DisableUserResponse,
-    GetPolicyRequest, GetPolicyResponse, GetRoleRequest, GetRoleResponse, GetTrustRequest,
-    GetTrustResponse, HeldRole, IssueTokenRequest, IssueTokenResponse, ListBindingsRequest,
-    ListBindingsResponse, ListHoldersRequest, ListHoldersResponse, ListRolesRequest,
-    ListRolesResponse, ListTokensRequest, ListTokensResponse, ListUsersRequest, ListUsersResponse,
-    PreviewChangeRequest, PreviewChangeResponse, PutRoleRequest, PutRoleResponse,
-    RemoveGrantRequest, RemoveGrantResponse, RevokeTokenRequest, RevokeTokenResponse,
-    SetPasswordRequest, SetPasswordResponse, SetPolicyRequest, SetPolicyResponse, SetTrustRequest,
-    SetTrustResponse, UnbindRequest, UnbindResponse, WhoAmIRequest, WhoAmIResponse,
+    ConfirmTokenRequest, ConfirmTokenResponse, CreateUserRequest, CreateUserResponse,
+    DeleteRoleRequest, DeleteRoleResponse, DeleteUserRequest, DeleteUserResponse,
+    DisableUserRequest, DisableUserResponse, GetPolicyRequest, GetPolicyResponse, GetRoleRequest,
+    GetRoleResponse, GetTrustRequest, GetTrustResponse, HeldRole, IssueTokenRequest,
+    IssueTokenResponse, ListBindingsRequest, ListBindingsResponse, ListHoldersRequest,
+    ListHoldersResponse, ListRolesRequest, ListRolesResponse, ListTokensRequest,
+    ListTokensResponse, ListUsersRequest, ListUsersResponse, PreviewChangeRequest,
+    PreviewChangeResponse, PutRoleRequest, PutRoleResponse, RemoveGrantRequest,
+    RemoveGrantResponse, RevokeTokenRequest, RevokeTokenResponse, SetPasswordRequest,
+    SetPasswordResponse, SetPolicyRequest, SetPolicyResponse, SetSecondPersonRequest,
+    SetSecondPersonResponse, SetTrustRequest, SetTrustResponse, UnbindRequest, UnbindResponse,
+    WhoAmIRequest, WhoAmIResponse,
 };
 use tonic::{Request, Response};
 
@@ -169,6 +171,14 @@ impl AccessService for Access {
         Ok(Response::new(self.make_token(request).await?))
     }
 
+    async fn confirm_token(
+        &self,
+        request: Request<ConfirmTokenRequest>,
+    ) -> Answer<ConfirmTokenResponse> {
+        let change = AccessChange::TokenConfirm { id: request.get_ref().id.as_str().into() };
+        changed!(self, request, change, ConfirmTokenResponse)
+    }
+
     async fn list_tokens(&self, request: Request<ListTokensRequest>) -> Answer<ListTokensResponse> {
         listed!(self, request, query::TokenPage, ListTokensResponse { tokens }, wire::token)
     }
@@ -188,6 +198,7 @@ impl AccessService for Access {
         Ok(Response::new(GetPolicyResponse {
             policy: Some(wire::policy(&policy)),
             enforced_password_chars_min: chars_min,
+            second_person: self.pipeline.read_for(&request, query::SecondPerson).await?,
         }))
     }
 
@@ -196,6 +207,14 @@ impl AccessService for Access {
         let policy = wire::policy_of(policy).map_err(RequestError::from)?;
         let change = AccessChange::PolicySet(policy);
         changed!(self, request, change, SetPolicyResponse)
+    }
+
+    async fn set_second_person(
+        &self,
+        request: Request<SetSecondPersonRequest>,
+    ) -> Answer<SetSecondPersonResponse> {
+        let change = AccessChange::SecondPersonSet { is_required: request.get_ref().required };
+        changed!(self, request, change, SetSecondPersonResponse)
     }
 
     async fn get_trust(&self, request: Request<GetTrustRequest>) -> Answer<GetTrustResponse> {

@@ -87,6 +87,9 @@ pub fn token(token: TokenInfo) -> v1::Token {
         expires_unix_ms: token.expires_ms,
         networks: networks(&token.networks),
         bound_to: token.bound_to.map(String::from).unwrap_or_default(),
+        person: token.person.into(),
+        issued_by: token.issued_by.into_iter().map(Into::into).collect(),
+        unconfirmed: token.is_unconfirmed,
     }
 }
 
@@ -100,6 +103,9 @@ pub fn token_of(token: v1::Token) -> Result<TokenInfo, Rejection> {
         expires_ms: token.expires_unix_ms,
         networks: networks_of(&token.networks)?,
         bound_to: (!token.bound_to.is_empty()).then(|| token.bound_to.into()),
+        person: token.person.into(),
+        issued_by: token.issued_by.into_iter().map(Into::into).collect(),
+        is_unconfirmed: token.unconfirmed,
     })
 }
 

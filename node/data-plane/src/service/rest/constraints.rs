@@ -292,6 +292,7 @@ pub const REQUIRED: &[(&str, &[&str])] = &[
     ("ReportedDocument", &["document"]),
     ("RemoveGrantRequest", &["role", "number"]),
     ("ResumeRequest", &["reason"]),
+    ("ConfirmTokenRequest", &["id"]),
     ("RevokeTokenRequest", &["id"]),
     ("SecurityPolicy", &["token_ttl_seconds_max"]),
     ("SetApplication", &["name", "state"]),

@@ -1,0 +1,54 @@
+//! The intersection of the grants of a token with those of its issuer.
+
+use meridian_core::limits;
+use meridian_core::rejection::Rejection;
+use meridian_core::verb::Verbs;
+
+use super::GrantRegion;
+use crate::grant::Effect;
+
+/// Limits some verbs of `own` to where `ceiling` allows them. The deny grants of both apply.
+pub(super) fn limit(
+    own: Vec<GrantRegion>,
+    ceiling: &[GrantRegion],
+    verbs: Verbs,
+) -> Result<Vec<GrantRegion>, Rejection> {
+    let too_large =
+        |limit| Rejection::AccessTooLarge { what: "grants of a token and its issuer", limit };
+    if own.len().saturating_mul(ceiling.len()) > limits::PREVIEW_COMPARISONS_MAX {
+        return Err(too_large(limits::PREVIEW_COMPARISONS_MAX));
+    }
+    let with = |effect| ceiling.iter().filter(move |raw| raw.effect == effect);
+    let denied = with(Effect::Deny);
+    let mut all: Vec<GrantRegion> =
+        denied.map(|raw| GrantRegion { verbs: both(raw.verbs, verbs), ..raw.clone() }).collect();
+    for mut raw in own {
+        if raw.effect == Effect::Allow {
+            all.extend(with(Effect::Allow).filter_map(|other| intersect(&raw, other, verbs)));
+            raw.verbs = raw.verbs.without(verbs);
+        }
+        all.push(raw);
+        if all.len() > limits::GRANTS_PER_SUBJECT_MAX {
+            return Err(too_large(limits::GRANTS_PER_SUBJECT_MAX));
+        }
+    }
+    Ok(all)
+}
+
+/// What two allow grants have in common, of some verbs. Of two different patterns, nothing is known to match both.
+fn intersect(own: &GrantRegion, other: &GrantRegion, verbs: Verbs) -> Option<GrantRegion> {
+    let verbs = both(both(own.verbs, other.verbs), verbs);
+    if verbs.is_empty() {
+        return None;
+    }
+    let pattern = match (&own.pattern, &other.pattern) {
+        (Some(one), Some(other)) if one != other => return None,
+        (one, other) => one.as_ref().or(other.as_ref()).cloned(),
+    };
+    let region = own.region.intersect(&other.region)?;
+    Some(GrantRegion { verbs, effect: Effect::Allow, region, pattern, grant: own.grant })
+}
+
+const fn both(one: Verbs, other: Verbs) -> Verbs {
+    one.without(one.without(other))
+}
