@@ -16,7 +16,7 @@ use super::config::{
 };
 use super::failure::Failure;
 use super::out::{Out, OutputFormat, plain};
-use crate::{exceptions, time};
+use crate::{exceptions, person, time};
 
 #[derive(Debug, Args)]
 pub(super) struct Change {
@@ -341,7 +341,8 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
         OutputFormat::Json => {
             let each = all.iter().map(|change| {
                 let not_before = Some(time(change.not_before_unix_ms)).filter(|at| !at.is_empty());
-                json!({"id": change.id, "author": change.author, "at": time(change.unix_ms), "hash": change.hash,
+                json!({"id": change.id, "author": change.author, "author_name": change.author_name,
+                    "at": time(change.unix_ms), "hash": change.hash,
                     "reason": change.reason, "ticket": change.ticket, "not_before": not_before,
                     "problems": change.problems, "remarks": remarks_json(&change.remarks),
                     "approvals": change.approvals.iter().map(|approval| &approval.who).collect::<Vec<_>>()})
@@ -356,13 +357,16 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
         }
         OutputFormat::Table => {
             let rows = all.into_iter().map(|change| {
-                let approvers: Vec<String> =
-                    change.approvals.into_iter().map(|change| change.who).collect();
+                let approvers: Vec<String> = change
+                    .approvals
+                    .iter()
+                    .map(|one| person::shown(&one.who_name, &one.who))
+                    .collect();
                 let not_before = time(change.not_before_unix_ms);
                 let problems = change.problems.iter().map(|problem| plain(problem));
                 vec![
                     change.id,
-                    change.author,
+                    person::shown(&change.author_name, &change.author),
                     time(change.unix_ms),
                     approvers.join(", "),
                     not_before,

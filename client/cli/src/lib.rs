@@ -26,6 +26,7 @@ mod near;
 pub mod out;
 mod overview;
 pub mod password;
+mod person;
 mod renewal;
 mod synonyms;
 mod table;

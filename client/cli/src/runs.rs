@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::config::time;
 use super::failure::Failure;
 use super::out::{Out, OutputFormat};
+use super::person;
 
 #[derive(Debug, Args)]
 pub(super) struct Runbook {
@@ -228,6 +229,7 @@ fn run_json(run: &api::Run) -> Value {
         "document": run.document,
         "name": run.name,
         "author": run.author,
+        "author_name": run.author_name,
         "incident": (run.incident > 0).then_some(run.incident),
         "state": run.state,
         "stopped": run.stopped,
@@ -248,7 +250,7 @@ fn list(out: &mut Out, runs: &[api::Run]) -> Result<(), Failure> {
             run.name.clone(),
             run.document.clone(),
             run.state.clone(),
-            run.author.clone(),
+            person::shown(&run.author_name, &run.author),
             time(run.started_unix_ms),
         ]
     };

@@ -68,11 +68,6 @@ pub fn find_violation(verbs: Verbs, has_end_date: bool) -> Option<&'static DutyC
     })
 }
 
-/// Whether `approver` may approve a change: never a change that they wrote or requested, whatever their roles.
-pub fn may_approve(author: &str, requester: &str, approver: &str) -> bool {
-    approver != author && approver != requester
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -113,12 +108,5 @@ mod tests {
                 assert_eq!(find_violation(both, false).is_some(), open, "{names:?}");
             }
         }
-    }
-
-    #[test]
-    fn nobody_approves_their_own_change() {
-        assert!(may_approve("ann", "ann", "bob"));
-        assert!(!may_approve("ann", "bob", "bob"));
-        assert!(!may_approve("bob", "ann", "bob"));
     }
 }

@@ -17,6 +17,8 @@ pub struct Identity {
     pub auth_method: AuthMethod,
     /// The groups a JWT claims, as `issuer|group`.
     pub groups: Vec<Box<str>>,
+    /// The name for people to read that a JWT claims; may be empty. It gives no permissions.
+    pub display_name: Box<str>,
 }
 
 /// The kinds of identities. The number is part of the stored format.
@@ -117,6 +119,7 @@ impl Identity {
             name: name.into(),
             auth_method: AuthMethod::Password,
             groups: vec![],
+            display_name: "".into(),
         }
     }
 

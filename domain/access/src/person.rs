@@ -35,10 +35,21 @@ pub fn resolve(view: &dyn View, identity: &Identity) -> Result<Actor, Rejection>
                     groups.push(group.clone());
                 }
             }
-            Ok(Actor { groups: Some(groups), ..plain })
+            Ok(Actor { groups: Some(groups), display_name: identity.display_name.clone(), ..plain })
         }
         IdentityKind::User | IdentityKind::Certificate | IdentityKind::BreakGlass => Ok(plain),
     }
+}
+
+/// The people that a record names. Records of earlier versions name only a token: its holder is known as long as it exists.
+pub fn recorded(view: &dyn View, text: &str) -> Result<Actor, Rejection> {
+    let actor = Actor::parse(text);
+    if let Some(id) = actor.person.strip_prefix("token:")
+        && let Some(token) = document::token(view, id)?
+    {
+        return of_token(view, &token);
+    }
+    Ok(actor)
 }
 
 /// The people behind a stored token.
@@ -53,8 +64,9 @@ pub fn of_token(view: &dyn View, token: &Token) -> Result<Actor, Rejection> {
 /// Why a person does not count any more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lapse {
-    /// The user was deleted, or the token revoked.
     Deleted,
+    /// The token with which the person acted was revoked.
+    Revoked,
     /// The user was deleted, and a new one has the same name.
     Replaced,
     Disabled,
@@ -71,6 +83,7 @@ impl Lapse {
     pub const fn text(self) -> &'static str {
         match self {
             Self::Deleted => "does not exist any more",
+            Self::Revoked => "used a token that was revoked",
             Self::Replaced => "was deleted, and a new user has the same name",
             Self::Disabled => "is disabled",
             Self::Untrusted => "belongs to an issuer that the tenant does not trust",

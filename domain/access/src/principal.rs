@@ -8,7 +8,11 @@
 //! An identity belongs to one tenant. The credentials determine the tenant, never the request. Permissions are compiled
 //! from the rules of one rules revision; a caller whose permissions are older than the view is rejected.
 
+use std::borrow::Cow;
 use std::sync::Arc;
+
+use meridian_core::level;
+use meridian_core::view::View;
 
 use crate::compile::CompiledRights;
 use crate::identity::{Identity, IdentityKind};
@@ -42,7 +46,20 @@ impl Caller {
 }
 
 impl Principal {
-    /// The name that is recorded in proposals.
+    /// The text with which records name the caller: the credential, and the people behind it ([`meridian_core::actor`]).
+    pub fn recorded_name(&self, view: &dyn View) -> Cow<'_, str> {
+        match self {
+            Self::Caller(caller)
+                if matches!(caller.identity.kind, IdentityKind::Token | IdentityKind::Jwt)
+                    && view.cluster().level() >= level::PERSONS =>
+            {
+                caller.rights.person().to_string().into()
+            }
+            _ => self.name().into(),
+        }
+    }
+
+    /// The credential, such as `user:ann` or `token:ID`.
     pub fn name(&self) -> &str {
         match self {
             Self::Anonymous => "anonymous",

@@ -1,6 +1,7 @@
 //! Search filters for audit records. All conditions that are set must match.
 
 use bytes::Bytes;
+use meridian_core::actor::Actor;
 use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
 
@@ -9,7 +10,7 @@ use crate::record::{AuditAction, Outcome, Record};
 /// The conditions of a search.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
-    /// The caller, as `kind:name`; a trailing `*` matches any suffix.
+    /// The credential or its holder, as `kind:name`, or a display name; a trailing `*` matches any suffix.
     pub actor: Option<Box<str>>,
     /// The action or the verb.
     pub action: Option<ActionOrVerb>,
@@ -98,11 +99,14 @@ impl Filter {
     }
 }
 
+/// Whether a pattern matches the credential, its holder or its display name.
 fn is_actor(pattern: &str, actor: &str) -> bool {
-    match pattern.strip_suffix('*') {
-        Some(prefix) => actor.starts_with(prefix),
-        None => actor == pattern,
-    }
+    let matches = |name: &str| match pattern.strip_suffix('*') {
+        Some(prefix) => name.starts_with(prefix),
+        None => name == pattern,
+    };
+    let Actor { credential, person, display_name, .. } = Actor::parse(actor);
+    matches(&credential) || matches(&person) || (!display_name.is_empty() && matches(&display_name))
 }
 
 #[cfg(test)]

@@ -103,7 +103,17 @@ rejections! {
             "propose it (--propose, unless it is waiting already), let others approve it with `meridian change approve`, then apply \
              it with `meridian change apply`; in an emergency, use --break-glass with a reason, which is recorded";
         #[error("meridian: authors cannot approve their own changes")]
-        OwnApproval => Denied "OWN_APPROVAL", "ask somebody else to approve it";
+        OwnApproval => Denied "OWN_APPROVAL", "ask somebody else to approve it; a token counts as its holder";
+        /// `person` holds or issued both the credential of the author and that of the caller.
+        #[error("meridian: this is no approval by somebody else: {person} can have used both your credential and that of the author, {author}")]
+        SharedCredential { person: String, author: String } => Denied "OWN_APPROVAL",
+            "ask somebody else, or approve with your own login instead of a token. A pipeline needs a credential that no approver \
+             has seen: the JWT of its CI system (`meridian access trust set`), a client certificate, or a token from an \
+             administrator who does not approve";
+        /// `person` holds or issued both the credential of an approver and that of the caller.
+        #[error("meridian: this is no further approval: {person} can have used both your credential and that of the approver {approver}")]
+        SameApprover { person: String, approver: String } => Denied "OWN_APPROVAL",
+            "ask somebody else, or approve with your own login instead of a token";
         /// Approvals require a known caller. Callers are anonymous as long as authentication is disabled.
         #[error("meridian: anonymous callers cannot approve changes")]
         AnonymousApproval => Denied "OWN_APPROVAL",

@@ -220,8 +220,11 @@ pub fn check(view: &dyn View) -> Result<(), Rejection> {
 
 /// The rejection of an automatic write.
 pub fn rejection(halt: &Halt) -> Rejection {
-    IncidentRejection::Halted { author: halt.author.to_string(), reason: halt.reason.to_string() }
-        .into()
+    IncidentRejection::Halted {
+        author: meridian_core::actor::name(&halt.author),
+        reason: halt.reason.to_string(),
+    }
+    .into()
 }
 
 /// Adds the condition to an automatic write that the tenant is not halted when it is applied.

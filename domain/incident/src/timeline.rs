@@ -104,7 +104,7 @@ impl Event {
             at_ms,
             revision: 0,
             source,
-            actor: actor.into(),
+            actor: meridian_core::actor::credential(actor).into(),
             text: text.into(),
             record: None,
             count: 1,

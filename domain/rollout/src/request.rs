@@ -20,7 +20,8 @@ use meridian_configuration::change::blast::Effect;
 use meridian_configuration::change::diff::{Difference, diff, state_as_value};
 use meridian_configuration::change::history::ChangedRow;
 use meridian_configuration::change::outside::endpoint_permission;
-use meridian_configuration::change::plan::{apply_rolled_out, author, person};
+use meridian_configuration::change::persons::shared_person;
+use meridian_configuration::change::plan::{apply_rolled_out, author};
 use meridian_configuration::change::{WaitingChange, draft};
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::layer::{Layer, Place};
@@ -403,8 +404,7 @@ impl ChangeRollout {
             Operation::Approve => {
                 let is_known =
                     *call.principal != Principal::Anonymous || !call.claimed_name.is_empty();
-                if is_known && person(call.view, caller)? == person(call.view, &stored.started_by)?
-                {
+                if is_known && shared_person(call.view, caller, &stored.started_by)?.is_some() {
                     return Err(RolloutRejection::OwnApproval.into());
                 }
                 rollout.approve(call.now_ms)

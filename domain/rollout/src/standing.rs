@@ -5,9 +5,9 @@
 //! instances keep their values until somebody else resumes the rollout. Nothing prevents its abort.
 
 use meridian_configuration::change::standing;
-use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
+use meridian_core::{actor, level};
 
 use crate::rows::StoredRollout;
 
@@ -24,5 +24,6 @@ pub(crate) fn lapse(
     }
     let (who, since) = (&stored.responsible.author, stored.responsible.revision);
     let lapse = standing::of_applicant(view, &stored.change, who, since, now_ms)?;
+    let who = actor::name(who);
     Ok(lapse.map(|lapse| format!("{who}, who started or resumed it, {}", lapse.text()).into()))
 }

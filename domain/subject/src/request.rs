@@ -203,7 +203,7 @@ impl FeatureWrite for EraseSubject {
         let erasure = Erasure {
             number: record::next_number(view)?,
             what: self.what,
-            author: call.principal.name().into(),
+            author: call.principal.recorded_name(call.view).into(),
             erased_ms: call.now_ms,
             deleted,
             end: None,

@@ -19,6 +19,7 @@ use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::plan::{author, check_approver};
 use meridian_configuration::secret::rows;
+use meridian_core::actor;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{Range, RevisionBounds};
 use meridian_core::level;
@@ -238,7 +239,12 @@ impl FeatureWrite for ShredTenant {
         let erasure = Erasure {
             number: record::next_number(view)?,
             what: Erased::Tenant,
-            author: format!("{}, confirmed by {}", scheduled.author, confirmed.author).into(),
+            author: format!(
+                "{}, confirmed by {}",
+                actor::name(&scheduled.author),
+                actor::name(&confirmed.author)
+            )
+            .into(),
             erased_ms: call.now_ms,
             deleted,
             end: None,

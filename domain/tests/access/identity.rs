@@ -30,7 +30,14 @@ const ELSEWHERE: Address = Address::v4([10, 2, 2, 3]);
 const NEAR: Network = Network { address: Address::v4([10, 1, 0, 0]), bits: 96 + 16 };
 
 fn identity(kind: IdentityKind, name: &str, auth_method: AuthMethod) -> Identity {
-    Identity { tenant: TenantId::DEFAULT, kind, name: name.into(), auth_method, groups: vec![] }
+    Identity {
+        tenant: TenantId::DEFAULT,
+        kind,
+        name: name.into(),
+        auth_method,
+        groups: vec![],
+        display_name: "".into(),
+    }
 }
 
 fn at(now_ms: u64, source: Address) -> AccessContext {

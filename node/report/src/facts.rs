@@ -79,7 +79,7 @@ pub(crate) fn incident(timeline: &Timeline) -> Value {
         "status": incident.status().name(),
         "environment": incident.environment.as_ref().map(ToString::to_string),
         "started": time(incident.started_ms),
-        "opened_by": incident.opened_by,
+        "opened_by": meridian_domain::actor::credential(&incident.opened_by),
         "postmortem": targets.postmortem,
         "measures": measures,
         "roles": roles.collect::<Vec<_>>(),

@@ -16,6 +16,7 @@ use std::net::Ipv6Addr;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use meridian_domain::access::verb::Verb;
+use meridian_domain::actor::Actor;
 use meridian_domain::audit::record::{AuditAction, Outcome, Record, Row};
 use meridian_domain::audit::tree::leaf_hash;
 use meridian_domain::hex::hex;
@@ -213,7 +214,7 @@ pub fn message(record: &Record) -> String {
         Outcome::Denied { code } => format!("was denied ({code})"),
         Outcome::Refused { code } => format!("was refused ({code})"),
     };
-    let mut text = format!("{} {what} {}", record.actor, record.deed.name());
+    let mut text = format!("{} {what} {}", Actor::parse(&record.actor).name(), record.deed.name());
     if !record.object.is_empty() {
         let is_operation = matches!(record.deed, AuditAction::Txn | AuditAction::Access);
         let separator = if is_operation { ":" } else { " of" };
@@ -237,7 +238,9 @@ fn actor(record: &Record) -> Value {
     json!({"user": user(&record.actor)})
 }
 
-fn user(actor: &str) -> Value {
+fn user(recorded: &str) -> Value {
+    let recorded = Actor::parse(recorded);
+    let actor = &*recorded.credential;
     let (kind, name) = actor.split_once(':').unwrap_or(("", actor));
     // 1: user, 3: system, 99: other.
     let type_id = match kind {
@@ -245,7 +248,12 @@ fn user(actor: &str) -> Value {
         _ if actor == "system" => 3,
         _ => 99,
     };
-    json!({"name": name, "uid": actor, "type": kind, "type_id": type_id})
+    let mut user = json!({"name": name, "uid": actor, "type": kind, "type_id": type_id});
+    let full_name = recorded.name();
+    if let Some(user) = user.as_object_mut().filter(|_| full_name != actor) {
+        user.insert("full_name".into(), full_name.into());
+    }
+    user
 }
 
 fn source(record: &Record) -> Value {

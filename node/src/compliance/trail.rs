@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use meridian_domain::access::document::Location;
+use meridian_domain::access::principal::Subject;
 use meridian_domain::access::verb::Verb;
+use meridian_domain::actor::Actor;
 use meridian_domain::audit::record::{AuditAction, Outcome, Record};
 use meridian_domain::compliance::Day;
 use meridian_domain::compliance::facts::{Activity, Trail};
-use meridian_domain::key::Space;
 use meridian_proto::record::audit::decode;
 use meridian_storage::audit;
 use meridian_storage::fault::Fault;
@@ -65,11 +67,12 @@ pub(super) fn read(trail: &audit::Trail, size: u64, today: Day) -> Result<Trail,
             if *number == first {
                 found.since = Day::of(record.stamp.unix_ms);
             }
-            add(&mut found, *number, &record);
+            let actor = Actor::parse(&record.actor);
+            add(&mut found, *number, &record, &actor);
             if let Some(address) = record.origin.address
-                && (addresses.len() < CALLERS_MAX || addresses.contains_key(&record.actor))
+                && (addresses.len() < CALLERS_MAX || addresses.contains_key(&actor.credential))
             {
-                let known = addresses.entry(record.actor.clone()).or_default();
+                let known = addresses.entry(actor.credential.clone()).or_default();
                 if known.len() < ADDRESSES_MAX {
                     known.insert(address.0);
                 }
@@ -88,15 +91,15 @@ fn note(records: &mut Vec<u64>, number: u64) {
     }
 }
 
-fn add(found: &mut Trail, number: u64, record: &Record) {
+fn add(found: &mut Trail, number: u64, record: &Record, actor: &Actor) {
     *found.kinds.entry(record.deed.name()).or_default() += 1;
     let has_origin = record.origin.member != 0 || record.log_id.is_some();
     if record.actor.is_empty() || !has_origin || record.stamp.unix_ms == 0 {
         note(&mut found.incomplete, number);
     }
     let day = Day::of(record.stamp.unix_ms);
-    if found.activity.len() < CALLERS_MAX || found.activity.contains_key(&record.actor) {
-        let activity = found.activity.entry(record.actor.clone()).or_default();
+    if found.activity.len() < CALLERS_MAX || found.activity.contains_key(&actor.credential) {
+        let activity = found.activity.entry(actor.credential.clone()).or_default();
         *activity = Activity { last: activity.last.max(day), addresses: 0 };
     }
     if record.outcome != Outcome::Done || &*record.actor == "system" {
@@ -106,20 +109,21 @@ fn add(found: &mut Trail, number: u64, record: &Record) {
         let method = record.origin.proof.map_or("none", |method| method.name());
         *found.administration.entry(method).or_default() += 1;
     }
-    if is_own_grant(record) {
+    if is_own_grant(record, actor) {
         note(&mut found.own_grants, number);
     }
 }
 
-/// Whether a caller has changed the own roles. A new password needs no grant.
-fn is_own_grant(record: &Record) -> bool {
+/// Whether a caller has changed their own roles, or the grants in them. A new password needs no grant.
+fn is_own_grant(record: &Record, actor: &Actor) -> bool {
     if record.deed != AuditAction::Access || record.origin.grant.is_empty() {
         return false;
     }
-    let Some((kind, name)) = record.actor.split_once(':') else { return false };
-    let own = match kind {
-        "user" => format!("user/{name}"),
-        kind => format!("bind/{kind}/{name}"),
-    };
-    record.rows.iter().any(|row| row.space == Space::ACCESS && row.key == own)
+    let named =
+        [&actor.credential, &actor.person].into_iter().filter_map(|one| Subject::parse(one));
+    let groups = actor.groups.iter().flatten().cloned().map(Subject::Group);
+    named.chain(groups).any(|subject| {
+        let own = Location::of(&subject);
+        record.rows.iter().any(|row| row.space == own.space && row.key == own.key)
+    })
 }

@@ -20,7 +20,7 @@ pub(super) async fn broken_protections(
         Some(waiting) => (waiting.author.clone(), waiting.approvals.as_slice()),
         None => {
             let principal = pipeline.authn.principal(&view, &ctx.requester)?;
-            (principal.name().into(), [].as_slice())
+            (principal.recorded_name(&view).into(), [].as_slice())
         }
     };
     let by = (&*writer, approvals);

@@ -1,5 +1,6 @@
 //! Conversions between `meridian.v1.AlertService` and the domain.
 
+use meridian_domain::actor;
 use meridian_domain::alert::alert::Source;
 use meridian_domain::alert::request::{
     AlertDetails, AlertList, ListedAlert, ListedSilence, OnCallShift,
@@ -37,7 +38,7 @@ pub fn alert(listed: &ListedAlert) -> v1::Alert {
         active_unix_ms: alert.active_ms,
         fired_unix_ms: alert.fired_ms().unwrap_or(0),
         resolved_unix_ms: alert.resolved_ms().unwrap_or(0),
-        acknowledged_by: acknowledgement.map_or_else(String::new, |given| given.by.to_string()),
+        acknowledged_by: actor::credential(acknowledgement.map_or("", |given| &given.by)),
         acknowledged_unix_ms: acknowledgement.map_or(0, |given| given.at_ms),
         remind_unix_ms: acknowledgement.and_then(|given| given.until_ms).unwrap_or(0),
         silence: listed.silence.map(|id| id.to_string()).unwrap_or_default(),
@@ -103,7 +104,7 @@ pub fn silence(listed: &ListedSilence) -> v1::Silence {
         matchers: matchers.map(|matcher| matcher.as_str().into()).collect(),
         starts_unix_ms: silence.starts_ms,
         ends_unix_ms: silence.ends_ms,
-        created_by: silence.by.to_string(),
+        created_by: actor::credential(&silence.by),
         comment: silence.comment.to_string(),
         alerts: listed.alerts as u32,
     }

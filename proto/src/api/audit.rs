@@ -5,6 +5,7 @@ use std::net::Ipv6Addr;
 use bytes::Bytes;
 use meridian_domain::access::grant::{Address, AuthMethod};
 use meridian_domain::access::verb::Verb;
+use meridian_domain::actor;
 use meridian_domain::audit::record::{Outcome as RecordedOutcome, Record, Row};
 use meridian_domain::audit::search::{ActionOrVerb, Filter, OutcomeKind as Outcome};
 use meridian_domain::audit::tree::Hash;
@@ -107,7 +108,8 @@ pub fn readable(index: u64, record: &Record) -> v1::ReadableAuditRecord {
         index,
         unix_ms: record.stamp.unix_ms,
         time: timestamp::format_utc(record.stamp.unix_ms),
-        actor: record.actor.to_string(),
+        actor: actor::credential(&record.actor),
+        actor_name: actor::name(&record.actor),
         action: record.deed.name().into(),
         verb: record.verb.map(Verb::name).unwrap_or_default().into(),
         object: record.object.to_string(),

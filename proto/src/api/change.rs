@@ -1,6 +1,7 @@
 //! Conversions between `meridian.v1.ChangeService` and the domain: changes of configuration.
 
 use bytes::Bytes;
+use meridian_domain::actor;
 use meridian_domain::change::blast::Effect;
 use meridian_domain::change::diff::{self, Difference};
 use meridian_domain::change::history::{ChangedRow, HistoryEntry};
@@ -378,12 +379,17 @@ pub fn violation(violation: &Violation) -> v1::ChangeViolation {
 }
 
 fn approval(approval: &Approval) -> v1::ChangeApproval {
-    v1::ChangeApproval { who: approval.approver.to_string(), unix_ms: approval.at_ms }
+    v1::ChangeApproval {
+        who: actor::credential(&approval.approver),
+        who_name: actor::name(&approval.approver),
+        unix_ms: approval.at_ms,
+    }
 }
 
 fn remark(remark: &Remark) -> v1::ChangeRemark {
     v1::ChangeRemark {
-        who: remark.author.to_string(),
+        who: actor::credential(&remark.author),
+        who_name: actor::name(&remark.author),
         unix_ms: remark.at_ms,
         text: remark.text.to_string(),
         declined: remark.verdict != Verdict::Comment,
@@ -427,7 +433,8 @@ pub fn write_plan(planned: &ChangePreview) -> Result<v1::PlanChangeResponse, Con
         needs,
         moved: planned.conflicts.clone(),
         problems: planned.problems.clone(),
-        author: waiting.map(|waiting| waiting.author.to_string()).unwrap_or_default(),
+        author: actor::credential(waiting.map_or("", |waiting| &waiting.author)),
+        author_name: actor::name(waiting.map_or("", |waiting| &waiting.author)),
         approvals: approvals.iter().map(approval).collect(),
         remarks: waiting.into_iter().flat_map(|waiting| &waiting.remarks).map(remark).collect(),
         reason: planned.set.reason.to_string(),
@@ -443,7 +450,8 @@ pub fn write_plan(planned: &ChangePreview) -> Result<v1::PlanChangeResponse, Con
 pub fn write_waiting_change(waiting: &WaitingChange) -> v1::WaitingChange {
     v1::WaitingChange {
         id: waiting.set.id.to_string(),
-        author: waiting.author.to_string(),
+        author: actor::credential(&waiting.author),
+        author_name: actor::name(&waiting.author),
         unix_ms: waiting.at_ms,
         reason: waiting.set.reason.to_string(),
         ticket: waiting.set.ticket.to_string(),
@@ -468,8 +476,10 @@ pub fn write_done_change(
         record.items.iter().map(|row| item(row, values)).collect();
     let mut done = v1::DoneChange {
         id: past.change.to_string(),
-        author: record.author.to_string(),
-        applied_by: record.applied_by.to_string(),
+        author: actor::credential(&record.author),
+        author_name: actor::name(&record.author),
+        applied_by: actor::credential(&record.applied_by),
+        applied_by_name: actor::name(&record.applied_by),
         unix_ms: past.at_ms,
         revision: past.revision,
         reason: record.reason.to_string(),

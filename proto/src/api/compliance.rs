@@ -1,5 +1,6 @@
 //! Conversions between `meridian.v1.ComplianceService` and the domain.
 
+use meridian_domain::actor;
 use meridian_domain::compliance::check::LISTED_MAX;
 use meridian_domain::compliance::control::{CATALOGUE, Control};
 use meridian_domain::compliance::day::Day;
@@ -90,7 +91,8 @@ fn attestation(
         owner: attestation.owner.to_string(),
         statement: attestation.statement.to_string(),
         expires: attestation.expires.to_string(),
-        author: attestation.author.to_string(),
+        author: actor::credential(&attestation.author),
+        author_name: actor::name(&attestation.author),
         recorded_unix_ms: attestation.recorded_ms,
     }
 }
@@ -102,7 +104,8 @@ fn exception(control: u8, environment: &str, exception: &Exception) -> v1::Contr
         owner: exception.owner.to_string(),
         reason: exception.reason.to_string(),
         expires: exception.expires.to_string(),
-        author: exception.author.to_string(),
+        author: actor::credential(&exception.author),
+        author_name: actor::name(&exception.author),
         recorded_unix_ms: exception.recorded_ms,
     }
 }

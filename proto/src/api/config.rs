@@ -1,5 +1,6 @@
 //! Conversions between `meridian.v1.ConfigService` and the domain: reading configuration.
 
+use meridian_domain::actor;
 use meridian_domain::config::explain::{LayerValue, Leaf};
 use meridian_domain::config::format::json;
 use meridian_domain::config::layer::{Labels, Target};
@@ -102,7 +103,7 @@ pub fn body(value: &Value, name: &str) -> Result<bytes::Bytes, ConfigRejection> 
 pub fn stamp(stamp: &WriteStamp) -> v1::ConfigStamp {
     v1::ConfigStamp {
         revision: stamp.revision,
-        who: stamp.author.to_string(),
+        who: actor::credential(&stamp.author),
         unix_ms: stamp.at_ms,
         change: stamp.change.to_string(),
     }

@@ -1,5 +1,6 @@
 //! Conversions between `meridian.v1.DriftService` and the domain.
 
+use meridian_domain::actor;
 use meridian_domain::config::layer::Layer;
 use meridian_domain::config::name::{Application, Document, Environment};
 use meridian_domain::config::query::Disclosure;
@@ -56,7 +57,7 @@ fn setting(found: &SettingDrift) -> v1::DriftSetting {
 fn layer((layer, stamp): &(Layer, WriteStamp)) -> v1::DriftLayer {
     v1::DriftLayer {
         layer: Some(write_layer(layer)),
-        who: stamp.author.to_string(),
+        who: actor::credential(&stamp.author),
         revision: stamp.revision,
         unix_ms: stamp.at_ms,
         change: stamp.change.to_string(),

@@ -1,5 +1,6 @@
 //! Conversions between `meridian.v1.ForecastService` and the domain.
 
+use meridian_domain::actor;
 use meridian_domain::forecast::capacity::{Outlook, wanted};
 use meridian_domain::forecast::history::DAY;
 use meridian_domain::forecast::request::KnownForecast;
@@ -14,7 +15,8 @@ fn grant(grant: &Grant, application: &str) -> v1::ForecastGrant {
         min: grant.min,
         max: grant.max,
         propose: grant.proposes,
-        author: grant.author.to_string(),
+        author: actor::credential(&grant.author),
+        author_name: actor::name(&grant.author),
         granted_unix_ms: grant.granted_ms,
     }
 }

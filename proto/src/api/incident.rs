@@ -1,5 +1,6 @@
 //! Conversions between `meridian.v1.IncidentService` and the domain.
 
+use meridian_domain::actor;
 use meridian_domain::config::name::Environment;
 use meridian_domain::incident::halt::{Halt, Halts, PastHalt, Scope};
 use meridian_domain::incident::request::{IncidentChanges, StoredIncident};
@@ -19,7 +20,7 @@ pub fn scope(cluster: bool) -> Scope {
 /// Converts a halt to its message.
 pub fn halt(halt: &Halt) -> v1::Halt {
     v1::Halt {
-        author: halt.author.to_string(),
+        author: actor::credential(&halt.author),
         reason: halt.reason.to_string(),
         since_unix_ms: halt.since_ms,
     }
@@ -30,7 +31,7 @@ fn past_halt(past: &PastHalt) -> v1::PastHalt {
         halt: Some(halt(&past.halt)),
         cluster: past.scope == Scope::Cluster,
         until_unix_ms: past.until_ms,
-        resumed_by: past.resumed_by.to_string(),
+        resumed_by: actor::credential(&past.resumed_by),
         resume_reason: past.resume_reason.to_string(),
     }
 }
@@ -39,7 +40,7 @@ fn past_halt(past: &PastHalt) -> v1::PastHalt {
 pub fn halts(halts: &Halts) -> v1::GetHaltsResponse {
     let missed = halts.missed.iter().map(|change| v1::MissedChange {
         id: change.id.to_string(),
-        author: change.author.to_string(),
+        author: actor::credential(&change.author),
         due_unix_ms: change.due_ms,
     });
     v1::GetHaltsResponse {
@@ -69,7 +70,7 @@ pub fn incident(stored: &StoredIncident) -> v1::Incident {
         severity: incident.severity.number(),
         status: incident.status().name().into(),
         environment: incident.environment.as_ref().map(ToString::to_string).unwrap_or_default(),
-        opened_by: incident.opened_by.to_string(),
+        opened_by: actor::credential(&incident.opened_by),
         started_unix_ms: incident.started_ms,
         opened_unix_ms: incident.opened_ms,
         acknowledged_unix_ms: incident.acknowledged_ms.unwrap_or_default(),
@@ -87,7 +88,7 @@ pub fn incident(stored: &StoredIncident) -> v1::Incident {
 pub fn log(stored: &StoredIncident) -> Vec<v1::IncidentEntry> {
     let entries = stored.log.iter().map(|entry| v1::IncidentEntry {
         unix_ms: entry.at_ms,
-        author: entry.author.to_string(),
+        author: actor::credential(&entry.author),
         kind: entry.kind.name().into(),
         text: entry.text.to_string(),
     });

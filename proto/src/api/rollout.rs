@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use meridian_domain::actor;
 use meridian_domain::config::layer::Labels;
 use meridian_domain::config::name::{LabelName, LabelValue, Region};
 use meridian_domain::config::rejection::ConfigRejection;
@@ -186,7 +187,7 @@ fn write_transition(transition: &Transition) -> v1::RolloutTransition {
     let (status, reason) = write_status(&transition.status);
     v1::RolloutTransition {
         unix_ms: transition.at_ms,
-        who: transition.by.to_string(),
+        who: actor::credential(&transition.by),
         step: write_stage(transition.stage),
         status,
         reason,
@@ -219,7 +220,8 @@ pub fn rollout(stored: &StoredRollout) -> v1::Rollout {
         waits_for: rollout.waits_for.to_string(),
         plan: Some(write_plan(&rollout.plan)),
         documents: documents.collect(),
-        started_by: stored.started_by.to_string(),
+        started_by: actor::credential(&stored.started_by),
+        started_by_name: actor::name(&stored.started_by),
         started_unix_ms: stored.started_ms,
         ended_unix_ms: stored.ended_ms,
         transitions: stored.transitions.iter().map(write_transition).collect(),

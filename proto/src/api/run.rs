@@ -1,5 +1,6 @@
 //! Conversions between `meridian.v1.RunService` and the domain.
 
+use meridian_domain::actor;
 use meridian_domain::incident::run::request::{Confirmation, StoredRun};
 use meridian_domain::incident::run::runbook::Procedure;
 use meridian_domain::incident::run::{Kind, Step, Work};
@@ -42,11 +43,11 @@ fn step(step: &Step, change: String) -> v1::RunStep {
         kind: kind.into(),
         command,
         approvals: step.approvals,
-        approved_by: state.approved_by.iter().map(ToString::to_string).collect(),
+        approved_by: state.approved_by.iter().map(|text| approver(text)).collect(),
         state: state.phase.name().into(),
         began_unix_ms: state.began_ms,
         ended_unix_ms: state.ended_ms,
-        confirmed_by: state.confirmed_by.to_string(),
+        confirmed_by: actor::credential(&state.confirmed_by),
         note: state.note.to_string(),
         change,
     }
@@ -73,7 +74,8 @@ pub fn run(stored: &StoredRun) -> v1::Run {
         kind: run.kind.name().into(),
         document: run.source.to_string(),
         name: run.name.to_string(),
-        author: run.author.to_string(),
+        author: actor::credential(&run.author),
+        author_name: actor::name(&run.author),
         incident: run.incident.unwrap_or_default(),
         state: run.outcome().into(),
         stopped: run.stopped.to_string(),
@@ -81,4 +83,11 @@ pub fn run(stored: &StoredRun) -> v1::Run {
         ended_unix_ms: run.ended_ms,
         steps: steps.collect(),
     }
+}
+
+/// The person who has approved a step. Users and programs have no prefix.
+fn approver(text: &str) -> String {
+    let person = actor::Actor::parse(text).person;
+    let short = person.strip_prefix("user:").or_else(|| person.strip_prefix("program:"));
+    short.unwrap_or(&person).to_owned()
 }

@@ -1,5 +1,6 @@
 //! Conversions between `meridian.v1.SecretService` and the domain.
 
+use meridian_domain::actor;
 use meridian_domain::secret::read::ListedSecret;
 use meridian_domain::secret::write::{DELETED_MS, SealedWith, SecretOperation};
 use meridian_domain::secret::{Label, SecretRejection, Selector, Version, Versions};
@@ -34,7 +35,7 @@ pub fn secret(secret: &ListedSecret) -> v1::Secret {
     v1::Secret {
         name: secret.name.to_string(),
         versions: all.map(|version| write_version(versions, version)).collect(),
-        changed_by: secret.stamp.author.to_string(),
+        changed_by: actor::credential(&secret.stamp.author),
         changed_unix_ms: secret.stamp.at_ms,
         revision: secret.revision,
     }

@@ -1,5 +1,6 @@
 //! Conversions between `meridian.v1.SubjectService` and the domain.
 
+use meridian_domain::actor;
 use meridian_domain::subject::ScheduledShred;
 
 use super::v1;
@@ -8,10 +9,10 @@ use super::v1;
 pub fn shred(scheduled: &ScheduledShred) -> v1::Shred {
     let confirmed = scheduled.confirmed.as_ref();
     v1::Shred {
-        author: scheduled.author.to_string(),
+        author: actor::credential(&scheduled.author),
         requested_unix_ms: scheduled.requested_ms,
         wait_seconds: scheduled.wait_ms / 1_000,
-        confirmed_by: confirmed.map_or_else(String::new, |by| by.author.to_string()),
+        confirmed_by: actor::credential(confirmed.map_or("", |by| &by.author)),
         due_unix_ms: scheduled.due_ms().unwrap_or_default(),
     }
 }

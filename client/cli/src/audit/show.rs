@@ -6,6 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use meridian_client::audit::Entry;
 use meridian_domain::access::grant::AuthMethod;
 use meridian_domain::access::verb::Verb;
+use meridian_domain::actor;
 use meridian_domain::audit::record::{Outcome, Record};
 use meridian_domain::audit::search::OutcomeKind;
 use meridian_domain::audit::tree::leaf_hash;
@@ -26,7 +27,7 @@ pub(super) fn row(out: &Out, entry: &Entry) -> Vec<String> {
     vec![
         entry.index.to_string(),
         time(record.stamp.unix_ms),
-        record.actor.to_string(),
+        actor::name(&record.actor),
         action(record),
         outcome(record),
         record.revision.to_string(),
@@ -130,7 +131,8 @@ pub(super) fn to_json(out: &Out, entry: &Entry) -> Value {
         "tenant": record.tenant.0,
         "time": time(record.stamp.unix_ms),
         "unix_ms": record.stamp.unix_ms,
-        "actor": &*record.actor,
+        "actor": actor::credential(&record.actor),
+        "actor_name": actor::name(&record.actor),
         "action": record.deed.name(),
         // The name in earlier versions.
         "deed": record.deed.name(),

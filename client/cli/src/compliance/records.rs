@@ -208,6 +208,7 @@ fn attestation_json(one: &api::ControlAttestation) -> Value {
         "statement": one.statement,
         "expires": one.expires,
         "author": one.author,
+        "author_name": one.author_name,
         "recorded": time(one.recorded_unix_ms),
     })
 }
@@ -220,6 +221,7 @@ fn exception_json(one: &api::ControlException) -> Value {
         "reason": one.reason,
         "expires": one.expires,
         "author": one.author,
+        "author_name": one.author_name,
         "recorded": time(one.recorded_unix_ms),
     })
 }

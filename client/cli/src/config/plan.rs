@@ -7,6 +7,7 @@ use super::show::{difference_json, differences, items_json, time};
 use super::{effect, excerpt, on_call};
 use crate::failure::Failure;
 use crate::out::{Out, OutputFormat, plain};
+use crate::person;
 
 /// Prints the effect of a change.
 pub(crate) fn plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Failure> {
@@ -73,18 +74,23 @@ fn rest_of_plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Fai
     }
     for remark in &plan.remarks {
         let verb = if remark.declined { "declined it" } else { "commented" };
-        out.line(plain(&format!("{} {verb}: {}", remark.who, remark.text)))?;
+        out.line(plain(&format!(
+            "{} {verb}: {}",
+            person::shown(&remark.who_name, &remark.who),
+            remark.text
+        )))?;
     }
     // An edit that nobody proposed cannot be approved, so its name and hash would mislead.
     if plan.author.is_empty() {
         return Ok(());
     }
-    let approvers: Vec<_> = plan.approvals.iter().map(|approval| approval.who.clone()).collect();
+    let approvers: Vec<_> =
+        plan.approvals.iter().map(|one| person::shown(&one.who_name, &one.who)).collect();
     let approved = match approvers.len() {
         0 => "not approved yet".into(),
         _ => format!("approved by {}", approvers.join(", ")),
     };
-    out.line(plain(&format!("proposed by {}, {approved}", plan.author)))?;
+    out.line(plain(&format!("proposed by {}, {approved}", person::shown(&plan.author_name, &plan.author))))?;
     Ok(out.line(format!("change {} hash {}", plan.id, reviewed_hash(plan)))?)
 }
 
@@ -356,6 +362,7 @@ pub(crate) fn plan_json(plan: &api::PlanChangeResponse) -> Value {
         "problems": plan.problems,
         "remarks": remarks_json(&plan.remarks),
         "author": plan.author,
+        "author_name": plan.author_name,
         "approvals": plan.approvals.iter().map(|one| &one.who).collect::<Vec<_>>(),
         "reason": plan.reason,
         "ticket": plan.ticket,

@@ -11,6 +11,7 @@ use super::replacement::{self, Replacement};
 use super::source::Sources;
 use crate::failure::Failure;
 use crate::out::{Out, OutputFormat, plain};
+use crate::person;
 use crate::time::rfc3339_ms;
 
 /// A time in RFC 3339; empty for 0.
@@ -196,7 +197,10 @@ pub(crate) fn changes_json(all: &[api::DoneChange]) -> Vec<Value> {
             "revision": change.revision,
             "at": time(change.unix_ms),
             "author": change.author,
+            "author_name": change.author_name,
             "applied_by": change.applied_by,
+            "applied_by_name": change.applied_by_name,
+            "approval_names": change.approvals.iter().map(|approval| &approval.who_name).collect::<Vec<_>>(),
             "reason": change.reason,
             "ticket": change.ticket,
             "approvals": change.approvals.iter().map(|approval| &approval.who).collect::<Vec<_>>(),
@@ -242,7 +246,7 @@ pub(crate) fn show_changes(out: &mut Out, all: &[api::DoneChange]) -> Result<(),
                     change.revision.to_string(),
                     change.id.clone(),
                     time(change.unix_ms),
-                    change.author.clone(),
+                    person::shown(&change.author_name, &change.author),
                     edits_cell(&change.items, lines_max),
                     reason,
                 ]

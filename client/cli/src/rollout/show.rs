@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use crate::config::time;
 use crate::failure::Failure;
 use crate::out::{Out, OutputFormat};
+use crate::person;
 
 /// Polling interval of `show --watch`.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -136,6 +137,7 @@ fn object(rollout: &Rollout) -> Value {
         "since": time(rollout.since_unix_ms),
         "waits_for": rollout.waits_for,
         "started_by": rollout.started_by,
+        "started_by_name": rollout.started_by_name,
         "started": time(rollout.started_unix_ms),
         "ended": (rollout.ended_unix_ms != 0).then(|| time(rollout.ended_unix_ms)),
         "instances": counts,
@@ -165,7 +167,7 @@ pub(super) fn list(out: &mut Out, rollouts: &[Rollout]) -> Result<(), Failure> {
                     status(rollout),
                     step(rollout),
                     time(rollout.since_unix_ms),
-                    rollout.started_by.clone(),
+                    person::shown(&rollout.started_by_name, &rollout.started_by),
                 ]
             });
             let header = ["CHANGE", "STATUS", "INSTANCES", "SINCE", "STARTED BY"];
@@ -196,7 +198,7 @@ pub(super) fn one(out: &mut Out, rollout: &Rollout) -> Result<(), Failure> {
         ("instances", instances(rollout).unwrap_or_default()),
         ("waits for", rollout.waits_for.clone()),
         ("documents", documents.join(", ")),
-        ("started by", rollout.started_by.clone()),
+        ("started by", person::shown(&rollout.started_by_name, &rollout.started_by)),
     ];
     if let Some(counts) = &rollout.instances {
         lines.push(("crashed", counts.crashed.join(", ")));

@@ -110,6 +110,7 @@ impl Search<'_> {
             name: subject.name().into(),
             auth_method: method,
             groups: vec![],
+            display_name: "".into(),
         };
         let held = match compile_assignments(self.view, &identity, &roles, &self.question.at) {
             Ok(rights) => {

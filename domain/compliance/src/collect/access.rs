@@ -84,7 +84,14 @@ fn identity(tenant: TenantId, subject: &Subject) -> Identity {
         Subject::Jwt(_) | Subject::Group(_) => (IdentityKind::Jwt, AuthMethod::Jwt),
         Subject::Token(_) => (IdentityKind::Token, AuthMethod::Token),
     };
-    Identity { tenant, kind, name: subject.name().into(), auth_method, groups: vec![] }
+    Identity {
+        tenant,
+        kind,
+        name: subject.name().into(),
+        auth_method,
+        groups: vec![],
+        display_name: "".into(),
+    }
 }
 
 /// Identifies roles, the policy, trusted issuers and protections. Users change daily and do not count.

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use meridian_access::decide::is_allowed;
+use meridian_access::person;
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::{Call, Read, Required};
 use meridian_core::limits;
@@ -364,7 +365,7 @@ fn preview(
 
 /// Whether another person than the caller is the author of a change, also if they used a token.
 fn is_by_another(view: &dyn View, author: &str, caller: &Caller) -> Result<bool, Rejection> {
-    Ok(plan::person(view, author)? != plan::person(view, caller.rights.actor())?)
+    Ok(person::recorded(view, author)?.shared_person(caller.rights.person()).is_none())
 }
 
 /// What a search of the history finds, in lower case: names, people and reasons, but no values.

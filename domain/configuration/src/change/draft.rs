@@ -256,7 +256,8 @@ pub(super) fn conflict(
         what,
         expected,
         found: held.map_or(0, |held| held.revision),
-        who: stamp.map_or_else(|| "somebody".into(), |stamp| stamp.author.to_string()),
+        who: stamp
+            .map_or_else(|| "somebody".into(), |stamp| meridian_core::actor::name(&stamp.author)),
     }
 }
 

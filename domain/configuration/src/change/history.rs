@@ -12,6 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use meridian_core::actor::Actor;
 use meridian_core::codec::{Encoding, Reader, Writer};
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;
@@ -227,7 +228,7 @@ impl LaterEdits {
         let mut edits = self.of_path(layer, path).peekable();
         edits.peek().is_some()
             && edits.all(|edit| {
-                edit.author == waiting.author
+                Actor::parse(&edit.author).person == Actor::parse(&waiting.author).person
                     && (1..waiting.set.not_before_ms).contains(&edit.not_before_ms)
             })
     }
@@ -258,7 +259,7 @@ impl LaterEdits {
             },
             expected,
             found: latest.map_or(expected, |edit| edit.revision),
-            who: latest.map_or_else(|| "somebody".into(), |edit| edit.author.to_string()),
+            who: latest.map_or_else(|| "somebody".into(), |edit| Actor::parse(&edit.author).name()),
         }
     }
 }

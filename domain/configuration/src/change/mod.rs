@@ -32,6 +32,7 @@
 //! | [`guard`] | whether a write may take effect; exceptions |
 //! | [`permissions`] | the permissions that changes require |
 //! | [`outside`] | those for documents that lead to requests to outside services |
+//! | [`persons`] | authors, and who counts as somebody else |
 //! | [`standing`] | whether authors and approvers still have their permissions |
 //! | [`history`], `record` | records of applied changes |
 //! | [`clean`] | removing secrets from these records |
@@ -64,6 +65,7 @@ pub mod notes;
 pub mod outside;
 mod parent_secrets;
 pub mod permissions;
+pub mod persons;
 pub mod plan;
 pub mod problems;
 pub mod protection;

@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::name::AuthorName;
 use meridian_access::authorize::authorize;
-use meridian_access::document;
-use meridian_access::duties::may_approve;
 use meridian_access::permissions::keys;
 use meridian_access::principal::Principal;
 use meridian_access::reach::Exception;
@@ -23,11 +20,12 @@ use crate::change::blast::{Blast, Effect, MaySee, ViolationSource, blast, blast_
 use crate::change::guard::approvals::{self, Tally};
 use crate::change::guard::{self, Claim, uses};
 use crate::change::history::{self, ChangedRow, Record};
+use crate::change::persons::{check_author, check_rebase, own_approval};
 use crate::change::protection::{self, Restrictions};
 use crate::change::reapply::SamePath;
 use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
-use crate::change::standing::{self, Lapse};
+use crate::change::standing;
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, credentials, draft, inherited, revert,
     review, secret, waiting,
@@ -40,6 +38,8 @@ use crate::rejection::ConfigRejection;
 use crate::row::{Row, RowState, WriteStamp};
 use crate::segment;
 use crate::validation::raw_keys;
+
+pub use crate::change::persons::{author, check_approver};
 
 /// The result of a dry run.
 #[derive(Debug)]
@@ -88,17 +88,6 @@ impl DryRun {
     }
 }
 
-/// The author of a write: the authenticated caller or, while authentication is disabled, `as:` and the claimed name.
-pub fn author(call: Call<'_>) -> Result<Box<str>, Rejection> {
-    Ok(match call.principal {
-        // Validated like other names, because it is stored in the history.
-        Principal::Anonymous if !call.claimed_name.is_empty() => {
-            format!("as:{}", AuthorName::new(call.claimed_name)?.as_str()).into()
-        }
-        known => known.name().into(),
-    })
-}
-
 /// Plans a write of configuration that is already authorized.
 pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
     let Call { view, principal, now_ms, .. } = call;
@@ -123,8 +112,8 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
         }
         ChangeOperation::Rebase { change } => {
             check_no_rollout(&reader, change)?;
-            let waiting = read_waiting(&reader, change)?;
-            check_author(&waiting, &caller)?;
+            let (held, waiting) = read_waiting_row(&reader, change)?;
+            check_rebase(view, &held, &waiting, &caller)?;
             let set = waiting::rebased(&reader, &waiting)?;
             propose(&reader, (&*caller, now_ms), &set, true, &may_see)
         }
@@ -238,24 +227,6 @@ pub fn commit_for(
         may_see: &|_| false,
     };
     Ok(commit(&RowReader::of(view), set, &by, None)?.txn)
-}
-
-/// Checks that a caller may approve what somebody else has requested. Returns the person behind the caller, who counts only
-/// once.
-pub fn check_approver(
-    view: &dyn View,
-    principal: &Principal,
-    author: &str,
-    caller: &str,
-) -> Result<Box<str>, Rejection> {
-    if caller == Principal::Anonymous.name() || *principal == Principal::System {
-        return Err(ConfigRejection::AnonymousApproval.into());
-    }
-    let (requester, approver) = (person(view, author)?, person(view, caller)?);
-    if !may_approve(author, &requester, caller) || requester == approver {
-        return Err(ConfigRejection::OwnApproval.into());
-    }
-    Ok(approver)
 }
 
 /// Computes the effects of a change. Violations, missing approvals and freeze windows are part of the result and not
@@ -447,32 +418,6 @@ pub(crate) fn read_waiting_row(
     Ok((held, waiting))
 }
 
-fn check_author(waiting: &WaitingChange, caller: &str) -> Result<(), ConfigRejection> {
-    if *waiting.author == *caller {
-        return Ok(());
-    }
-    Err(ConfigRejection::ChangeState {
-        id: waiting.set.id.to_string(),
-        state: "by another author: only the author can propose it again",
-    })
-}
-
-/// A new user cannot continue a change of a deleted one of the same name.
-fn check_same_author(
-    view: &dyn View,
-    held: &DecodedRow,
-    waiting: &WaitingChange,
-) -> Result<(), Rejection> {
-    match standing::of_proposer(view, held, waiting)? {
-        Some(Lapse::Replaced) => Err(ConfigRejection::ChangeState {
-            id: waiting.set.id.to_string(),
-            state: "by a deleted user of the same name: withdraw it, and create a new one",
-        }
-        .into()),
-        _ => Ok(()),
-    }
-}
-
 /// Plans a proposal. Violations reject it; missing approvals and freeze windows do not. `is_rebased`: the change was waiting
 /// already.
 fn propose(
@@ -489,8 +434,7 @@ fn propose(
     let key = Key::Waiting(set.id.clone());
     let mut remarks = vec![];
     if let Ok((held, previous)) = read_waiting_row(reader, &set.id) {
-        check_author(&previous, caller)?;
-        check_same_author(reader.view(), &held, &previous)?;
+        check_author(reader.view(), &held, &previous, caller)?;
         remarks = review::of_earlier_proposal(previous.remarks);
     }
     if history::find(reader, &set.id).is_ok() {
@@ -529,16 +473,6 @@ fn propose(
     Ok(txn)
 }
 
-/// The person behind the name of an actor: for a token, its holder.
-pub fn person(view: &dyn View, actor: &str) -> Result<Box<str>, Rejection> {
-    let token = match actor.strip_prefix("token:") {
-        Some(id) => document::token(view, id)?,
-        None => None,
-    };
-    let person = token.map_or_else(|| actor.into(), |token| token.holder);
-    Ok(person.strip_prefix("user:").unwrap_or(&person).into())
-}
-
 fn approve(
     reader: &RowReader<'_>,
     principal: &Principal,
@@ -554,13 +488,8 @@ fn approve(
     // Somebody with the name of a deleted user can approve, too.
     let (valid, _) = standing::of_approvers(view, &held, &waiting, now_ms)?;
     waiting.approvals = valid;
-    let mut earlier = None;
-    for approval in &waiting.approvals {
-        // A person counts only once, even with different credentials.
-        if person(view, &approval.approver)? == approver {
-            earlier = Some(approval.approver.clone());
-        }
-    }
+    let approvers = waiting.approvals.iter().map(|given| &*given.approver);
+    let earlier: Option<Box<str>> = own_approval(view, approvers, caller)?.map(Into::into);
     if earlier.is_some() && seen.as_ref().is_none_or(|seen| waiting.seen.contains(seen)) {
         return Ok(Txn::default());
     }

@@ -5,6 +5,7 @@
 
 use meridian_access::principal::Principal;
 use meridian_access::request::Call;
+use meridian_core::actor;
 use meridian_core::rejection::Rejection;
 
 use crate::change::plan::{apply_rolled_out, read_waiting_row};
@@ -26,10 +27,10 @@ pub(crate) fn problems(
     let mut found = vec![];
     let (_, lapsed) = standing::of_approvers(view, &held, &waiting, now_ms)?;
     for (approval, lapse) in lapsed {
-        let who = approval.approver;
+        let who = actor::name(&approval.approver);
         found.push(format!("the approval of {who} does not count: {who} {}", lapse.text()));
     }
-    let author = &waiting.author;
+    let author = actor::name(&waiting.author);
     let lapse = match scheduled_ms {
         0 => standing::of_proposer(view, &held, &waiting)?,
         _ => standing::of_author(view, &held, &waiting, now_ms)?,

@@ -18,10 +18,11 @@ use meridian_core::requirement::Requirements;
 use meridian_core::txn::{Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
-use meridian_core::{encoding, level, limits};
+use meridian_core::{actor, encoding, level, limits};
 
 use crate::change::guard::approvals;
-use crate::change::plan::{author, check_approver, person, read_waiting_row};
+use crate::change::persons::{author, check_approver, person};
+use crate::change::plan::read_waiting_row;
 use crate::change::{WaitingChange, permissions};
 use crate::key::Key;
 use crate::name::ChangeId;
@@ -180,7 +181,7 @@ pub(super) fn of_earlier_proposal(mut remarks: Vec<Remark>) -> Vec<Remark> {
 
 /// The rejection of a change because of an objection.
 pub(super) fn declined(waiting: &WaitingChange, objection: &Remark) -> ConfigRejection {
-    let (who, text) = (objection.author.to_string(), objection.text.to_string());
+    let (who, text) = (actor::name(&objection.author), objection.text.to_string());
     ConfigRejection::Declined { id: waiting.set.id.to_string(), who, text }
 }
 

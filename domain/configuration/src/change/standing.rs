@@ -21,6 +21,7 @@ use meridian_access::identity::{Identity, IdentityKind, Subject};
 use meridian_access::person;
 use meridian_access::principal::Principal;
 use meridian_access::role::Role;
+use meridian_core::actor::Actor;
 use meridian_core::kv::Range;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
@@ -46,18 +47,14 @@ pub fn of_author(
     of_actor(view, &waiting.author, acted_at(held, &waiting.author), &required, now_ms)
 }
 
-/// Whether the user who proposed a change was deleted since then.
+/// Whether the person who proposed a change was deleted since then.
 pub(super) fn of_proposer(
     view: &dyn View,
     held: &DecodedRow,
     waiting: &WaitingChange,
 ) -> Result<Option<Lapse>, Rejection> {
-    match parse(&waiting.author) {
-        Some((IdentityKind::User, _)) => {
-            person::lapse(view, &waiting.author, acted_at(held, &waiting.author))
-        }
-        _ => Ok(None),
-    }
+    let author = person::recorded(view, &waiting.author)?.person;
+    person::lapse(view, &author, acted_at(held, &waiting.author))
 }
 
 /// The approvals that count, and the others with the reason.
@@ -139,30 +136,27 @@ fn of_person(
     now_ms: u64,
 ) -> Result<Option<Lapse>, Rejection> {
     let is_enabled = view.rules_revision() != 0 && document::auth_state(view)?.enabled;
-    let Some((kind, name)) = parse(actor) else {
+    let recorded = Actor::parse(actor);
+    let Some((kind, name)) = parse(&recorded.credential) else {
         let is_known = actor == Principal::System.name() || !is_unverified(actor);
         return Ok((is_enabled && !is_known).then_some(Lapse::Unverified));
     };
-    let mut now_ms = now_ms;
-    match kind {
-        IdentityKind::User => {
-            if let Some(lapse) = person::lapse(view, actor, since)? {
-                return Ok(Some(lapse));
-            }
-        }
-        IdentityKind::Token => {
-            let Some(token) = document::token(view, name)? else {
-                return Ok(Some(Lapse::Deleted));
-            };
-            if let Some(lapse) = person::lapse_of_holder(view, &token)? {
-                return Ok(Some(lapse));
-            }
-            // A token can end before the change that it scheduled. Only a revoked one is a reason to stop.
-            now_ms = now_ms.min(token.expires_ms.saturating_sub(1));
-        }
-        IdentityKind::Certificate | IdentityKind::Jwt | IdentityKind::BreakGlass => {}
+    if let Some(lapse) = person::lapse(view, &recorded.person, since)? {
+        return Ok(Some(lapse));
     }
-    let is_allowed = !is_enabled || is_permitted(view, (kind, name), permits, now_ms)?;
+    let mut now_ms = now_ms;
+    if kind == IdentityKind::Token {
+        let Some(token) = document::token(view, name)? else {
+            return Ok(Some(Lapse::Revoked));
+        };
+        if let Some(lapse) = person::lapse_of_holder(view, &token)? {
+            return Ok(Some(lapse));
+        }
+        // A token can end before the change that it scheduled. Only a revoked one is a reason to stop: it may have been stolen.
+        now_ms = now_ms.min(token.expires_ms.saturating_sub(1));
+    }
+    let groups = recorded.groups.as_deref();
+    let is_allowed = !is_enabled || is_permitted(view, (kind, name), groups, permits, now_ms)?;
     Ok((!is_allowed).then_some(Lapse::NotPermitted))
 }
 
@@ -188,6 +182,7 @@ fn is_unverified(actor: &str) -> bool {
 fn is_permitted(
     view: &dyn View,
     (kind, name): (IdentityKind, &str),
+    groups: Option<&[Box<str>]>,
     permits: Permits<'_>,
     now_ms: u64,
 ) -> Result<bool, Rejection> {
@@ -197,9 +192,12 @@ fn is_permitted(
         name: name.into(),
         auth_method: AuthMethod::Internal,
         groups: vec![],
+        display_name: "".into(),
     };
-    if kind == IdentityKind::Jwt {
-        // The groups of the person are not stored. If all groups of the issuer together lack a permission, the person does.
+    if let Some(groups) = groups {
+        identity.groups = groups.to_vec();
+    } else if kind == IdentityKind::Jwt {
+        // Earlier versions did not store the groups. If all groups of the issuer together lack a permission, the person does.
         identity.groups = groups_of_issuer(view, name)?;
     }
     let mut sources = vec![None];

@@ -4,6 +4,7 @@ use meridian_domain::intent::Intent;
 use meridian_proto::etcdserverpb as pb;
 
 use super::configuration::run;
+use super::credentials::change;
 use super::jwt::{Authority, trust};
 use super::team::{expect, join, start};
 use super::{SecuredMember, user, with};
@@ -162,5 +163,109 @@ async fn a_tenant_can_require_a_second_administrator() {
     expect(&secured, &[(root, "access policy set --second-person false", "ok")]).await;
     auth.user_change_password(with(adm, reset)).await.unwrap();
     pipeline.write(&ctx, Intent::Access(own_issuer)).await.unwrap();
+    secured.member.stop().await;
+}
+
+fn propose(name: &str) -> String {
+    format!("config set shop/{name} /max 9 --env prod --propose={name} -m more")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nobody_approves_what_their_token_wrote_even_after_it_is_revoked() {
+    let secured = start().await;
+    let root = &*secured.root;
+    let dev = &*join(&secured, "dev", &["meridian:editor", "meridian:approver"]).await;
+    let bob = &*join(&secured, "bob", &["meridian:approver"]).await;
+    let (token, id) = issue(&secured, root, "dev", "meridian:editor").await;
+    let (replacement, _) = issue(&secured, root, "dev", "meridian:editor").await;
+    let (by_address, _) = issue(&secured, root, "bob@example.com", "meridian:editor").await;
+    let (of_bob, _) = issue(&secured, root, "bob", "meridian:approver").await;
+    let named = format!("ok user:dev (token:{id}, issued by user:root)");
+    let steps = [
+        (&*token, &*propose("one"), "ok"),
+        (&token, &propose("two"), "ok"),
+        (root, &format!("access token revoke {id}"), "ok"),
+        (dev, "change approve one", "no their own changes"),
+        (root, "change approve one", "no a credential that no approver has seen"),
+        // Whoever issued both tokens can have used both.
+        (&of_bob, "change approve one", "no user:root can have used both"),
+        (bob, "change approve one", "ok"),
+        (dev, "change apply one", "ok"),
+        (dev, "config history --limit 1 -o json", &named),
+        (dev, "config history --limit 1 -o json", &format!("ok \"token:{id}\"")),
+        // The holder continues with another credential.
+        (dev, "change rebase two", "no another issuer"),
+        (&replacement, "change rebase two", "ok"),
+        (dev, &propose("two"), "ok"),
+        (&by_address, &propose("two"), "no another author"),
+        (&by_address, &propose("three"), "ok"),
+        (bob, "change approve three", "no can have used both"),
+        (dev, "change approve three", "ok"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_credentials_of_one_person_are_one_approver() {
+    let secured = start().await;
+    let root = &*secured.root;
+    let all = ["meridian:editor", "meridian:approver", "meridian:policy-admin"];
+    let ann = &*join(&secured, "ann", &all).await;
+    let bob = &*join(&secured, "bob", &["meridian:approver"]).await;
+    let adm = &*join(&secured, "adm", &["meridian:policy-admin"]).await;
+    let (first, _) = issue(&secured, ann, "first", "meridian:approver meridian:policy-admin").await;
+    let (second, _) = issue(&secured, &first, "second", "meridian:approver").await;
+    // No approver has seen this one.
+    let (pipeline, _) = issue(&secured, adm, "ci", "meridian:editor").await;
+    let steps = [
+        (root, "env change prod --approvals 2 --propose=more", "ok"),
+        (bob, "change approve more", "ok"),
+        (root, "change apply more", "ok"),
+        (ann, &propose("own"), "ok"),
+        (&first, "change approve own", "no user:ann can have used both"),
+        (&second, "change approve own", "no user:ann can have used both"),
+        (&pipeline, &propose("one"), "ok"),
+        (&second, "change approve one", "ok"),
+        (&second, "change approve one", "ok"),
+        (&first, "change approve one", "no no further approval"),
+        (ann, "change approve one", "no no further approval"),
+        (&pipeline, "change apply one", "no it has 1"),
+        (bob, "change approve one", "ok"),
+        (&pipeline, "change apply one", "ok"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_have_the_display_name_and_the_groups_of_a_jwt() {
+    let secured = start().await;
+    let root = &*secured.root;
+    let authority = Authority::start().await;
+    change(&secured.member, root, trust(vec![authority.issuer()])).await;
+    let now = meridian_node::authn::unix_ms() / 1000;
+    let bob = &*authority.sign(&serde_json::json!({
+        "iss": "https://idp.example", "aud": "meridian", "sub": "00u1", "email": "bob@example.com",
+        "groups": ["leads", "others"], "nbf": now - 1, "exp": now + 600,
+    }));
+    let (name, password) = ("00u1".into(), bob.into());
+    let login = pb::AuthenticateRequest { name, password };
+    let session = secured.auth().await.authenticate(login).await.unwrap().into_inner().token;
+    let (by_address, _) = issue(&secured, root, "bob@example.com", "meridian:editor").await;
+    let steps = [
+        (root, "access bind add group:idp|leads meridian:approver", "ok"),
+        (root, "access bind add group:idp|sre meridian:approver", "ok"),
+        (&by_address, &propose("own"), "ok"),
+        (bob, "change approve own", "no can have used both"),
+        (&session, "change approve own", "no can have used both"),
+        (root, &propose("one"), "ok"),
+        (&session, "change approve one", "ok"),
+        (root, "change plan one", "ok bob@example.com (jwt:idp|00u1)"),
+        // That another group may approve does not help.
+        (root, "access bind remove group:idp|leads meridian:approver", "ok"),
+        (root, "change apply one", "no it has 0"),
+    ];
+    expect(&secured, &steps).await;
     secured.member.stop().await;
 }

@@ -105,6 +105,7 @@ mod tests {
             tenant: TenantId(tenant),
             holder: Holder::Jwt {
                 name: "idp|ann".into(),
+                display_name: String::new(),
                 groups: vec!["idp|dev".into(), "idp|ops".into()],
                 until_ms: expires_ms,
             },
@@ -156,7 +157,12 @@ mod tests {
         let groups =
             (1..1_000_u64).map(|n| format!("idp|{:x}", n.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
         let large = Session {
-            holder: Holder::Jwt { name: "idp|ann".into(), groups: groups.collect(), until_ms: 9 },
+            holder: Holder::Jwt {
+                name: "idp|ann".into(),
+                display_name: String::new(),
+                groups: groups.collect(),
+                until_ms: 9,
+            },
             ..sign_in(1, 9)
         };
         sign_ins.add(large);

@@ -302,6 +302,7 @@ mod tests {
             name: "issuer|ann".into(),
             auth_method: AuthMethod::Jwt,
             groups: vec![],
+            display_name: "".into(),
         };
         let held = Arc::new(AuthenticatedCaller {
             identity: Arc::new(identity),

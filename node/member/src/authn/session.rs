@@ -34,6 +34,9 @@ pub const EXTENSION_MS: u64 = 12 * 60 * 60 * 1000;
 pub const BREAK_GLASS_MS: u64 = 60 * 60 * 1000;
 /// Separator between the fields of the holder.
 const SEPARATOR: char = '\n';
+/// Marks the display name among the groups. Earlier versions take it for a group, which has no roles: names contain no control
+/// characters.
+const DISPLAY_NAME: char = '\t';
 /// Separator before the parts of a sign-in, which base64url does not contain.
 const SIGN_IN_SEPARATOR: char = '~';
 
@@ -59,6 +62,8 @@ pub enum Holder {
     Jwt {
         /// `issuer|subject`
         name: String,
+        /// The name for people to read; may be empty.
+        display_name: String,
         /// Groups, each as `issuer|group`.
         groups: Vec<String>,
         /// When the JWT expires, in milliseconds since the Unix epoch.
@@ -84,8 +89,12 @@ impl Holder {
     pub(super) fn encode(&self) -> String {
         match self {
             Self::User(name) | Self::Token(name) | Self::BreakGlass(name) => name.clone(),
-            Self::Jwt { name, groups, until_ms } => {
+            Self::Jwt { name, display_name, groups, until_ms } => {
                 let mut text = format!("{until_ms:x}{SEPARATOR}{name}");
+                if !display_name.is_empty() {
+                    text.extend([SEPARATOR, DISPLAY_NAME]);
+                    text.push_str(display_name);
+                }
                 for group in groups {
                     text.push(SEPARATOR);
                     text.push_str(group);
@@ -102,10 +111,14 @@ impl Holder {
             "mrt" => Some(Self::Token(text)),
             "mrb" => Some(Self::BreakGlass(text)),
             "mrj" => {
-                let mut parts = text.split(SEPARATOR);
+                let mut parts = text.split(SEPARATOR).peekable();
                 Some(Self::Jwt {
                     until_ms: u64::from_str_radix(parts.next()?, 16).ok()?,
                     name: parts.next()?.to_owned(),
+                    display_name: parts
+                        .next_if(|part| part.starts_with(DISPLAY_NAME))
+                        .map_or("", |part| part.trim_start_matches(DISPLAY_NAME))
+                        .to_owned(),
                     groups: parts.map(str::to_owned).collect(),
                 })
             }
@@ -224,7 +237,8 @@ mod tests {
     #[test]
     fn every_session_holder_is_unchanged_after_encoding_and_decoding() {
         let key = SecretKey([9; 32]);
-        let jwt = |groups: &[&str]| Holder::Jwt {
+        let jwt = |display_name: &str, groups: &[&str]| Holder::Jwt {
+            display_name: display_name.into(),
             name: "idp|a_b.c".into(),
             groups: groups.iter().map(|group| (*group).to_owned()).collect(),
             until_ms: u64::MAX,
@@ -233,8 +247,10 @@ mod tests {
             Holder::User(String::new()),
             Holder::BreakGlass("ab12".into()),
             Holder::Token("7-00000000000000ab".into()),
-            jwt(&[]),
-            jwt(&["idp|x", "idp|y z"]),
+            jwt("", &[]),
+            jwt("Ann B.", &[]),
+            jwt("idp|admins", &["idp|x"]),
+            jwt("", &["idp|x", "idp|y z"]),
         ];
         let sign_in = SignInId { until_ms: 2_000, random: u64::MAX };
         let each = holders.map(|holder| [(holder.clone(), None), (holder, Some(sign_in))]);

@@ -110,6 +110,7 @@ impl Authn {
             name: parts.id.into(),
             auth_method: AuthMethod::Token,
             groups: vec![],
+            display_name: "".into(),
         };
         let caller = AuthenticatedCaller {
             identity: Arc::new(identity),
@@ -202,7 +203,7 @@ fn caller_of_session(session: &Session, from: AccessContext) -> AuthenticatedCal
             let (kind, auth_method) = (IdentityKind::User, AuthMethod::Password);
             (kind, auth_method, name, &[][..], None)
         }
-        Holder::Jwt { name, groups, until_ms } => {
+        Holder::Jwt { name, groups, until_ms, .. } => {
             let (kind, auth_method) = (IdentityKind::Jwt, AuthMethod::Jwt);
             (kind, auth_method, name, &groups[..], Some(*until_ms))
         }
@@ -226,6 +227,10 @@ fn caller_of_session(session: &Session, from: AccessContext) -> AuthenticatedCal
         name: name.as_str().into(),
         auth_method,
         groups: groups.iter().map(|group| group.as_str().into()).collect(),
+        display_name: match &session.holder {
+            Holder::Jwt { display_name, .. } => display_name.as_str().into(),
+            _ => "".into(),
+        },
     };
     AuthenticatedCaller {
         identity: Arc::new(identity),
@@ -250,6 +255,7 @@ fn caller_of_jwt(
         name: issuer.qualified_name(&claims.name),
         auth_method: AuthMethod::Jwt,
         groups: groups.map(|group| issuer.qualified_name(group)).collect(),
+        display_name: claims.display_name.clone(),
     };
     AuthenticatedCaller {
         identity: Arc::new(identity),
@@ -294,6 +300,7 @@ fn caller_of_certificate(
         name: name.into(),
         auth_method: AuthMethod::Certificate,
         groups: vec![],
+        display_name: "".into(),
     };
     Ok(AuthenticatedCaller {
         identity: Arc::new(identity),

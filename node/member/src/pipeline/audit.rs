@@ -418,7 +418,7 @@ impl Pipeline {
         }
         let principal = principal.unwrap_or(Principal::Anonymous);
         Caller {
-            name: principal.name().into(),
+            name: principal.recorded_name(&tenant.view()).into(),
             auth_method: principal.identity().map(|identity| identity.auth_method),
         }
     }

@@ -160,6 +160,7 @@ impl Pipeline {
         let actor = format!("{}:{}", IdentityKind::Jwt.name(), full_name(&subject.name));
         let holder = Holder::Jwt {
             name: full_name(&subject.name),
+            display_name: subject.display_name.to_string(),
             groups: subject.groups.iter().map(|group| full_name(group)).collect(),
             until_ms,
         };
@@ -235,7 +236,7 @@ impl Pipeline {
 
     /// The length that a new password needs. In development mode, a tenant without a policy accepts all non-empty passwords, as
     /// etcd does.
-    pub fn password_chars_min(&self, tenant: &Tenant) -> Result<u32, Rejection> {
+    pub fn password_chars_min(&self, tenant: &Arc<Tenant>) -> Result<u32, Rejection> {
         let stored: Option<Policy> = document::find(&tenant.view(), &document::Location::policy())?;
         let policy = stored.or_else(|| self.settings.is_production().then(Policy::default));
         Ok(policy.map_or(1, |policy| policy.password_chars_min.max(1)))

@@ -81,7 +81,7 @@ impl Pipeline {
     ) -> Result<Box<str>, RequestError> {
         let view = tenant.view();
         let principal = self.authn.principal(&view, &ctx.requester)?;
-        Ok(author(ctx.call(&view, &principal))?)
+        Ok(meridian_domain::actor::credential(&author(ctx.call(&view, &principal))?).into())
     }
 
     /// Whether the request counts as activity of the tenant. Not if authentication is required and failed, and not for

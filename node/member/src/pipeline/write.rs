@@ -313,12 +313,15 @@ impl Pipeline {
     fn encode(
         &self,
         ctx: &RequestContext,
-        tenant: &Tenant,
+        tenant: &Arc<Tenant>,
         (principal, intent): (&Principal, &Intent),
         plan: Plan,
     ) -> Result<Bytes, RequestError> {
+        // Only audit records need the people behind the credential.
+        let is_recorded = tenant.is_audited() || plan.command.concerns_the_cluster();
+        let recorded = is_recorded.then(|| principal.recorded_name(&tenant.view()));
         let author = Author {
-            actor: principal.name(),
+            actor: recorded.as_deref().unwrap_or(principal.name()),
             request_id: ctx.request_id.clone(),
             unix_ms: unix_ms(),
         };

@@ -204,13 +204,14 @@ fn parameters(positioned: &PositionedRecord<'_>) -> Vec<(&'static str, String)> 
         "" => "cluster",
         name => name,
     };
+    let actor = meridian_domain::actor::Actor::parse(&record.actor);
     let mut fields = vec![
         ("uid", positioned.uid()),
         ("tenant", tenant.to_owned()),
         ("index", positioned.index.to_string()),
         ("size", positioned.size.to_string()),
         ("leaf", hex(leaf_hash(positioned.bytes))),
-        ("actor", record.actor.to_string()),
+        ("actor", actor.credential.to_string()),
         ("deed", record.deed.name().to_owned()),
         ("outcome", OutcomeKind::from(&record.outcome).name().to_owned()),
         ("revision", record.revision.to_string()),
@@ -221,6 +222,10 @@ fn parameters(positioned: &PositionedRecord<'_>) -> Vec<(&'static str, String)> 
             fields.push((name, text));
         }
     };
+    add(
+        "actor_name",
+        Some(actor.name()).filter(|name| **name != *actor.credential).unwrap_or_default(),
+    );
     add("verb", record.verb.map_or("", |verb| verb.name()).into());
     add("object", record.object.to_string());
     if let Outcome::Denied { code } | Outcome::Refused { code } = &record.outcome {

@@ -171,7 +171,7 @@ fn identity_of(tenant: TenantId, subject: Subject, groups: Vec<String>) -> Ident
             (IdentityKind::Jwt, "".into(), AuthMethod::Jwt)
         }
     };
-    Identity { tenant, kind, name, auth_method, groups }
+    Identity { tenant, kind, name, auth_method, groups, display_name: "".into() }
 }
 
 /// The default target of a verb.

@@ -96,7 +96,7 @@ fn message(stored: &StoredErasure) -> Erasure {
         number: erasure.number,
         tenant: erasure.what == Erased::Tenant,
         erased_unix_ms: erasure.erased_ms,
-        author: erasure.author.to_string(),
+        author: meridian_domain::actor::credential(&erasure.author),
         values: erasure.deleted.iter().map(|deleted| deleted.count).sum(),
     }
 }

@@ -292,7 +292,11 @@ pub fn errors(pipeline: &Pipeline, has_leader: bool) -> Vec<String> {
         errors.push(format!("meridian: {MUTED_NOTICE}"));
     }
     if let Some(halt) = pipeline.cluster_halt() {
-        errors.push(format!("meridian: {} has halted automation: {}", halt.author, halt.reason));
+        errors.push(format!(
+            "meridian: {} has halted automation: {}",
+            meridian_domain::actor::name(&halt.author),
+            halt.reason
+        ));
     }
     if pipeline.journal.is_blocked() {
         errors.push("meridian: the audit journal accepts no more records".into());

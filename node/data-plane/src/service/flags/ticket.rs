@@ -86,6 +86,7 @@ pub fn read(key: &SecretKey, text: &str, source: Option<Address>) -> Option<Auth
         name: ticket.name,
         auth_method,
         groups: ticket.groups,
+        display_name: "".into(),
     };
     Some(AuthenticatedCaller {
         identity: Arc::new(identity),
@@ -112,6 +113,7 @@ mod tests {
                 name: "idp|ann".into(),
                 auth_method,
                 groups: vec!["idp|web".into()],
+                display_name: "".into(),
             }),
             generation: Some(4),
             until_ms: Some(5),

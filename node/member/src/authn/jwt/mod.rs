@@ -54,6 +54,8 @@ pub struct Jwt<'a> {
 pub struct Claims {
     /// The subject, with the name that the issuer uses.
     pub name: Box<str>,
+    /// Another name of the subject that people can read; may be empty.
+    pub display_name: Box<str>,
     /// The groups, with the names that the issuer uses.
     pub groups: Vec<Box<str>>,
     /// The issuer knows groups and left them out, because there are too many for a token.
@@ -188,6 +190,7 @@ impl<'a> Jwt<'a> {
             return Err(JwtError::UnverifiedEmail);
         }
         Ok(Claims {
+            display_name: self.display_name().filter(|shown| *shown != name).unwrap_or_default(),
             name,
             groups: self.groups(&issuer.groups_claim).ok_or(JwtError::Groups)?,
             groups_omitted: self.omits_groups(&issuer.groups_claim),
@@ -200,6 +203,13 @@ impl<'a> Jwt<'a> {
     /// addresses themselves omit the claim.
     fn has_unverified_email(&self) -> bool {
         self.claims.get("email_verified").is_some_and(|value| !is_true(value))
+    }
+
+    /// An address distinguishes people better than a name, unless they can enter any.
+    fn display_name(&self) -> Option<Box<str>> {
+        let claim = |name| self.claims.get(name).and_then(name_of);
+        let email = claim("email").filter(|_| !self.has_unverified_email());
+        email.or_else(|| claim("name")).or_else(|| claim("preferred_username"))
     }
 
     /// Returns start and end of the validity. All present times must be numbers, including those that are not needed.

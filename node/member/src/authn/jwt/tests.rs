@@ -138,6 +138,21 @@ fn an_address_that_the_issuer_has_not_verified_is_no_name() {
 }
 
 #[test]
+fn the_display_name_is_a_verified_address_or_else_the_name() {
+    let authority = Authority::new();
+    let shown = |claims: &Value| {
+        verify(&authority.ed(claims), &issuer(), &authority.keys()).unwrap().display_name
+    };
+    assert_eq!(&*shown(&claims()), "");
+    assert_eq!(&*shown(&with("name", json!("Ann\nB."))), "");
+    let mut claims = with("name", json!("Ann B."));
+    claims["email"] = json!("ann@example.com");
+    assert_eq!(&*shown(&claims), "ann@example.com");
+    claims["email_verified"] = json!(false);
+    assert_eq!(&*shown(&claims), "Ann B.");
+}
+
+#[test]
 fn only_the_signatures_of_the_rfc_examples_are_valid() {
     const CLAIMS: &str = "eyJpc3MiOiJqb2UiLA0KICJleHAiOjEzMDA4MTkzODAsDQogImh0dHA6Ly9leGFt\
                           cGxlLmNvbS9pc19yb290Ijp0cnVlfQ";
