@@ -131,6 +131,10 @@ rejections! {
         Suspended { id: String, author: String, why: &'static str } => Precondition "CHANGE_SUSPENDED",
             "review it with `meridian change plan {id}`, then apply it yourself with `meridian change apply {id}`, or delete it with \
              `meridian change withdraw {id}`";
+        /// The cluster works for a person who could not do the same any more.
+        #[error("meridian: this is done for {person}, who {why}")]
+        NoMandate { person: String, why: &'static str } => Precondition "CHANGE_SUSPENDED",
+            "somebody with the permissions has to start it again";
         /// A single value below an inherited value that is no object.
         #[error(
             "meridian: the inherited value at {path:?} is {kind} (from {from}), so that a part of it cannot be set alone"

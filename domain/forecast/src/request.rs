@@ -13,7 +13,7 @@ use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
 use meridian_configuration::change::plan::{author, commit_for, propose_for, read_waiting};
 use meridian_configuration::change::set::{ChangeSet, Edit};
-use meridian_configuration::change::{ChangeOperation, standing};
+use meridian_configuration::change::{ChangeOperation, standing::Mandate};
 use meridian_configuration::layer::Target;
 use meridian_configuration::name::{Application, ChangeId};
 use meridian_configuration::paths::any_key;
@@ -341,11 +341,7 @@ impl FeatureWrite for FollowForecast {
         if !(grant.min..=grant.max).contains(&self.value) {
             return Err(refuse(format!("{} is outside of its bounds", self.value)));
         }
-        let required = required_to_change(view, scaling, &self.change)?;
-        if let Some(lapse) = standing::of_actor(view, &grant.author, since, &required, call.now_ms)?
-        {
-            return Err(refuse(format!("{}, who has allowed it, {}", grant.author, lapse.text())));
-        }
+        let mandate = Mandate { author: &grant.author, since };
         let mut set = ChangeSet::new(self.change.clone(), vec![edit(scaling, self.value)]);
         set.reason = self.reason.clone();
         let (state, _) = read::<ForecastState>(view, state_key(&self.name))?;
@@ -356,9 +352,9 @@ impl FeatureWrite for FollowForecast {
             {
                 return Err(ForecastRejection::Waiting { change: last.to_string() }.into());
             }
-            propose_for(view, &grant.author, call.now_ms, &set)?
+            propose_for(view, mandate, call.now_ms, &set)?
         } else {
-            commit_for(view, &grant.author, call.now_ms, &set)?
+            commit_for(view, mandate, call.now_ms, &set)?
         };
         txn.compares.push(ROWS.unchanged(grant_key(&self.name), since));
         Ok(txn)

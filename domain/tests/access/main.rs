@@ -12,6 +12,7 @@ mod operating;
 mod oracle;
 mod preview;
 mod requests;
+mod runs;
 mod standing;
 mod targets;
 #[path = "../test_tenant/mod.rs"]

@@ -24,14 +24,14 @@ use super::*;
 
 const NOW_MS: u64 = test_tenant::NOW_MS;
 
-struct Shop {
-    tenant: TestTenant,
+pub(super) struct Shop {
+    pub(super) tenant: TestTenant,
     changes: u32,
 }
 
 impl Shop {
     /// Authentication is on. Ann may propose and apply changes, bob may approve them; `prod` needs an approval.
-    fn open() -> Self {
+    pub(super) fn open() -> Self {
         let mut shop = Self { tenant: TestTenant::empty(), changes: 0 };
         let prod = Environment::new("prod").unwrap();
         let edits = vec![
@@ -68,7 +68,7 @@ impl Shop {
         }
     }
 
-    fn add_user(&mut self, name: &str, roles: &[&str]) {
+    pub(super) fn add_user(&mut self, name: &str, roles: &[&str]) {
         let caller = self.caller();
         let user = AccessChange::UserAdd { name: name.into(), password: None };
         assert!(self.tenant.change(caller, user).unwrap());
@@ -79,19 +79,19 @@ impl Shop {
         }
     }
 
-    fn delete_user(&mut self, name: &str) {
+    pub(super) fn delete_user(&mut self, name: &str) {
         assert!(
             self.tenant.change("root", AccessChange::UserDelete { name: name.into() }).unwrap()
         );
     }
 
-    fn set(&mut self, edits: Vec<Edit>, not_before_ms: u64) -> ChangeSet {
+    pub(super) fn set(&mut self, edits: Vec<Edit>, not_before_ms: u64) -> ChangeSet {
         self.changes += 1;
         let id = ChangeId::new(&format!("c{}", self.changes)).unwrap();
         ChangeSet { not_before_ms, ..ChangeSet::new(id, edits) }
     }
 
-    fn operation(
+    pub(super) fn operation(
         &mut self,
         user: &str,
         now_ms: u64,
@@ -122,7 +122,7 @@ impl Shop {
         id
     }
 
-    fn approve(&mut self, user: &str, change: &ChangeId) {
+    pub(super) fn approve(&mut self, user: &str, change: &ChangeId) {
         let query = Waiting { change: change.clone() };
         let principal = self.tenant.principal("root").unwrap();
         let plan = meridian_domain::answer::answer(self.tenant.call(&principal), &query).unwrap();
@@ -188,7 +188,7 @@ impl Shop {
     }
 }
 
-fn unassign(name: &str, role: &str) -> AccessChange {
+pub(super) fn unassign(name: &str, role: &str) -> AccessChange {
     let subject = Subject::User(name.into());
     AccessChange::Unassign { subject, role: role.into(), scope: None }
 }

@@ -173,7 +173,7 @@ impl Leader {
             Next::Call(_) if !self.pipeline.leadership.borrow().is_leader => {
                 return Ok(Progress::Wait);
             }
-            Next::Call(at) => match self.call(at, part(at)).await {
+            Next::Call(at) => match self.call(&stored, at).await {
                 Ok(()) => Transition::Done { step: at },
                 Err(why) => Transition::Failed { step: at, why: why.into() },
             },
@@ -224,7 +224,12 @@ impl Leader {
     }
 
     /// Sends the request of a step. The error is for the people who watch the run; the log has the details.
-    async fn call(&self, at: u32, step: Option<&Step>) -> Result<(), String> {
+    async fn call(&self, stored: &StoredRun, at: u32) -> Result<(), String> {
+        let tenant = self.pipeline.store.tenant_named(self.tenant.as_str());
+        let tenant = tenant.ok_or("the tenant does not exist")?;
+        let permitted = stored.check_request(&tenant.view(), at, unix_ms());
+        permitted.map_err(|rejection| rejection.to_string())?;
+        let step = stored.run.steps.get(at as usize);
         let Some(Work::Call { endpoint: name, action, definition }) = step.map(|step| &step.work)
         else {
             return Err("the step has no request".into());

@@ -25,7 +25,7 @@ use crate::change::protection::{self, Restrictions};
 use crate::change::reapply::SamePath;
 use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
-use crate::change::standing;
+use crate::change::standing::{self, Mandate};
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, credentials, draft, inherited, revert,
     review, secret, waiting,
@@ -123,7 +123,8 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
         ChangeOperation::Apply { change } => {
             check_no_rollout(&reader, change)?;
             if *principal == Principal::System {
-                check_schedule(&reader, change, now_ms)?;
+                let (held, waiting) = read_waiting_row(&reader, change)?;
+                standing::check_author(view, &held, &waiting, now_ms)?;
             }
             Ok(apply(&reader, change, (principal, &caller), now_ms, &may_see)?.txn)
         }
@@ -148,20 +149,6 @@ pub fn apply_rolled_out(
     let Call { view, principal, now_ms, .. } = call;
     let may_see = |source: ViolationSource<'_>| may_see(view, principal, source);
     apply(&RowReader::of(view), change, (principal, applied_by), now_ms, &may_see)
-}
-
-/// Checks that the author of a scheduled change may still apply it. Nobody else is responsible for it.
-fn check_schedule(reader: &RowReader<'_>, change: &ChangeId, now_ms: u64) -> Result<(), Rejection> {
-    let (held, waiting) = read_waiting_row(reader, change)?;
-    match standing::of_author(reader.view(), &held, &waiting, now_ms)? {
-        Some(lapse) if waiting.set.not_before_ms != 0 => Err(ConfigRejection::Suspended {
-            id: change.to_string(),
-            author: waiting.author.to_string(),
-            why: lapse.text(),
-        }
-        .into()),
-        _ => Ok(()),
-    }
 }
 
 fn apply(
@@ -200,19 +187,40 @@ fn check_no_rollout(reader: &RowReader<'_>, change: &ChangeId) -> Result<(), Rej
     .into())
 }
 
-/// Plans a proposal in the name of a user whose permissions were checked earlier, such as the author of a running runbook.
+/// Plans a proposal for a person, such as the author of a running runbook, with their present permissions.
 pub fn propose_for(
     view: &dyn View,
-    author: &str,
+    mandate: Mandate<'_>,
     now_ms: u64,
     set: &ChangeSet,
 ) -> Result<Txn, Rejection> {
-    let reader = RowReader::of(view);
-    propose(&reader, (author, now_ms), set, false, &|_| false)
+    mandate.check_change(view, set, now_ms)?;
+    propose(&RowReader::of(view), (mandate.author, now_ms), set, false, &|_| false)
 }
 
-/// Plans a commit in the name of a user; see [`propose_for`].
+/// Plans a commit for a person, with their present permissions. Breaking the glass needs their permission `bypass`.
 pub fn commit_for(
+    view: &dyn View,
+    mandate: Mandate<'_>,
+    now_ms: u64,
+    set: &ChangeSet,
+) -> Result<Txn, Rejection> {
+    mandate.check_change(view, set, now_ms)?;
+    commit_by_system(view, mandate.author, now_ms, set)
+}
+
+/// Plans the revert of a fault that a chaos experiment has injected. It is the only work that needs no permission of its author: a
+/// fault must not stay because somebody has left.
+pub fn end_fault_for(
+    view: &dyn View,
+    author: &str,
+    now_ms: u64,
+    revert: &ChangeSet,
+) -> Result<Txn, Rejection> {
+    commit_by_system(view, author, now_ms, &ChangeSet { break_glass: true, ..revert.clone() })
+}
+
+fn commit_by_system(
     view: &dyn View,
     author: &str,
     now_ms: u64,

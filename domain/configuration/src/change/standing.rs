@@ -7,6 +7,7 @@
 //! | person | counts |
 //! |---|---|
 //! | the author of a scheduled change | who may still propose and apply it |
+//! | the person behind a run or a forecast ([`Mandate`]) | who could make the change themselves |
 //! | an approver | who may still approve it |
 //! | the author of a change that somebody else applies | not: who applies it is responsible |
 //!
@@ -30,11 +31,67 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::change::permissions::ApplyPermissions;
+use crate::change::set::ChangeSet;
 use crate::change::{Approval, ChangeOperation, WaitingChange, permissions};
 use crate::name::ChangeId;
 use crate::reader::{DecodedRow, RowReader};
+use crate::rejection::ConfigRejection;
 
 pub use meridian_access::person::Lapse;
+
+/// A person for whom the cluster works, such as the author of a run.
+#[derive(Clone, Copy, Debug)]
+pub struct Mandate<'a> {
+    /// As [`crate::change::persons::author`] returned it.
+    pub author: &'a str,
+    /// The revision at which the person asked for the work.
+    pub since: Revision,
+}
+
+impl Mandate<'_> {
+    /// Checks that the person could do this themselves now.
+    pub fn check(
+        self,
+        view: &dyn View,
+        required: &Requirements,
+        now_ms: u64,
+    ) -> Result<(), Rejection> {
+        let Some(lapse) = of_actor(view, self.author, self.since, required, now_ms)? else {
+            return Ok(());
+        };
+        let person = Actor::parse(self.author).name();
+        Err(ConfigRejection::NoMandate { person, why: lapse.text() }.into())
+    }
+
+    /// Checks that the person could commit a change themselves now, with `bypass` if it breaks the glass.
+    pub(super) fn check_change(
+        self,
+        view: &dyn View,
+        set: &ChangeSet,
+        now_ms: u64,
+    ) -> Result<(), Rejection> {
+        self.check(view, &permissions::write(view, &ChangeOperation::Commit(set.clone()))?, now_ms)
+    }
+}
+
+/// Checks that the cluster may apply a waiting change for its author. Nobody else is responsible for it.
+pub(super) fn check_author(
+    view: &dyn View,
+    held: &DecodedRow,
+    waiting: &WaitingChange,
+    now_ms: u64,
+) -> Result<(), Rejection> {
+    let author = &*waiting.author;
+    if waiting.set.not_before_ms == 0 {
+        let mandate = Mandate { author, since: acted_at(held, author) };
+        return mandate.check_change(view, &waiting.set, now_ms);
+    }
+    let Some(lapse) = of_author(view, held, waiting, now_ms)? else {
+        return Ok(());
+    };
+    let (id, author) = (waiting.set.id.to_string(), Actor::parse(author).name());
+    Err(ConfigRejection::Suspended { id, author, why: lapse.text() }.into())
+}
 
 /// Why the author of a scheduled change does not count any more; `None` if the change can take effect.
 pub fn of_author(

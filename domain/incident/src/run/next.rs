@@ -63,7 +63,9 @@ pub fn next(run: &Run, is_halted: bool, now_ms: u64) -> Next {
     }
     match &step.work {
         Work::Person { .. } => Next::Wait,
-        Work::Change(_) if step.state.is_proposed => Next::Commit(Transition::Apply { step: at }),
+        Work::Change(_) | Work::Revert if step.state.is_proposed => {
+            Next::Commit(Transition::Apply { step: at })
+        }
         Work::Change(_) => Next::Commit(Transition::Propose { step: at }),
         Work::Revert => Next::Commit(Transition::Revert { step: at }),
         Work::Call { .. } => Next::Call(at),

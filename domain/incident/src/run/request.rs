@@ -10,25 +10,28 @@
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Read, Required};
+use meridian_configuration::change::persons::has_approved;
 use meridian_configuration::change::plan::{
-    self, author, check_approver, commit_for, propose_for, read_waiting,
+    self, author, check_approver, commit_for, end_fault_for, propose_for, read_waiting,
 };
 use meridian_configuration::change::set::ChangeSet;
+use meridian_configuration::change::standing::{self, Mandate};
 use meridian_configuration::change::{ChangeOperation, ConfigIntent, history, outside};
 use meridian_configuration::name::ChangeId;
 use meridian_configuration::paths::{any_key, path};
 use meridian_configuration::permissions;
 use meridian_configuration::reader::RowReader;
+use meridian_configuration::rejection::ConfigRejection;
 use meridian_configuration::validation::purpose::Purpose;
 use meridian_configuration::value::Value;
 use meridian_core::codec::StoredRow as _;
-use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirements, system_only};
 use meridian_core::revision::Revision;
 use meridian_core::txn::{Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
+use meridian_core::{actor, level};
 
 use crate::document::Source;
 use crate::permission::on_call;
@@ -126,6 +129,8 @@ pub struct StoredRun {
     pub run: Run,
     /// The revision of the row.
     pub revision: Revision,
+    /// The revision at which it was started.
+    pub started_at: Revision,
 }
 
 /// The permission path of a run.
@@ -142,6 +147,7 @@ fn existing(view: &dyn View, number: u32) -> Result<StoredRun, Rejection> {
         number,
         run: Run::decode(&row.value).ok_or_else(unreadable)?,
         revision: row.mod_revision,
+        started_at: row.create_revision,
     })
 }
 
@@ -153,12 +159,51 @@ pub(crate) fn all_at(view: &dyn View, at: Revision) -> Result<Vec<StoredRun>, Re
             number: number_of(&row.key)?,
             run: Run::decode(&row.value)?,
             revision: row.mod_revision,
+            started_at: row.create_revision,
         })
     });
     Ok(found.collect())
 }
 
 impl StoredRun {
+    fn mandate(&self) -> Mandate<'_> {
+        Mandate { author: &self.run.author, since: self.started_at }
+    }
+
+    /// Checks that the person who started the run may still send the request of a step. A fault is ended in any case.
+    pub fn check_request(&self, view: &dyn View, at: u32, now_ms: u64) -> Result<(), Rejection> {
+        let step = self.run.steps.get(at as usize).filter(|step| step.undoes.is_none());
+        let Some(Work::Call { endpoint, .. }) = step.map(|step| &step.work) else {
+            return Ok(());
+        };
+        let with = |verb| {
+            let required = Requirements::from_iter([path(verb, format!("endpoint/{endpoint}"))]);
+            self.mandate().check(view, &required, now_ms)
+        };
+        with(Verb::Write).or_else(|_| with(Verb::Apply))
+    }
+
+    /// Plans the revert of a step's change. That of a runbook breaks the glass only for a person who may. Returns whether it is
+    /// only proposed, because it needs approvals.
+    fn revert(&self, call: Call<'_>, set: &ChangeSet) -> Result<(Txn, bool), Rejection> {
+        let Call { view, now_ms, .. } = call;
+        if self.run.kind == Kind::Chaos {
+            return Ok((end_fault_for(view, &self.run.author, now_ms, set)?, false));
+        }
+        let commit = |set| commit_for(view, self.mandate(), now_ms, set);
+        let emergency = ChangeSet { break_glass: true, ..set.clone() };
+        let planned = commit(&emergency).or_else(|rejection| match rejection.feature() {
+            Some(ConfigRejection::NoMandate { .. }) => commit(set),
+            _ => Err(rejection),
+        });
+        match planned.as_ref().err().and_then(Rejection::feature) {
+            Some(ConfigRejection::ApprovalNeeded { .. }) => {
+                Ok((propose_for(view, self.mandate(), now_ms, set)?, true))
+            }
+            _ => Ok((planned?, false)),
+        }
+    }
+
     /// The name of the change of a step, once it has begun; empty if it has none.
     pub fn change_of(&self, at: usize) -> String {
         let step = self.run.steps.get(at);
@@ -396,6 +441,11 @@ fn run_permission(view: &dyn View, caller: Option<&Caller>, number: u32) -> Requ
     }
 }
 
+/// The permission for approving the steps of a run.
+fn to_approve(run: &Run) -> Requirements {
+    Requirements::from_iter([path(Verb::Approve, path_of(run.kind, &run.name))])
+}
+
 fn check_note(note: &str) -> Result<(), Rejection> {
     if note.len() > NOTE_BYTES_MAX {
         return Err(invalid(format!("a note has at most {NOTE_BYTES_MAX} bytes")));
@@ -404,23 +454,37 @@ fn check_note(note: &str) -> Result<(), Rejection> {
 }
 
 impl ConfirmStep {
-    fn apply(&self, call: Call<'_>, run: &mut Run) -> Result<(), Rejection> {
+    fn apply(&self, call: Call<'_>, run: &mut Run, since: Revision) -> Result<(), Rejection> {
         let caller = author(call)?;
         let Some(at) = run.steps.iter().position(|step| step.id == self.step) else {
             return Err(invalid(format!("the run has no step {}", self.step)));
         };
         let is_current = run.current() == Some(at);
-        let author = run.author.clone();
+        let (author, required) = (run.author.clone(), to_approve(run));
         let Some(step) = run.steps.get_mut(at) else {
             return Ok(());
         };
         let state = &mut step.state;
         match (self.confirmation, state.phase) {
             (Confirmation::Approve, Phase::Waiting) if step.approvals > 0 => {
-                let approver = check_approver(call.view, call.principal, &author, &caller)?;
-                if !state.approved_by.contains(&approver) {
-                    state.approved_by.push(approver);
+                check_approver(call.view, call.principal, &author, &caller)?;
+                let mut valid = vec![];
+                for earlier in state.approved_by.drain(..) {
+                    let (view, now_ms) = (call.view, call.now_ms);
+                    if standing::of_actor(view, &earlier, since, &required, now_ms)?.is_none() {
+                        // Earlier versions stored the names of users without their kind.
+                        let has_kind = earlier.contains(':');
+                        valid.push(if has_kind {
+                            earlier
+                        } else {
+                            format!("user:{earlier}").into()
+                        });
+                    }
                 }
+                if !has_approved(call.view, valid.iter().map(|earlier| &**earlier), &caller)? {
+                    valid.push(caller);
+                }
+                state.approved_by = valid;
             }
             (Confirmation::Done, Phase::Active) if is_current => {
                 state.phase = Phase::Done;
@@ -449,7 +513,13 @@ impl ConfirmStep {
 
 impl FeatureWrite for ConfirmStep {
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
-        Ok(run_permission(view, caller, self.run))
+        if self.confirmation != Confirmation::Approve {
+            return Ok(run_permission(view, caller, self.run));
+        }
+        Ok(match existing(view, self.run) {
+            Ok(stored) => to_approve(&stored.run),
+            Err(_) => Requirements::from_iter([any_key(Verb::Approve)]),
+        })
     }
 
     fn reach(&self, _: &dyn View) -> Reach {
@@ -460,7 +530,7 @@ impl FeatureWrite for ConfirmStep {
         check_note(&self.note)?;
         let stored = existing(call.view, self.run)?;
         let mut next = stored.run.clone();
-        self.apply(call, &mut next)?;
+        self.apply(call, &mut next, stored.revision)?;
         next.settle(call.now_ms);
         stored.replace(call.view, &next, Txn::default())
     }
@@ -483,39 +553,40 @@ impl FeatureWrite for StopRun {
         }
         let caller = author(call)?;
         let mut next = stored.run.clone();
-        next.stop(&format!("{caller}: {}", self.reason), call.now_ms);
+        next.stop(&format!("{}: {}", actor::name(&caller), self.reason), call.now_ms);
         next.settle(call.now_ms);
         stored.replace(call.view, &next, Txn::default())
     }
 }
 
 impl AdvanceRun {
-    /// The change of configuration that belongs to the transition.
-    fn change(&self, call: Call<'_>, run: &Run) -> Result<Txn, Rejection> {
-        let view = call.view;
-        match &self.transition {
+    /// The change of configuration that belongs to the transition, and the transition that it completes.
+    fn change(&self, call: Call<'_>, stored: &StoredRun) -> Result<(Txn, Transition), Rejection> {
+        let (view, run) = (call.view, &stored.run);
+        let unchanged = || Ok((Txn::default(), self.transition.clone()));
+        let txn = match &self.transition {
             Transition::Propose { step } => match run.change(self.run, *step)? {
-                Some(set) => propose_for(view, &run.author, call.now_ms, &set),
-                None => Ok(Txn::default()),
+                Some(set) => propose_for(view, stored.mandate(), call.now_ms, &set)?,
+                None => Txn::default(),
             },
             Transition::Apply { step } => {
                 let Some(set) = run.change(self.run, *step)? else {
-                    return Ok(Txn::default());
+                    return unchanged();
                 };
                 let reader = RowReader::of(view);
                 if read_waiting(&reader, &set.id).is_err()
                     && history::find(&reader, &set.id).is_ok()
                 {
                     // A person has applied it.
-                    return Ok(Txn::default());
+                    return unchanged();
                 }
                 let apply = ConfigIntent { operation: ChangeOperation::Apply { change: set.id } };
-                apply.plan(call.by_system())
+                apply.plan(call.by_system())?
             }
             Transition::Revert { step } => {
                 let undone = run.steps.get(*step as usize).and_then(|step| step.undoes);
                 let Some(undone) = undone else {
-                    return Ok(Txn::default());
+                    return unchanged();
                 };
                 let state = run.steps.get(undone as usize).map(|step| step.state.phase);
                 if state != Some(Phase::Done)
@@ -523,15 +594,19 @@ impl AdvanceRun {
                     && history::find(&RowReader::of(view), &set.id).is_err()
                 {
                     // It never took effect.
-                    return Ok(Txn::default());
+                    return unchanged();
                 }
-                match run.reverted_change(self.run, *step)? {
-                    Some(set) => commit_for(view, &run.author, call.now_ms, &set),
-                    None => Ok(Txn::default()),
+                let Some(set) = run.change(self.run, *step)? else {
+                    return unchanged();
+                };
+                match stored.revert(call, &set)? {
+                    (proposal, true) => return Ok((proposal, Transition::Propose { step: *step })),
+                    (commit, false) => commit,
                 }
             }
-            _ => Ok(Txn::default()),
-        }
+            _ => Txn::default(),
+        };
+        Ok((txn, self.transition.clone()))
     }
 }
 
@@ -560,8 +635,8 @@ impl FeatureWrite for AdvanceRun {
             let what = format!("run {}", self.run);
             return Err(IncidentRejection::Moved { what }.into());
         }
-        let change = self.change(call, &stored.run)?;
-        let mut next = stored.run.after(&self.transition, call.now_ms);
+        let (change, transition) = self.change(call, &stored)?;
+        let mut next = stored.run.after(&transition, call.now_ms);
         if view.cluster().level() < level::VERSION_0_1_1 {
             // Older members could not read the row. They have one time for all conditions.
             next.forget_violations();

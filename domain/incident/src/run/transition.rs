@@ -33,7 +33,7 @@ pub enum Transition {
     Apply {
         step: u32,
     },
-    /// The change of an earlier step is reverted, and this step is done.
+    /// The change of an earlier step is reverted, and this step is done. If this needs approvals, it is proposed instead.
     Revert {
         step: u32,
     },
@@ -129,32 +129,21 @@ impl Run {
 
     /// The change of a step, with its name.
     pub(crate) fn change(&self, number: u32, step: u32) -> Result<Option<ChangeSet>, Rejection> {
-        let Some(Work::Change(set)) = self.steps.get(step as usize).map(|step| &step.work) else {
+        let Some(found) = self.steps.get(step as usize) else {
             return Ok(None);
         };
-        let mut set = set.clone();
-        set.id = change_of(number, step)?;
-        set.reason = format!("{} {}, run {number}", self.kind.name(), self.name).into();
-        Ok(Some(set))
-    }
-
-    /// The change that reverts that of an earlier step. It takes effect in spite of approvals and freeze windows, because it only
-    /// restores earlier values.
-    pub(crate) fn reverted_change(
-        &self,
-        number: u32,
-        step: u32,
-    ) -> Result<Option<ChangeSet>, Rejection> {
-        let Some(undone) = self.steps.get(step as usize).and_then(|step| step.undoes) else {
-            return Ok(None);
-        };
-        let change = change_of(number, undone)?;
-        let scope = Scope::Values;
-        let edits = vec![Edit::Revert { change, scope }];
-        let mut set = ChangeSet::new(change_of(number, step)?, edits);
-        set.reason = format!("end of {} {}, run {number}", self.kind.name(), self.name).into();
-        set.break_glass = true;
-        Ok(Some(set))
+        let id = change_of(number, step)?;
+        let reason = format!("{} {}, run {number}", self.kind.name(), self.name);
+        Ok(match (&found.work, found.undoes) {
+            (Work::Change(set), _) => Some(ChangeSet { id, reason: reason.into(), ..set.clone() }),
+            (Work::Revert, Some(undone)) => {
+                let edit =
+                    Edit::Revert { change: change_of(number, undone)?, scope: Scope::Values };
+                let reason = format!("end of {reason}").into();
+                Some(ChangeSet { reason, ..ChangeSet::new(id, vec![edit]) })
+            }
+            _ => None,
+        })
     }
 
     /// The state after a transition.
