@@ -154,6 +154,10 @@ pub struct Principal {
     pub is_disabled: bool,
     /// For a token, whom it was issued to.
     pub holder: Box<str>,
+    /// For a token, the person who holds it, such as `user:ann`.
+    pub person: Option<Box<str>>,
+    /// For a token, the people who have seen its secret and have left.
+    pub former_issuers: Vec<Box<str>>,
     /// The tagged environments that it may change.
     pub changes: BTreeSet<Box<str>>,
 }

@@ -7,6 +7,7 @@ use meridian_access::decide;
 use meridian_access::document::{self, Location};
 use meridian_access::grant::AccessContext;
 use meridian_access::identity::{Binding, Identity, IdentityKind, Subject};
+use meridian_access::person;
 use meridian_access::policy::ReadAuditLevel;
 use meridian_access::role::Assignment;
 use meridian_access::token::Token;
@@ -136,7 +137,9 @@ impl Search<'_> {
                 None => PrincipalKind::PasswordlessUser,
             };
             let disabled = user.disabled;
-            self.add(&Subject::User(user.name), kind, user.roles, disabled, "".into())
+            let found = self.principal(&Subject::User(user.name), kind, user.roles, disabled)?;
+            self.found.push(found);
+            Ok(())
         })?;
         document::each(view, Location::bindings(), |key, binding: Binding| {
             let subject = Location::subject(key).ok_or(Rejection::AccessUnreadable)?;
@@ -145,28 +148,42 @@ impl Search<'_> {
                 Subject::Group(_) => PrincipalKind::Group,
                 _ => PrincipalKind::Jwt,
             };
-            self.add(&subject, kind, binding.roles, false, "".into())
+            let found = self.principal(&subject, kind, binding.roles, false)?;
+            self.found.push(found);
+            Ok(())
         })?;
         document::each(view, Location::tokens(), |_, token: Token| {
-            let is_expired = !token.is_alive(today.start_ms());
-            let subject = Subject::Token(token.id);
-            self.add(&subject, PrincipalKind::Token, token.roles, is_expired, token.holder)
+            let has_ended = !token.is_alive(today.start_ms())
+                || person::lapse_of_holder(view, &token)?.is_some();
+            let (behind, since) =
+                (person::of_token(view, &token)?, person::issued_before(view, &token)?);
+            let mut former_issuers = vec![];
+            for issuer in behind.issuers {
+                former_issuers.extend(person::lapse(view, &issuer, since)?.map(|_| issuer));
+            }
+            let found = self.principal(
+                &Subject::Token(token.id),
+                PrincipalKind::Token,
+                token.roles,
+                has_ended,
+            )?;
+            let (holder, person) = (token.holder, Some(behind.person));
+            self.found.push(Principal { holder, person, former_issuers, ..found });
+            Ok(())
         })
     }
 
-    fn add(
+    fn principal(
         &mut self,
         subject: &Subject,
         kind: PrincipalKind,
         roles: Vec<Assignment>,
         is_disabled: bool,
-        holder: Box<str>,
-    ) -> Result<(), Rejection> {
+    ) -> Result<Principal, Rejection> {
         let has_end = !roles.is_empty() && roles.iter().all(|role| role.window.not_after_ms > 0);
         let (verbs, changes) = self.held(subject, roles)?;
         let name = subject.to_string().into();
-        self.found.push(Principal { name, kind, verbs, has_end, is_disabled, holder, changes });
-        Ok(())
+        Ok(Principal { name, kind, verbs, has_end, is_disabled, changes, ..Principal::default() })
     }
 
     /// What a principal may do somewhere, and which tagged environments it may change.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use meridian_access::person;
 use meridian_configuration::change::history::Record;
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::layer::Place;
@@ -10,6 +11,7 @@ use meridian_configuration::row::{RetentionState, RowState as _};
 use meridian_configuration::value::Value;
 use meridian_core::key::KeyRange;
 use meridian_core::rejection::Rejection;
+use meridian_core::view::View;
 
 use super::{Extent, after, content};
 use crate::day::{DAY_MS, Day};
@@ -30,7 +32,7 @@ pub(super) fn read(reader: &RowReader<'_>, extent: Extent<'_>) -> Result<History
     if let Extent::Rows(keys) = extent {
         for key in keys.iter().filter(|key| key.first() == Some(&(RowKind::History as u8))) {
             for (key, held) in reader.batch(KeyRange::single(key.clone()), 1)? {
-                history.add(&key, &held)?;
+                history.add(reader.view(), &key, &held)?;
             }
         }
         return Ok(history);
@@ -39,7 +41,7 @@ pub(super) fn read(reader: &RowReader<'_>, extent: Extent<'_>) -> Result<History
     loop {
         let rows = reader.batch(range.clone(), BATCH)?;
         for (key, held) in &rows {
-            history.add(key, held)?;
+            history.add(reader.view(), key, held)?;
         }
         match rows.last() {
             Some((last, _)) if rows.len() == BATCH => range = after(&last.encode(), &range),
@@ -49,7 +51,7 @@ pub(super) fn read(reader: &RowReader<'_>, extent: Extent<'_>) -> Result<History
 }
 
 impl History {
-    fn add(&mut self, key: &Key, held: &DecodedRow) -> Result<(), Rejection> {
+    fn add(&mut self, view: &dyn View, key: &Key, held: &DecodedRow) -> Result<(), Rejection> {
         let Key::History { at_ms, change } = key else { return Ok(()) };
         let record: Record = held.state()?;
         let mut environments = BTreeSet::new();
@@ -69,15 +71,21 @@ impl History {
                 }));
             }
         }
-        let others = record.approvals.iter().filter(|approval| approval.approver != record.author);
+        let mut people = vec![person::recorded(view, &record.author)?];
+        for approval in &record.approvals {
+            let approver = person::recorded(view, &approval.approver)?;
+            if people.iter().all(|known| known.shared_person(&approver).is_none()) {
+                people.push(approver);
+            }
+        }
         self.changes.push(Change {
             id: change.as_str().into(),
             revision: held.written_at(),
             day: Day::of(*at_ms),
-            approvals: others.count() as u32,
+            approvals: people.len().saturating_sub(1) as u32,
             has_reason: !record.reason.trim().is_empty(),
             is_emergency: !record.bypassed.is_empty(),
-            author: record.author,
+            author: people.first().map_or(record.author, |author| author.to_string().into()),
             environments,
         });
         Ok(())

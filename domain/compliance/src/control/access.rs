@@ -1,6 +1,6 @@
 //! Access: roles, machine accounts, passwords, and the separation of duties.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use meridian_access::duties::find_violation;
 use meridian_core::verb::{Verb, Verbs};
@@ -33,6 +33,22 @@ const ADMINISTRATION: Verbs = Verbs::of(&[
 /// Those who can sign in.
 fn enabled(facts: &Facts) -> impl Iterator<Item = &Principal> {
     facts.access.principals.iter().filter(|one| !one.is_disabled)
+}
+
+/// The person behind a principal. Programs of the same name may be different ones, so each of their tokens stands for itself.
+fn person(one: &Principal) -> &str {
+    one.person.as_deref().filter(|person| !person.starts_with("program:")).unwrap_or(&one.name)
+}
+
+/// What each person may do with all of their credentials, and whether all roles of one of them end.
+fn by_person(facts: &Facts) -> BTreeMap<&str, (Verbs, bool)> {
+    let mut all = BTreeMap::new();
+    for one in enabled(facts) {
+        let (verbs, has_end) = all.entry(person(one)).or_insert((Verbs::NONE, false));
+        *verbs = verbs.union(one.verbs);
+        *has_end |= one.has_end;
+    }
+    all
 }
 
 /// Fails without authentication.
@@ -189,13 +205,14 @@ pub(super) fn unique_identities(facts: &Facts) -> Check {
 /// C26
 pub(super) fn leavers(facts: &Facts) -> Check {
     let mut check = about_rules(facts);
-    let present: BTreeSet<&str> = enabled(facts).map(|one| &*one.name).collect();
-    let is_gone = |holder: &str| holder.starts_with("user:") && !present.contains(holder);
-    for token in enabled(facts).filter(|one| is_gone(&one.holder)) {
-        check.fail_about(
-            Reference::principal(&token.name),
-            format!("{} of the former user {} is still valid", token.name, token.holder),
-        );
+    // Tokens end with their holder, but an issuer may have kept the secret.
+    for token in enabled(facts) {
+        for issuer in &token.former_issuers {
+            check.fail_about(
+                Reference::principal(&token.name),
+                format!("{} is still valid, and its issuer {issuer} has left", token.name),
+            );
+        }
     }
     let disabled = facts.access.principals.iter().filter(|one| one.is_disabled).count();
     check.evidence(count(disabled, "disabled or expired account", "disabled or expired accounts"));
@@ -307,10 +324,13 @@ pub(super) fn separate_auditors(facts: &Facts) -> Check {
     check_enabled(facts, &mut check);
     let auditors: Vec<&Principal> =
         enabled(facts).filter(|one| one.verbs.has(Verb::AuditRead)).collect();
+    let persons = by_person(facts);
     for auditor in &auditors {
         check.refer(Reference::principal(&auditor.name));
-        let is_both = auditor.verbs.intersects(ADMINISTRATION);
-        check.fail_if(is_both, format!("{} is administrator and auditor", auditor.name));
+        let person = person(auditor);
+        let is_both =
+            persons.get(person).is_some_and(|(verbs, _)| verbs.intersects(ADMINISTRATION));
+        check.fail_if(is_both, format!("{person} is administrator and auditor"));
     }
     check.evidence(format!(
         "{}; nobody can change records",
@@ -333,11 +353,11 @@ pub(super) fn isolated_tenants(facts: &Facts) -> Check {
 pub(super) fn duties(facts: &Facts) -> Check {
     let mut check = Check::new();
     check_enabled(facts, &mut check);
-    for one in enabled(facts) {
-        if let Some(duty) = find_violation(one.verbs, one.has_end) {
+    for (person, (verbs, has_end)) in by_person(facts) {
+        if let Some(duty) = find_violation(verbs, has_end) {
             check.fail_about(
-                Reference::principal(&one.name),
-                format!("{} has conflicting duties: {}", one.name, duty.name),
+                Reference::principal(person),
+                format!("{person} has conflicting duties: {}", duty.name),
             );
         }
     }

@@ -290,7 +290,7 @@ pub const CATALOGUE: &[Control] = &[
         &[CardholderData],
         Auto,
         Tenant(access::leavers),
-        "revoke the tokens of former users",
+        "replace the tokens that former users have issued",
     ),
     control(
         "C27",

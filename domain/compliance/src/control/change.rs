@@ -1,5 +1,7 @@
 //! Changes of configuration: approvals, emergencies, drift, and the completeness of the history.
 
+use meridian_core::actor::Actor;
+
 use super::count;
 use crate::check::Check;
 use crate::facts::{Change, Environment, Facts};
@@ -88,7 +90,7 @@ pub(super) fn reviewed_emergencies(facts: &Facts, environment: &Environment) -> 
         if let Some(review) = review {
             // Otherwise the own review would count as the missing one.
             check.fail_if(
-                review.author == change.author,
+                Actor::parse(&review.author).shared_person(&Actor::parse(&change.author)).is_some(),
                 format!("the emergency change {id} of {day} was only reviewed by its author"),
             );
             check.evidence(format!("{} has reviewed {id}: {}", review.owner, review.statement));

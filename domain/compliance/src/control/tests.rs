@@ -286,9 +286,8 @@ const FIXTURES: [(u8, Edit, Edit); CATALOGUE.len()] = [
         26,
         |_| {},
         |f| {
-            f.access.principals[0].is_disabled = true;
-            let holder = "user:ann".into();
-            f.access.principals.push(Principal { holder, ..principal("token:x", &[]) });
+            let former_issuers = vec!["user:ann".into()];
+            f.access.principals.push(Principal { former_issuers, ..principal("token:x", &[]) });
         },
     ),
     (27, |_| {}, |f| f.access.principals.push(principal("user:idle", &[]))),

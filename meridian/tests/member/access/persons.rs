@@ -269,3 +269,59 @@ async fn records_have_the_display_name_and_the_groups_of_a_jwt() {
     expect(&secured, &steps).await;
     secured.member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn controls_see_the_person_behind_a_token() {
+    let secured = start().await;
+    let root = &*secured.root;
+    let aud = &*join(&secured, "aud", &["meridian:auditor"]).await;
+    let ann = &*join(&secured, "ann", &["meridian:on-call"]).await;
+    let adm = &*join(&secured, "adm", &["meridian:policy-admin"]).await;
+    issue(&secured, adm, "ci", "meridian:reader").await;
+    let (of_ann, id) = issue(&secured, root, "ann", "meridian:approver").await;
+    issue(&secured, root, "nobody", "meridian:auditor").await;
+    let steps = [
+        (root, "compliance scope --env prod --add sox:icfr --add pci:cde", "ok"),
+        (ann, "config set shop/limits /max 6 --env prod --break-glass -m now --propose=hot", "ok"),
+        (ann, "change apply hot", "ok"),
+        (&of_ann, "compliance attest C46 --env prod --item hot --owner ben --statement fine", "ok"),
+        (root, &format!("access token revoke {id}"), "ok"),
+        (root, "access bind add nobody meridian:policy-admin", "ok"),
+        (root, "access user delete adm", "ok"),
+    ];
+    expect(&secured, &steps).await;
+    for (control, failure) in [
+        ("C26", "its issuer user:adm has left"),
+        ("C36", "user:nobody is administrator and auditor"),
+        ("C45", "user:nobody has conflicting duties"),
+        ("C46", "only reviewed by its author"),
+    ] {
+        let (_, output) =
+            run(&secured, aud, &format!("compliance run --control {control} -o json")).await;
+        assert!(output.contains(failure), "{control}: {output}");
+    }
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_audit_trail_names_the_person_behind_a_token() {
+    let secured = start().await;
+    let root = &*secured.root;
+    let aud = &*join(&secured, "aud", &["meridian:auditor"]).await;
+    let (admin, id) = issue(&secured, root, "alice", "root").await;
+    let named = format!("ok user:alice (token:{id}, issued by user:root)");
+    let steps = [
+        (root, "compliance scope --env prod --add sox:icfr --add pci:cde", "ok"),
+        (&admin, "kv put a 1", "ok"),
+        (aud, "audit search --actor user:alice -o json", &named),
+        (aud, &format!("audit search --actor token:{id} -o json"), &format!("ok \"token:{id}\"")),
+    ];
+    expect(&secured, &steps).await;
+    let control = "compliance run --control C21 -o json";
+    assert!(!run(&secured, aud, control).await.1.contains("their own roles"));
+    // Alice has the role `r`.
+    expect(&secured, &[(&admin, "access grant add r bypass --whole-tenant", "ok")]).await;
+    let (_, output) = run(&secured, aud, control).await;
+    assert!(output.contains("their own roles"), "{output}");
+    secured.member.stop().await;
+}
