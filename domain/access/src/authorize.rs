@@ -1,12 +1,18 @@
 //! Authorization: checks the permissions of a request against the rights of its caller.
 
+use bytes::Bytes;
+use meridian_core::key::KeyRange;
+use meridian_core::kv::{LeaseId, Range, RangeReply};
 use meridian_core::name::TenantId;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, Target};
-use meridian_core::view::View;
+use meridian_core::revision::Revision;
+use meridian_core::tenant::{TenantRecord, Usage};
+use meridian_core::verb::Verb;
+use meridian_core::view::{ClusterView, LeaseView, View};
 
 use crate::compile::GrantId;
-use crate::decide::{Decision, DenialReason, decide};
+use crate::decide::{Decision, DenialReason, decide, is_allowed};
 use crate::document;
 use crate::principal::{Caller, Principal};
 use crate::request::Required;
@@ -56,7 +62,10 @@ pub fn authorize<'a>(
             let required = request.required_permissions(view, Some(caller))?;
             match decide(rights, &required, |lease| view.lease_keys(lease)) {
                 Decision::Allowed { by } => Ok(by),
-                Decision::Denied { required, why } => Err(denial(required, &why)),
+                Decision::Denied { why: DenialReason::SystemOnly, .. } => {
+                    Err(Rejection::PermissionDenied)
+                }
+                Decision::Denied { required, .. } => Err(denial(view, caller, request, required)),
             }
         }
     }
@@ -84,12 +93,80 @@ fn authorize_anonymous(view: &dyn View, request: &impl Request) -> Result<(), Re
     Ok(())
 }
 
-/// The error names what the caller asked for. It does not reveal what exists or which rule denied it.
-fn denial(required: Requirement, why: &DenialReason<'_>) -> Rejection {
-    match why {
-        DenialReason::NotGranted { .. } | DenialReason::DenyGrant { .. } => {
-            Rejection::Forbidden { needs: Box::new(required) }
+/// The error names the missing permission. It does not reveal which rule denied it, nor a key that the caller has neither named nor
+/// may see, such as a document that somebody else's change edits.
+fn denial(
+    view: &dyn View,
+    caller: &Caller,
+    request: &impl Request,
+    required: Requirement,
+) -> Rejection {
+    let forbidden = |needs| Rejection::Forbidden { needs: Box::new(needs) };
+    let Target::Keys { space, .. } = required.target else {
+        return forbidden(required);
+    };
+    let has = |verb, target| is_allowed(&caller.rights, &[Requirement::new(verb, target)]);
+    let sees = [Verb::List, Verb::ReadMeta, Verb::ReadMasked, Verb::Read, Verb::PolicyRead];
+    // What the request requires in a tenant without data follows from the request alone.
+    let is_named = || {
+        let alone = request.required_permissions(&WithoutData(view), Some(caller));
+        alone.is_ok_and(|alone| alone.iter().any(|one| one.target == required.target))
+    };
+    if is_named() || sees.into_iter().any(|verb| has(verb, required.target.clone())) {
+        return forbidden(required);
+    }
+    let target = match required.verb {
+        verb if has(verb, Target::AnyKey { space }) => {
+            Target::Keys { space, range: KeyRange::single(Bytes::from_static(b"(hidden)")) }
         }
-        DenialReason::SystemOnly => Rejection::PermissionDenied,
+        // The same as for an object that does not exist.
+        Verb::PolicyWrite => Target::Tenant,
+        _ => Target::AnyKey { space },
+    };
+    forbidden(Requirement::new(required.verb, target))
+}
+
+/// A tenant without its keys.
+struct WithoutData<'v>(&'v dyn View);
+
+impl View for WithoutData<'_> {
+    fn tenant(&self) -> &TenantRecord {
+        self.0.tenant()
+    }
+
+    fn revision(&self) -> Revision {
+        self.0.revision()
+    }
+
+    fn compacted(&self) -> Revision {
+        self.0.compacted()
+    }
+
+    fn rules_revision(&self) -> u64 {
+        self.0.rules_revision()
+    }
+
+    fn usage(&self) -> Usage {
+        Usage::default()
+    }
+
+    fn range(&self, _: &Range) -> Result<RangeReply, Rejection> {
+        Ok(RangeReply::default())
+    }
+
+    fn lease(&self, _: LeaseId) -> Option<LeaseView> {
+        None
+    }
+
+    fn leases(&self) -> Vec<LeaseId> {
+        vec![]
+    }
+
+    fn lease_keys(&self, _: LeaseId) -> Vec<Bytes> {
+        vec![]
+    }
+
+    fn cluster(&self) -> &dyn ClusterView {
+        self.0.cluster()
     }
 }

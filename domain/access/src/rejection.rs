@@ -6,6 +6,8 @@ rejections! {
     /// Why a change of the access rules is rejected.
     #[non_exhaustive]
     pub enum AccessRejection {
+        #[error("meridian: the name {name:?} contains a control character")]
+        ControlCharacter { name: String } => Invalid "ACCESS_MALFORMED", "choose a name without line breaks, tabs and escapes";
         #[error("meridian: the holder {holder:?} {why}")]
         UnknownHolder { holder: String, why: &'static str } => Precondition "HOLDER_NOT_FOUND",
             "name an enabled user, `jwt:ISSUER|SUBJECT` of a trusted issuer, `certificate:NAME` or `program:NAME`";

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::scope::{ScopeArgs, WindowArgs};
 use super::{SUBJECT_HELP, parse_subject, report_change, show};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::{Out, OutputFormat, plain};
 
 #[derive(Debug, Args)]
 pub(super) struct Bind {
@@ -108,7 +108,7 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
         OutputFormat::Simple => {
             for (subject, roles) in &all {
                 for held in roles {
-                    out.line(format!("{subject} {}", show::assignment(held)))?;
+                    out.line(plain(&format!("{subject} {}", show::assignment(held))))?;
                 }
             }
         }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{report_change, show};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::{Out, OutputFormat, plain};
 
 #[derive(Debug, Args)]
 pub(super) struct Role {
@@ -138,7 +138,7 @@ fn list(out: &mut Out, roles: &[AccessRole]) -> Result<(), Failure> {
         }
         OutputFormat::Simple => {
             for role_state in roles {
-                out.line(&*role_state.role.name)?;
+                out.line(plain(&role_state.role.name))?;
             }
         }
         OutputFormat::Table => {

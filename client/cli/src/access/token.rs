@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::scope::{ScopeArgs, parse_network};
 use super::{report_change, show};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::{Out, OutputFormat, plain};
 use crate::time::rfc3339_ms;
 
 #[derive(Debug, Args)]
@@ -192,7 +192,7 @@ fn list(out: &mut Out, tokens: &[TokenInfo]) -> Result<(), Failure> {
                 issuers.extend(token.is_unconfirmed.then(|| "not confirmed".into()));
                 vec![
                     token.id.to_string(),
-                    holder(token).to_owned(),
+                    plain(holder(token)),
                     rfc3339_ms(token.expires_ms),
                     from.join("\n"),
                     show::assignments(&token.roles),

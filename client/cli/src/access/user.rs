@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{report_change, show};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::{Out, OutputFormat, plain};
 use crate::password;
 
 #[derive(Debug, Args)]
@@ -137,7 +137,7 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
         }
         OutputFormat::Simple => {
             for user in &users {
-                out.line(&*user.name)?;
+                out.line(plain(&user.name))?;
             }
         }
         OutputFormat::Table => {
@@ -147,7 +147,7 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
                     (false, true) => "password",
                     (false, false) => "no password",
                 };
-                vec![user.name.to_string(), state.to_owned(), show::assignments(&user.roles)]
+                vec![plain(&user.name), state.to_owned(), show::assignments(&user.roles)]
             });
             let rows = rows.collect();
             out.table(&["USER", "STATE", "ROLES"], rows)?;

@@ -6,7 +6,9 @@ use meridian_core::txn::Txn;
 use meridian_core::verb::Verbs;
 use meridian_core::view::View;
 
-use super::{check_name_length, delete_op, put, valid_assignment_scope, valid_window};
+use super::{
+    check_name_length, check_new_name, delete_op, put, valid_assignment_scope, valid_window,
+};
 use crate::coverage::check_scope;
 use crate::document::{self, Location};
 use crate::identity::{Binding, Identity, Subject};
@@ -22,6 +24,9 @@ pub(super) fn assign(
     assignment: &Assignment,
 ) -> Result<Txn, Rejection> {
     check_subject_exists(view, subject)?;
+    if Location::binding(subject).is_some() && document::binding(view, subject)?.is_none() {
+        check_new_name(subject.name())?;
+    }
     check_role_exists(view, &assignment.role)?;
     valid_window(assignment.window)?;
     valid_assignment_scope(view, &assignment.scope)?;

@@ -26,6 +26,7 @@ use crate::document::{self, Document, Location};
 use crate::grant::{Network, Window};
 use crate::policy::{Policy, SecondPerson};
 use crate::principal::Caller;
+use crate::rejection::AccessRejection;
 use crate::role::{Assignment, ROOT};
 use crate::scope::Scope;
 use crate::user;
@@ -202,6 +203,17 @@ fn check_name_length(name: &str) -> Result<(), Rejection> {
     if name.len() > limit {
         let what = "bytes in a name";
         return Err(Rejection::AccessTooLarge { what, limit });
+    }
+    Ok(())
+}
+
+/// Checks the name of something new. Existing names stay usable, so that their objects can be removed.
+fn check_new_name(name: &str) -> Result<(), Rejection> {
+    check_name_length(name)?;
+    if name.chars().any(|one| one.is_control() || matches!(one, '\u{2028}' | '\u{2029}')) {
+        return Err(
+            AccessRejection::ControlCharacter { name: name.chars().take(80).collect() }.into()
+        );
     }
     Ok(())
 }

@@ -8,8 +8,8 @@ use meridian_core::view::View;
 
 use super::assignments::{check_role_exists, verbs_of};
 use super::{
-    check_capacity, check_name_length, check_network_count, delete_op, holders, put, put_op,
-    valid_scope, valid_window,
+    check_capacity, check_name_length, check_network_count, check_new_name, delete_op, holders,
+    put, put_op, valid_scope, valid_window,
 };
 use crate::builtin::RESERVED_PREFIX;
 use crate::change::GrantSpec;
@@ -21,6 +21,7 @@ use crate::role::{ROOT, Role};
 
 pub(super) fn add(view: &dyn View, name: &str) -> Result<Txn, Rejection> {
     check_role_name(name)?;
+    check_new_name(name)?;
     if document::role(view, name)?.is_some() {
         return Err(Rejection::RoleExists);
     }
@@ -48,6 +49,7 @@ pub(super) fn replace(
     check_role_name(name)?;
     let before = document::role(view, name)?;
     if before.is_none() {
+        check_new_name(name)?;
         check_capacity(view, Location::roles(), limits::ROLES_PER_TENANT_MAX, "roles")?;
     }
     let old = before.clone().unwrap_or_else(|| Role::new(name));

@@ -10,7 +10,7 @@ use meridian_core::{level, limits};
 
 use super::assignments::{all_verbs, check_assignments, check_role_exists};
 use super::{
-    check_capacity, check_name_length, check_network_count, delete_op, put, put_op,
+    check_capacity, check_network_count, check_new_name, delete_op, put, put_op,
     valid_assignment_scope, valid_window,
 };
 use crate::coverage::check_scope;
@@ -32,8 +32,8 @@ pub(super) fn issue(
     if token.id.is_empty() || token.id.contains('/') {
         return Err(Rejection::InvalidAuthManagement);
     }
-    check_name_length(&token.id)?;
-    check_name_length(&token.holder)?;
+    check_new_name(&token.id)?;
+    check_new_name(&token.holder)?;
     if document::token(view, &token.id)?.is_some() {
         return Err(Rejection::TokenExists);
     }

@@ -5,7 +5,7 @@ use meridian_core::txn::Txn;
 use meridian_core::view::View;
 use meridian_core::{level, limits};
 
-use super::{check_capacity, check_name_length, delete_op, put, tokens};
+use super::{check_capacity, check_new_name, delete_op, put, tokens};
 use crate::document::{self, Location};
 use crate::identity::{Identity, IdentityKind, Subject};
 use crate::user::{self, User};
@@ -31,7 +31,7 @@ pub(super) fn add(
     if name.is_empty() {
         return Err(Rejection::UserNameEmpty);
     }
-    check_name_length(name)?;
+    check_new_name(name)?;
     if document::user(view, name)?.is_some() {
         return Err(Rejection::UserExists);
     }

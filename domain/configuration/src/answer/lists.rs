@@ -1,6 +1,6 @@
 //! The lists of environments, applications, freeze windows and labels.
 //!
-//! Everybody with access to configuration may see the freeze windows of all environments they see, and all labels.
+//! Everybody with access to configuration may see the freeze windows of all environments they see.
 
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
@@ -94,9 +94,12 @@ impl Read for query::Labels {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
+        let visibility = Visibility::of(call.principal);
         let mut found = vec![];
         for (key, held) in RowReader::of(call.view).scan(&RowKind::Label.prefix())? {
-            if let Key::Label(name) = key {
+            if visibility.allows_row(Verb::List, &key)
+                && let Key::Label(name) = key
+            {
                 let state: LabelState = held.state()?;
                 found.push((name, state.revision));
             }

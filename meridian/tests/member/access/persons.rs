@@ -325,3 +325,48 @@ async fn the_audit_trail_names_the_person_behind_a_token() {
     assert!(output.contains("their own roles"), "{output}");
     secured.member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_names_have_no_control_characters() {
+    let secured = SecuredMember::start().await;
+    for name in ["a\nb", "a\u{1b}[2J", "a\u{2028}b"] {
+        for line in [
+            format!("access user create {name} --no-password"),
+            format!("access role put {name}"),
+            format!("access token issue {name} --role r --ttl 1h"),
+            format!("access bind add certificate:{name} r"),
+        ] {
+            expect(&secured, &[(&secured.root, &line, "no control character")]).await;
+        }
+    }
+    expect(&secured, &[(&secured.root, "access user create zoë --no-password", "ok")]).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn denials_and_lists_do_not_name_what_the_caller_may_not_see() {
+    let secured = start().await;
+    let root = &*secured.root;
+    let nobody = &*secured.log_in("nobody").await;
+    let in_dev = "meridian:approver --config --path environment/dev";
+    let of_dev = &*join(&secured, "dev", &[in_dev]).await;
+    let reader = &*join(&secured, "re", &["meridian:reader"]).await;
+    let steps = [
+        (root, "config set shop/merger /max 9 --env prod --propose=one", "ok"),
+        (root, "access grant add r read --path merger", "ok"),
+        (root, "label set merger", "ok"),
+        (reader, "change withdraw one", "no environment/prod/shop/merger"),
+        (reader, "label list", "ok merger"),
+        (nobody, "config set shop/named /max 9 --env prod", "no environment/prod/shop/named"),
+    ];
+    expect(&secured, &steps).await;
+    for caller in [nobody, of_dev] {
+        for line in ["change approve one", "change withdraw one", "access grant remove r 1"] {
+            let (succeeded, output) = run(&secured, caller, line).await;
+            assert!(!succeeded && output.contains("permission denied"), "{line}: {output}");
+            assert!(!output.contains("merger"), "{line}: {output}");
+        }
+        assert!(!run(&secured, caller, "label list").await.1.contains("merger"));
+    }
+    secured.member.stop().await;
+}
