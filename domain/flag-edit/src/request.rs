@@ -260,7 +260,7 @@ impl FlagEdits {
         let last = stamps.filter(|it| it.revision > expected).max_by_key(|it| it.revision);
         let (found, who) = last.map_or_else(
             || (view.revision(), "somebody".into()),
-            |stamp| (stamp.revision, stamp.author.to_string()),
+            |stamp| (stamp.revision, meridian_core::actor::name(&stamp.author)),
         );
         Ok(ConfigRejection::Conflict { what: at.to_string(), expected, found, who }.into())
     }
