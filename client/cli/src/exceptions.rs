@@ -27,7 +27,8 @@ pub(crate) async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> 
     match out.format_or(OutputFormat::Table) {
         OutputFormat::Json => {
             let each = all.iter().map(|one| {
-                json!({"id": one.id, "exception": one.exception, "author": one.author, "at": time(one.unix_ms),
+                json!({"id": one.id, "exception": one.exception, "author": one.author, "author_name": one.author_name,
+                    "at": time(one.unix_ms),
                     "revision": one.revision, "reason": one.reason, "environments": one.environments,
                     "bypassed": one.bypassed, "may_review": one.may_review})
             });
@@ -41,7 +42,7 @@ pub(crate) async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> 
                     one.id,
                     one.exception,
                     environments,
-                    plain(&one.author),
+                    plain(&one.author_name),
                     at,
                     plain(&one.reason),
                 ]

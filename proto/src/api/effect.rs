@@ -1,6 +1,7 @@
 //! The messages about the guard, and about the parts of an effect that are no differences of documents.
 
 use meridian_domain::access::reach::Exception;
+use meridian_domain::actor;
 use meridian_domain::change::guard::uses::{ExceptionUse, Review};
 use meridian_domain::change::notes::NoteKind;
 use meridian_domain::change::set::Edit;
@@ -74,9 +75,13 @@ pub(super) fn refusals(edit: &v1::RefuseExceptions) -> Result<Edit, ConfigReject
 /// Adds the exception that an applied change has used.
 pub(super) fn add_to_record(used: &ExceptionUse, done: &mut v1::DoneChange) {
     used.exception.name().clone_into(&mut done.exception);
-    done.review = used.review.as_ref().map(|Review { reviewer, at_ms, text }| {
-        v1::ExceptionReview { who: reviewer.to_string(), unix_ms: *at_ms, text: text.to_string() }
-    });
+    done.review =
+        used.review.as_ref().map(|Review { reviewer, at_ms, text }| v1::ExceptionReview {
+            who: actor::credential(reviewer),
+            who_name: actor::name(reviewer),
+            unix_ms: *at_ms,
+            text: text.to_string(),
+        });
 }
 
 /// Converts a page of the open exceptions, which are ordered from the newest.
@@ -93,7 +98,8 @@ pub fn write_exceptions(
     let page = older.by_ref().take(limit).map(|open| v1::OpenException {
         id: open.change.to_string(),
         exception: open.used.exception.name().into(),
-        author: open.used.author.to_string(),
+        author: actor::credential(&open.used.author),
+        author_name: actor::name(&open.used.author),
         unix_ms: open.at_ms,
         revision: open.revision,
         reason: open.used.reason.to_string(),

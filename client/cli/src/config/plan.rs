@@ -90,7 +90,10 @@ fn rest_of_plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Fai
         0 => "not approved yet".into(),
         _ => format!("approved by {}", approvers.join(", ")),
     };
-    out.line(plain(&format!("proposed by {}, {approved}", person::shown(&plan.author_name, &plan.author))))?;
+    out.line(plain(&format!(
+        "proposed by {}, {approved}",
+        person::shown(&plan.author_name, &plan.author)
+    )))?;
     Ok(out.line(format!("change {} hash {}", plan.id, reviewed_hash(plan)))?)
 }
 

@@ -219,7 +219,7 @@ fn exception(change: &api::DoneChange) -> String {
         return String::new();
     }
     let name = if change.exception.is_empty() { "break-glass" } else { &change.exception };
-    let review = change.review.as_ref().map(|review| format!("; reviewed by {}", review.who));
+    let review = change.review.as_ref().map(|review| format!("; reviewed by {}", review.who_name));
     format!(" [{name}: {}{}]", change.bypassed.join(", "), review.unwrap_or_default())
 }
 

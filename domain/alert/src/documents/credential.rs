@@ -34,7 +34,8 @@ impl Credential {
             let lapse = standing::of_actor(view, author, *revision, &required, now_ms);
             if let Some(lapse) = lapse.map_err(|error| unusable(&error.to_string()))? {
                 return Err(unusable(&format!(
-                    "{author}, who wrote `receivers`, {}. Somebody with `reveal` on {} must change the list",
+                    "{}, who wrote `receivers`, {}. Somebody with `reveal` on {} must change the list",
+                    meridian_core::actor::name(author),
                     lapse.text(),
                     secret_path(&name)
                 )));

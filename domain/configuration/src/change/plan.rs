@@ -100,6 +100,7 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
                 author: &caller,
                 applied_by: "",
                 principal,
+                mandate: None,
                 exception: Exception::EmergencyChange,
                 now_ms,
                 may_see: &may_see,
@@ -168,6 +169,7 @@ fn apply(
         author: &waiting.author,
         applied_by: caller,
         principal,
+        mandate: None,
         exception: Exception::EmergencyChange,
         now_ms,
         may_see,
@@ -206,7 +208,7 @@ pub fn commit_for(
     set: &ChangeSet,
 ) -> Result<Txn, Rejection> {
     mandate.check_change(view, set, now_ms)?;
-    commit_by_system(view, mandate.author, now_ms, set)
+    commit_by_system(view, mandate.author, Some(mandate), now_ms, set)
 }
 
 /// Plans the revert of a fault that a chaos experiment has injected. It is the only work that needs no permission of its author: a
@@ -217,12 +219,14 @@ pub fn end_fault_for(
     now_ms: u64,
     revert: &ChangeSet,
 ) -> Result<Txn, Rejection> {
-    commit_by_system(view, author, now_ms, &ChangeSet { break_glass: true, ..revert.clone() })
+    commit_by_system(view, author, None, now_ms, &ChangeSet { break_glass: true, ..revert.clone() })
 }
 
+/// Without a mandate, this is the end of a fault.
 fn commit_by_system(
     view: &dyn View,
     author: &str,
+    mandate: Option<Mandate<'_>>,
     now_ms: u64,
     set: &ChangeSet,
 ) -> Result<Txn, Rejection> {
@@ -230,7 +234,8 @@ fn commit_by_system(
         author,
         applied_by: Principal::System.name(),
         principal: &Principal::System,
-        exception: Exception::EmergencyChange,
+        mandate,
+        exception: mandate.map_or(Exception::ChaosRollback, |_| Exception::EmergencyChange),
         now_ms,
         may_see: &|_| false,
     };
@@ -291,6 +296,7 @@ struct CommitContext<'a> {
     author: &'a str,
     applied_by: &'a str,
     principal: &'a Principal,
+    mandate: Option<Mandate<'a>>,
     /// The exception that the change uses if it [breaks the glass](ChangeSet::break_glass).
     exception: Exception,
     now_ms: u64,
@@ -341,7 +347,13 @@ fn commit(
         return Err(ConfigRejection::Violations { all }.into());
     }
     let exception = set.break_glass.then_some(by.exception);
-    let claim = Claim { principal: by.principal, waiting, exception, now_ms: by.now_ms };
+    let claim = Claim {
+        principal: by.principal,
+        mandate: by.mandate,
+        waiting,
+        exception,
+        now_ms: by.now_ms,
+    };
     let passage = guard::decide(&draft, &blast, &claim)?;
     let items = changed_rows(&draft)?;
     let mut ops = row_ops(reader, &draft)?;

@@ -63,6 +63,16 @@ impl Mandate<'_> {
         Err(ConfigRejection::NoMandate { person, why: lapse.text() }.into())
     }
 
+    /// Whether the person still counts, and has certain permissions.
+    pub(super) fn has_rights(
+        self,
+        view: &dyn View,
+        permits: Permits<'_>,
+        now_ms: u64,
+    ) -> Result<bool, Rejection> {
+        Ok(of_person(view, self.author, self.since, permits, now_ms)?.is_none())
+    }
+
     /// Checks that the person could commit a change themselves now, with `bypass` if it breaks the glass.
     pub(super) fn check_change(
         self,

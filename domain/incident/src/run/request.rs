@@ -10,7 +10,7 @@
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Read, Required};
-use meridian_configuration::change::persons::has_approved;
+use meridian_configuration::change::persons::own_approval;
 use meridian_configuration::change::plan::{
     self, author, check_approver, commit_for, end_fault_for, propose_for, read_waiting,
 };
@@ -193,7 +193,9 @@ impl StoredRun {
         let commit = |set| commit_for(view, self.mandate(), now_ms, set);
         let emergency = ChangeSet { break_glass: true, ..set.clone() };
         let planned = commit(&emergency).or_else(|rejection| match rejection.feature() {
-            Some(ConfigRejection::NoMandate { .. }) => commit(set),
+            Some(ConfigRejection::NoMandate { .. } | ConfigRejection::ExceptionDenied { .. }) => {
+                commit(set)
+            }
             _ => Err(rejection),
         });
         match planned.as_ref().err().and_then(Rejection::feature) {
@@ -481,7 +483,9 @@ impl ConfirmStep {
                         });
                     }
                 }
-                if !has_approved(call.view, valid.iter().map(|earlier| &**earlier), &caller)? {
+                if own_approval(call.view, valid.iter().map(|earlier| &**earlier), &caller)?
+                    .is_none()
+                {
                     valid.push(caller);
                 }
                 state.approved_by = valid;

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_access::principal::Principal;
+use meridian_core::actor;
 use meridian_core::codec::{Encoding as _, Writer};
 use meridian_core::hex::hex;
 use meridian_core::rejection::Rejection;
@@ -145,6 +146,7 @@ impl Tally {
                     counted.insert(approver.clone());
                     continue;
                 };
+                let approver = actor::name(approver);
                 tally.problems.push(format!(
                     "the approval of {approver} does not count for environment {environment}: {approver} {why}"
                 ));

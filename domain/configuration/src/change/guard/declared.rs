@@ -95,7 +95,7 @@ fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection>
         return propose(call, ChangeId::new(id)?, write, (&txn, &items));
     }
     let exception = options.break_glass.then_some(Exception::EmergencyChange).or(write.exception);
-    let claim = Claim { principal, waiting: None, exception, now_ms };
+    let claim = Claim { mandate: None, principal, waiting: None, exception, now_ms };
     let passage = decide(&draft, &Blast::without_documents(&draft)?, &claim)?;
     if passage.exception.is_none() {
         return with_more(txn, &reader, vec![]);

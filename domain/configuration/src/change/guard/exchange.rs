@@ -47,7 +47,8 @@ pub fn check(view: &dyn View, other: &TenantName, now_ms: u64) -> Result<Passage
     let mut draft = Draft::over(&reader);
     draft.add_setting(item(other));
     let exception = Some(Exception::TenantExchange);
-    let claim = Claim { principal: &Principal::System, waiting: None, exception, now_ms };
+    let claim =
+        Claim { mandate: None, principal: &Principal::System, waiting: None, exception, now_ms };
     let passage = decide(&draft, &Blast::without_documents(&draft)?, &claim)?;
     if passage.exception.is_some() && !is_agreed {
         let (tenant, other) = (view.tenant().name.to_string(), other.to_string());

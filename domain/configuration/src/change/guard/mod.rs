@@ -31,6 +31,7 @@ use std::collections::BTreeSet;
 
 use meridian_access::principal::Principal;
 use meridian_access::reach::Exception;
+use meridian_core::actor;
 use meridian_core::rejection::Rejection;
 
 use self::approvals::Tally;
@@ -48,6 +49,8 @@ use crate::value::Value;
 #[derive(Clone, Copy)]
 pub struct Claim<'a> {
     pub principal: &'a Principal,
+    /// The person for whom the cluster writes.
+    pub mandate: Option<standing::Mandate<'a>>,
     /// The change with its row, if it has waited for approvals.
     pub waiting: Option<(&'a DecodedRow, &'a WaitingChange)>,
     /// The exception that it uses if approvals are missing or a freeze window is open. The caller has its permission.
@@ -116,7 +119,7 @@ pub fn decide(
 fn objections(waiting: &WaitingChange) -> Vec<Obstacle> {
     let each = waiting.objections().map(|remark| Obstacle {
         environment: None,
-        description: format!("declined by {}: {}", remark.author, remark.text),
+        description: format!("declined by {}: {}", actor::name(&remark.author), remark.text),
         rejection: review::declined(waiting, remark),
     });
     each.collect()
@@ -167,7 +170,13 @@ fn check_not_denied(
             let permits = |rights: &_| !scope.is_denied(rights, verb);
             standing::has_rights(view, held, &waiting.author, &permits, claim.now_ms)?
         }
-        (Principal::Anonymous | Principal::System, _) => true,
+        (Principal::Anonymous | Principal::System, _) => match claim.mandate {
+            Some(mandate) => {
+                let permits = |rights: &_| !scope.is_denied(rights, verb);
+                mandate.has_rights(draft.stored().view(), &permits, claim.now_ms)?
+            }
+            None => true,
+        },
     };
     if is_permitted {
         return Ok(());
