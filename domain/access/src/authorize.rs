@@ -1,7 +1,7 @@
 //! Authorization: checks the permissions of a request against the rights of its caller.
 
 use bytes::Bytes;
-use meridian_core::key::KeyRange;
+use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{LeaseId, Range, RangeReply};
 use meridian_core::name::TenantId;
 use meridian_core::rejection::Rejection;
@@ -112,7 +112,11 @@ fn denial(
         let alone = request.required_permissions(&WithoutData(view), Some(caller));
         alone.is_ok_and(|alone| alone.iter().any(|one| one.target == required.target))
     };
-    if is_named() || sees.into_iter().any(|verb| has(verb, required.target.clone())) {
+    // Endpoints are settings of the members and no data of the tenant. Without the name, nobody would know what to grant.
+    let is_endpoint = space == Space::CONFIG
+        && matches!(&required.target, Target::Keys { range, .. } if range.start.starts_with(b"endpoint/"));
+    if is_endpoint || is_named() || sees.into_iter().any(|verb| has(verb, required.target.clone()))
+    {
         return forbidden(required);
     }
     let target = match required.verb {
