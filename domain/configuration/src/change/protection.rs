@@ -170,6 +170,30 @@ pub fn open_freezes(
     Ok(found)
 }
 
+/// The environments of the open freeze windows that a change edits. Whoever ends a window opens them for changes.
+pub(super) fn under_edited_freezes(
+    draft: &Draft<'_, '_>,
+    now_ms: u64,
+) -> Result<Vec<Environment>, Rejection> {
+    let mut found = vec![];
+    for (key, _) in draft.changed() {
+        let Some(key @ Key::Freeze(_)) = Key::decode(key) else { continue };
+        let window: Option<FreezeState> = draft.stored().state(&key)?;
+        let Some(window) = window.filter(|it| (it.from_ms..it.until_ms).contains(&now_ms)) else {
+            continue;
+        };
+        for (key, _) in draft.stored().scan(&RowKind::Environment.prefix())? {
+            let Key::Environment(name) = key else { continue };
+            let parents = lineage(draft, &name)?;
+            let is_below = |frozen: &Environment| parents.iter().any(|(one, _)| one == frozen);
+            if window.environment.as_ref().is_none_or(is_below) {
+                found.push(name);
+            }
+        }
+    }
+    Ok(found)
+}
+
 /// An environment and its ancestors before and after the change, nearest first, each with the approvals that it demands before it.
 pub(super) fn lineage(
     draft: &Draft<'_, '_>,

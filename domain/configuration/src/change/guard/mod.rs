@@ -111,6 +111,9 @@ pub fn decide(
         check_not_denied(draft, blast, claim, environment, exception)?;
         environments.insert(environment.clone());
     }
+    for environment in protection::under_edited_freezes(draft, claim.now_ms)? {
+        check_not_denied(draft, blast, claim, &environment, exception)?;
+    }
     environments.extend(found.iter().filter_map(|obstacle| obstacle.environment.clone()));
     let bypassed = found.into_iter().map(|obstacle| obstacle.description.into()).collect();
     Ok(Passage { approvals: tally.approvals, exception: Some(exception), bypassed, environments })
