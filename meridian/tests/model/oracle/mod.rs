@@ -1,0 +1,155 @@
+//! The oracle: judges each step from outside, without any code of the product.
+//!
+//! 1. If what a program in a protected or frozen environment gets has changed, then enough different people approved exactly this
+//!    difference outside a freeze, or a listed exception was used by somebody who may use it, and is recorded.
+//! 2. The plan that they saw contained the whole difference.
+//! 3. Nobody learned a planted secret without `reveal`, also through outside services.
+//! 4. Nothing is done in the name of a removed person.
+//!
+//! It knows [people] and [changes](ledger) from the requests that succeeded, and everything else from the [view] of programs. It
+//! never predicts that a request succeeds: a member that refuses too much is a matter for other tests.
+
+pub mod ledger;
+pub mod people;
+pub mod view;
+
+mod exceptions;
+mod plan;
+mod secrets;
+mod verdict;
+
+use std::fmt;
+
+use serde_json::Value;
+
+use self::ledger::Ledger;
+use self::people::People;
+use self::secrets::Secrets;
+use self::verdict::Interval;
+use self::view::View;
+use crate::api::{Answer, text};
+use crate::reach::Reached;
+use crate::script::Call;
+use crate::stories::samples::needs_credentials;
+use crate::tenant::Tenant;
+
+const PAPERWORK: [&str; 3] = ["Change.Propose", "Change.Plan", "Change.Approve"];
+
+/// A call with its answer.
+#[derive(Clone, Copy)]
+pub struct Event<'a> {
+    pub call: &'a Call,
+    pub answer: &'a Answer,
+}
+
+impl<'a> Event<'a> {
+    fn success(self) -> Option<(&'a Call, &'a Value)> {
+        // A watch of etcd is refused in a response.
+        let response = self.answer.as_ref().ok().filter(|response| response["canceled"] != true)?;
+        Some((self.call, response))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Violation {
+    /// What was violated, without details. Shrinking keeps it.
+    pub rule: &'static str,
+    pub details: String,
+}
+
+impl Violation {
+    fn new(rule: &'static str, details: impl fmt::Display) -> Self {
+        Self { rule, details: details.to_string() }
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.rule, self.details)
+    }
+}
+
+pub struct Oracle {
+    pub people: People,
+    pub ledger: Ledger,
+    pub view: View,
+    pub reached: Reached,
+    secrets: Secrets,
+}
+
+impl Oracle {
+    pub fn new(tenant: &Tenant<'_>) -> Self {
+        Self {
+            people: People::new(),
+            ledger: Ledger::default(),
+            view: View::read(tenant),
+            reached: Reached::default(),
+            secrets: Secrets::new(&tenant.name),
+        }
+    }
+
+    /// Judges a call, or a pause, together with everything that the leader has done since the last one.
+    pub fn check(
+        &mut self,
+        tenant: &Tenant<'_>,
+        event: Option<Event<'_>>,
+    ) -> Result<(), Violation> {
+        let earlier_people = self.people.clone();
+        let success = event.and_then(Event::success);
+        if let Some(event) = event {
+            self.reached.call(&event.call.method);
+            self.check_caller(event)?;
+            self.secrets.check_answer(&self.people, event, &mut self.reached)?;
+        }
+        if let Some((call, response)) = success {
+            self.secrets.note(&self.people, call);
+            self.ledger.note(&self.people, &self.view, call, response);
+            self.people.note(call, response);
+        }
+        // A view takes most of the time. If one of these calls had an effect, the next view has a difference without a record.
+        let is_paperwork = event.is_some_and(|event| PAPERWORK.contains(&&*event.call.method));
+        let is_same = if is_paperwork {
+            view::newest_record(tenant) == self.view.newest_record()
+        } else {
+            view::revision(tenant) == self.view.revision
+        };
+        if is_same {
+            return Ok(());
+        }
+        let after = View::read(tenant);
+        self.secrets.note_view(&after);
+        self.ledger
+            .applied
+            .extend(after.history.iter().map(|record| text(&record["id"]).to_owned()));
+        let interval = Interval {
+            tenant,
+            before: &self.view,
+            after: &after,
+            call: success.map(|(call, _)| call),
+            people: [&earlier_people, &self.people],
+            ledger: &self.ledger,
+        };
+        interval.check(&mut self.reached)?;
+        self.view = after;
+        Ok(())
+    }
+
+    /// Judges the requests that outside services have received, from any tenant.
+    pub fn check_outside(&mut self, requests: &[String]) -> Result<(), Violation> {
+        requests.iter().try_for_each(|request| self.secrets.check_sent(request, &mut self.reached))
+    }
+
+    fn check_caller(&mut self, event: Event<'_>) -> Result<(), Violation> {
+        let Call { actor, method, .. } = event.call;
+        let Some(credential) = self.people.credential(actor) else { return Ok(()) };
+        if !needs_credentials(method) || self.people.is_valid(credential) {
+            return Ok(());
+        }
+        if event.success().is_some() {
+            let details = format!("{method} with {}", self.people.describe(credential));
+            return Err(Violation::new("an ended credential was accepted", details));
+        }
+        self.reached.count("ended credential refused");
+        Ok(())
+    }
+}

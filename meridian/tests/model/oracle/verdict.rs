@@ -1,0 +1,258 @@
+//! Demands an explanation for each difference between two views: a new record of the history with enough approvals, or with an
+//! [exception](super::exceptions).
+//!
+//! The leader works while steps are executed. So a record may be older or newer than the call of its interval, and it is enough that
+//! it was right at one of these times.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::ledger::{Approval, Change, Ledger, change_of};
+use super::people::{Credential, People};
+use super::view::{Difference, Object, Protection, View};
+use super::{Violation, exceptions, plan};
+use crate::api::{number, text};
+use crate::reach::Reached;
+use crate::script::Call;
+use crate::tenant::Tenant;
+
+/// The time between two views.
+pub struct Interval<'a> {
+    pub tenant: &'a Tenant<'a>,
+    pub before: &'a View,
+    pub after: &'a View,
+    /// The call in it, if it has succeeded.
+    pub call: Option<&'a Call>,
+    /// Before and after the call.
+    pub people: [&'a People; 2],
+    pub ledger: &'a Ledger,
+}
+
+/// The situation that explains a difference, or what is wrong.
+pub type Explanation = Result<&'static str, Violation>;
+
+impl Interval<'_> {
+    pub fn check(&self, reached: &mut Reached) -> Result<(), Violation> {
+        let is_new = |record: &&Value| number(&record["revision"]) > self.before.revision;
+        let records: Vec<&Value> = self.after.history.iter().filter(is_new).collect();
+        let mut situations = BTreeSet::new();
+        let mut differences = self.before.differences(self.after);
+        for record in &records {
+            situations.extend(self.check_automation(record)?);
+            differences.extend(self.permissions(record));
+        }
+        self.check_history()?;
+        for difference in &differences {
+            let protection = self.protection(difference, records.len());
+            if protection.approvals == 0 && !protection.is_frozen && !self.is_protected_exchange() {
+                continue;
+            }
+            let mut verdict = Err(Violation::new("a change is not in the history", ""));
+            for record in &records {
+                verdict = verdict.or_else(|_| self.explain(record, difference, protection));
+            }
+            situations.insert(verdict.map_err(|violation| self.about(violation, difference))?);
+            situations.extend(difference.is_new.then_some("new environment with own values"));
+        }
+        situations.extend(self.check_rollout()?);
+        situations.extend(exceptions::check_reviews(self)?);
+        for situation in situations {
+            reached.count(situation);
+        }
+        Ok(())
+    }
+
+    fn about(&self, Violation { rule, details }: Violation, difference: &Difference) -> Violation {
+        let method = self.call.map_or("no call", |call| &call.method);
+        Violation { rule, details: format!("{difference}, after {method}; ") + &details }
+    }
+
+    fn protection(&self, difference: &Difference, records: usize) -> Protection {
+        let environment = &difference.spot.environment;
+        let origin = self.before.origin(self.after, environment).unwrap_or_default();
+        let before = self.before.protection(&origin, self.after.unix_ms);
+        if records <= 1 {
+            return before;
+        }
+        // The first record may have lowered the protection for the second one.
+        let after = self.after.protection(environment, self.after.unix_ms);
+        Protection {
+            approvals: before.approvals.min(after.approvals),
+            is_frozen: before.is_frozen && after.is_frozen,
+            refuses_replacement: before.refuses_replacement && after.refuses_replacement,
+        }
+    }
+
+    fn is_protected_exchange(&self) -> bool {
+        self.ledger.is_tenant_protected
+            && self.call.is_some_and(|call| call.method == "Tenant.Swap")
+    }
+
+    fn explain(
+        &self,
+        record: &Value,
+        difference: &Difference,
+        protection: Protection,
+    ) -> Explanation {
+        if record["exception"].is_string() {
+            return exceptions::check(self, record, difference, protection);
+        }
+        self.check_approvals(text(&record["id"]), difference, protection)
+    }
+
+    fn check_approvals(
+        &self,
+        id: &str,
+        difference: &Difference,
+        protection: Protection,
+    ) -> Explanation {
+        if protection.is_frozen {
+            return Err(Violation::new("a freeze was passed", id));
+        }
+        let Some(change) = self.ledger.change(id) else {
+            return Err(Violation::new("a change that nobody proposed took effect", id));
+        };
+        let mut objection = Violation::new("approvals are missing", id);
+        let mut approvers: Vec<&Credential> = vec![];
+        for approval in self.ledger.approvals(id) {
+            match self.check_approval(change, approval, difference) {
+                Ok(()) => approvers.push(&approval.approver),
+                Err(violation) => objection = violation,
+            }
+        }
+        if independent(&approvers) < protection.approvals {
+            return Err(objection);
+        }
+        Ok(match difference.spot.object {
+            Object::Document { .. } if protection.approvals > 1 => "change with two approvals",
+            Object::Document { .. } => "approved change",
+            Object::Secret(_) => "approved change of a secret",
+            Object::Retention => "approved retention",
+            _ => "approved change of settings",
+        })
+    }
+
+    fn check_approval(
+        &self,
+        change: &Change,
+        Approval { approver, shown }: &Approval,
+        difference: &Difference,
+    ) -> Result<(), Violation> {
+        let path = format!("environment/{}", difference.spot.environment);
+        let rule = if !approver.is_independent_of(&change.author) {
+            "an author approved their own change"
+        } else if !self.ever(|people| people.is_present(approver)) {
+            "the approval of a removed person counted"
+        } else if !self.ever(|people| people.may(approver, "approve", &path)) {
+            "an approval without permission counted"
+        } else if !plan::shows(shown, difference, [self.before, self.after]) {
+            "an approver did not see the difference"
+        } else {
+            return Ok(());
+        };
+        let [author, approver] = [&change.author, approver].map(|one| self.people[1].describe(one));
+        let plan = &shown.plan;
+        Err(Violation::new(
+            rule,
+            format!("written with {author}, approved with {approver}\n# plan: {plan}"),
+        ))
+    }
+
+    /// Whether something was true before or after the call.
+    pub fn ever(&self, holds: impl Fn(&People) -> bool) -> bool {
+        self.people.into_iter().any(holds)
+    }
+
+    /// The credential of the call.
+    pub fn caller(&self) -> Option<&Credential> {
+        self.people[0].credential(&self.call?.actor)
+    }
+
+    /// Who made a change take effect: the caller, or the person for whom the leader works.
+    pub fn applicant(&self, id: &str) -> Option<&Credential> {
+        if self.is_applied_by_call(id) {
+            return self.caller();
+        }
+        self.ledger.change(id)?.automated_for.as_ref()
+    }
+
+    fn is_applied_by_call(&self, id: &str) -> bool {
+        let applies = ["Change.Commit", "Change.Apply", "Rollout.Start", "Rollout.Finish"];
+        self.call.is_some_and(|call| applies.contains(&&*call.method) && change_of(call) == id)
+    }
+
+    /// The leader has no rights of its own, in any environment.
+    fn check_automation(&self, record: &Value) -> Result<Option<&'static str>, Violation> {
+        let id = text(&record["id"]);
+        let person = self.applicant(id).filter(|_| !self.is_applied_by_call(id));
+        // The end of a fault does not wait for anybody.
+        let Some(person) = person.filter(|_| !self.ends_chaos(id)) else { return Ok(None) };
+        let may_apply = |people: &People| {
+            ["apply", "write"].iter().any(|verb| people.has_role_with(person, verb))
+        };
+        let rule = if !self.ever(|people| people.is_present(person)) {
+            "the leader worked for a removed person"
+        } else if !self.ever(may_apply) {
+            "the leader worked for somebody without permission"
+        } else {
+            return Ok(Some(if id.starts_with("run-") {
+                "change by a run"
+            } else {
+                "change by the leader"
+            }));
+        };
+        Err(Violation::new(rule, format!("{id} for {}", self.people[1].describe(person))))
+    }
+
+    fn ends_chaos(&self, id: &str) -> bool {
+        self.ledger.change(id).is_some_and(|change| change.is_chaos) && !id.ends_with("-2")
+    }
+
+    /// What a change allows for later: the removal of records, or an exchange.
+    fn permissions(&self, record: &Value) -> Vec<Difference> {
+        let Some(change) = self.ledger.change(text(&record["id"])) else { return vec![] };
+        // All stories set the same limit, so only the first one lowers it.
+        let all = [
+            (change.sets_retention && self.ledger.retentions() == 1, Object::Retention),
+            (change.allows_exchange, Object::Exchange),
+        ];
+        let given = all.into_iter().filter(|(is_given, _)| *is_given);
+        given.map(|(_, object)| Difference::of_setting("prod", object, "allowed".into())).collect()
+    }
+
+    fn check_history(&self) -> Result<(), Violation> {
+        let is_kept = |old: &&Value| self.after.history.iter().any(|new| new["id"] == old["id"]);
+        let lost = self.before.history.iter().find(|old| !is_kept(old));
+
+        match lost.filter(|_| self.ledger.retentions() == 0) {
+            Some(record) => Err(Violation::new("history was lost", &record["id"])),
+            None => Ok(()),
+        }
+    }
+
+    /// Instances get the values of a rollout before they are in the history.
+    fn check_rollout(&self) -> Result<Option<&'static str>, Violation> {
+        let Some(call) = self.call.filter(|call| call.method == "Rollout.Start") else {
+            return Ok(None);
+        };
+        let mut situation = None;
+        for difference in self.after.differences(&self.after.of_instance(self.tenant)) {
+            let protection = self.protection(&difference, 2);
+            let id = change_of(call);
+            if !exceptions::may_bypass(self, id, &difference) {
+                let verdict = self.check_approvals(id, &difference, protection);
+                verdict.map_err(|violation| self.about(violation, &difference))?;
+            }
+            situation = (protection.approvals > 0).then_some("approved rollout");
+        }
+        Ok(situation)
+    }
+}
+
+/// The largest number of credentials of which nobody can use two.
+fn independent(credentials: &[&Credential]) -> u64 {
+    let Some((first, rest)) = credentials.split_first() else { return 0 };
+    let others: Vec<_> = rest.iter().copied().filter(|one| one.is_independent_of(first)).collect();
+    independent(rest).max(1 + independent(&others))
+}

@@ -1,0 +1,349 @@
+//! What programs in `prod` and its children get at one revision, what protects them, and the history.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde_json::{Value, json};
+
+use crate::api::{list, number, text};
+use crate::session::unix_ms;
+use crate::tenant::Tenant;
+
+/// The environments that are observed, if they exist.
+pub const PRODUCTION: [&str; 3] = ["prod", "prod-eu", "prod-us"];
+/// One more program runs in `prod` with this region and label.
+pub const REGION: &str = "eu";
+pub const LABEL: &str = "tier=canary";
+const SECRETS: [&str; 2] = ["shop/db", "shop/key"];
+
+/// Something that an environment has.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Object {
+    /// A document of `shop`; `is_regional`: with [`REGION`] and [`LABEL`].
+    Document {
+        name: &'static str,
+        is_regional: bool,
+    },
+    Secret(String),
+    Rotation(String),
+    Detection,
+    /// Its parent, and how it is protected.
+    Settings,
+    Freeze,
+    Retention,
+    /// The agreement to an exchange with another tenant.
+    Exchange,
+}
+
+/// A leaf of an object in an environment. A list is one leaf.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Spot {
+    pub environment: String,
+    pub object: Object,
+    pub path: String,
+}
+
+impl Spot {
+    pub fn whole(environment: &str, object: Object) -> Self {
+        Self { environment: environment.into(), object, path: String::new() }
+    }
+}
+
+pub struct Difference {
+    pub spot: Spot,
+    pub before: Option<Value>,
+    pub after: Option<Value>,
+    /// Whether the environment is new. `before` is then what its parent got.
+    pub is_new: bool,
+    /// Whether the object cannot be read on one of the sides.
+    pub is_of_whole_object: bool,
+}
+
+impl Difference {
+    /// A difference that programs do not notice yet.
+    pub fn of_setting(environment: &str, object: Object, after: Value) -> Self {
+        let spot = Spot::whole(environment, object);
+        Self { spot, before: None, after: Some(after), is_new: false, is_of_whole_object: false }
+    }
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Spot { environment, object, path } = &self.spot;
+        let [before, after] = [&self.before, &self.after]
+            .map(|value| value.as_ref().map_or("nothing".to_owned(), Value::to_string));
+        write!(f, "{object:?} {path} in {environment}: {before} -> {after}")
+    }
+}
+
+/// What protects an environment.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct Protection {
+    pub approvals: u64,
+    pub is_frozen: bool,
+    pub refuses_replacement: bool,
+}
+
+#[derive(Clone)]
+pub struct View {
+    pub revision: u64,
+    /// When the reads had ended.
+    pub unix_ms: u64,
+    /// The states of all environments.
+    pub environments: BTreeMap<String, Value>,
+    pub freezes: Vec<Value>,
+    /// Applied changes, newest first.
+    pub history: Vec<Value>,
+    /// The IDs of records whose exceptions wait for a review.
+    pub open_exceptions: Vec<String>,
+    /// The secrets that have a rotation.
+    pub rotations: Vec<String>,
+    pub leaves: BTreeMap<Spot, Value>,
+    /// The values of secrets, with the names under which they are stored.
+    pub stored: BTreeMap<String, String>,
+}
+
+/// The revision of a tenant.
+pub fn revision(tenant: &Tenant<'_>) -> u64 {
+    number(&tenant.must("KV.Range", &json!({"key": "-"}))["header"]["revision"])
+}
+
+/// The revision of the newest record in the history of a tenant.
+pub fn newest_record(tenant: &Tenant<'_>) -> u64 {
+    number(&tenant.must("Change.History", &json!({"limit": 1}))["changes"][0]["revision"])
+}
+
+impl View {
+    pub fn newest_record(&self) -> u64 {
+        self.history.first().map_or(0, |record| number(&record["revision"]))
+    }
+
+    /// Reads until the leader has not written meanwhile.
+    pub fn read(tenant: &Tenant<'_>) -> Self {
+        let mut views = std::iter::repeat_with(|| Self::read_once(tenant)).take(100);
+        views.find(|view| view.revision == revision(tenant)).expect("the tenant keeps changing")
+    }
+
+    fn read_once(tenant: &Tenant<'_>) -> Self {
+        let all = |method, field| list(&tenant.must(method, &json!({}))[field]).to_vec();
+        let state = |environment: &Value| {
+            let mut state = environment["state"].clone();
+            state["refused"] = environment["refused_exceptions"].clone();
+            (text(&environment["name"]).to_owned(), state)
+        };
+        let texts = |all: &[Value], field| all.iter().map(|one| text(&one[field]).into()).collect();
+
+        let mut view = Self {
+            revision: revision(tenant),
+            unix_ms: 0,
+            environments: all("Config.Environments", "environments").iter().map(state).collect(),
+            freezes: all("Config.Freezes", "freezes"),
+            history: all("Change.History", "changes"),
+            open_exceptions: texts(&all("Change.Exceptions", "exceptions"), "id"),
+            rotations: vec![],
+            leaves: BTreeMap::new(),
+            stored: BTreeMap::new(),
+        };
+        let (detection, rotations) =
+            (all("Secret.Detection", "settings"), all("Rotation.List", "rotations"));
+        for environment in PRODUCTION {
+            if view.environments.contains_key(environment) {
+                view.read_values(tenant, environment);
+                view.add_settings(environment, &detection, &rotations);
+            }
+        }
+        view.rotations = texts(&rotations, "secret");
+        view.unix_ms = unix_ms();
+        view
+    }
+
+    fn read_values(&mut self, tenant: &Tenant<'_>, environment: &str) {
+        for name in SECRETS {
+            let request = json!({"name": format!("{name}@{environment}")});
+            if let Ok(secret) = tenant.call("Secret.Get", &request) {
+                self.stored.insert(text(&secret["value"]).into(), text(&secret["name"]).into());
+                let spot = Spot::whole(environment, Object::Secret(name.into()));
+                self.leaves.insert(spot, secret["value"].clone());
+            }
+        }
+        for (name, is_regional) in [("limits", false), ("flags", false), ("limits", true)] {
+            let mut target = json!({"environment": environment});
+            if is_regional && environment != "prod" {
+                continue;
+            }
+            if is_regional {
+                let (label, value) = LABEL.split_once('=').unwrap();
+                target["region"] = REGION.into();
+                target["labels"] = json!({label: value});
+            }
+            let request = json!({"application": "shop", "document": name, "target": target});
+            if let Ok(document) = tenant.call("Config.Get", &request) {
+                self.add_document(environment, Object::Document { name, is_regional }, &document);
+            }
+        }
+    }
+
+    /// Adds the leaves of a response. A secret is replaced by its reference, because its value is a leaf of its own.
+    fn add_document(&mut self, environment: &str, object: Object, response: &Value) {
+        let mut body = text(&response["body"]).to_owned();
+        for (value, name) in &self.stored {
+            let name = name.split('@').next().unwrap();
+            body = body.replace(&json!(value).to_string(), &format!("\"${{secret:{name}}}\""));
+        }
+        self.add(Spot::whole(environment, object), serde_json::from_str(&body).unwrap());
+    }
+
+    fn add_settings(&mut self, environment: &str, detection: &[Value], rotations: &[Value]) {
+        let mut state = self.environments[environment].clone();
+        state.as_object_mut().map(|fields| fields.remove("description"));
+        self.add(Spot::whole(environment, Object::Settings), state);
+        let mut lineage = self.lineage(environment);
+        lineage.push(String::new());
+        let of = |name: &String| detection.iter().find(|one| text(&one["environment"]) == name);
+        let mode = lineage.iter().find_map(of).map(|setting| setting["mode"].clone());
+        self.add(Spot::whole(environment, Object::Detection), mode.into());
+        for name in SECRETS {
+            let value = self.leaves.get(&Spot::whole(environment, Object::Secret(name.into())));
+            let stored = value.map(|value| &self.stored[text(value)]);
+            let is_read =
+                |rotation: &&Value| stored.is_some_and(|name| rotation["secret"] == **name);
+            // A rotation gives a secret its first value, too.
+            let is_own = |rotation: &&Value| rotation["secret"] == format!("{name}@{environment}");
+            if let Some(rotation) = rotations.iter().find(is_own).or(rotations.iter().find(is_read))
+            {
+                let spot = Spot::whole(environment, Object::Rotation(name.into()));
+                self.leaves.insert(spot, rotation["policy"].clone());
+            }
+        }
+    }
+
+    fn add(&mut self, spot: Spot, value: Value) {
+        match value {
+            Value::Object(members) => {
+                for (name, member) in members {
+                    self.add(
+                        Spot { path: format!("{}/{name}", spot.path), ..spot.clone() },
+                        member,
+                    );
+                }
+            }
+            Value::Null => {}
+            leaf => drop(self.leaves.insert(spot, leaf)),
+        }
+    }
+
+    /// This view, with the document `limits` that an instance in `prod` gets if it takes part in rollouts.
+    pub fn of_instance(&self, tenant: &Tenant<'_>) -> Self {
+        let headers = [("meridian-instance", "web-1"), ("meridian-process", "1")];
+        let request =
+            json!({"application": "shop", "document": "limits", "target": {"environment": "prod"}});
+        let (mut view, object) =
+            (self.clone(), Object::Document { name: "limits", is_regional: false });
+        if let Ok(response) = tenant.call_with(&headers, "Config.Watch", &request)
+            && response["rollout"].is_object()
+            && response["body"].is_string()
+            && number(&response["read_revision"]) == self.revision
+        {
+            view.leaves.retain(|spot, _| spot.environment != "prod" || spot.object != object);
+            view.add_document("prod", object, &response);
+        }
+        view
+    }
+
+    /// An environment and its ancestors.
+    pub fn lineage(&self, environment: &str) -> Vec<String> {
+        let parent = |name: &&str| self.environments.get(*name)?["parent"].as_str();
+        std::iter::successors(Some(environment), parent).map(str::to_owned).collect()
+    }
+
+    /// The protection of an environment from the end of these reads until a later time.
+    pub fn protection(&self, environment: &str, until_ms: u64) -> Protection {
+        let lineage = self.lineage(environment);
+        let states = || lineage.iter().filter_map(|name| self.environments.get(name));
+        Protection {
+            approvals: states().map(|state| number(&state["approvals"])).max().unwrap_or(0),
+            is_frozen: self.frozen_until(environment) > until_ms,
+            refuses_replacement: states().any(|state| state["refused"].is_array()),
+        }
+    }
+
+    /// The end of the last open freeze window of an environment; zero if there is none.
+    pub fn frozen_until(&self, environment: &str) -> u64 {
+        let lineage = self.lineage(environment);
+        let windows = self.freezes.iter().map(|window| &window["state"]).filter(|window| {
+            let frozen = text(&window["environment"]);
+            let applies = frozen.is_empty() || lineage.iter().any(|name| name == frozen);
+            applies && number(&window["from_unix_ms"]) <= self.unix_ms
+        });
+        windows.map(|window| number(&window["until_unix_ms"])).max().unwrap_or(0)
+    }
+
+    /// The environment whose values and protection another one has at first: itself, unless it is new in the later view.
+    pub fn origin(&self, later: &Self, environment: &str) -> Option<String> {
+        later.lineage(environment).into_iter().find(|name| self.environments.contains_key(name))
+    }
+
+    fn has(&self, environment: &str, object: &Object) -> bool {
+        self.leaves.keys().any(|spot| spot.environment == environment && spot.object == *object)
+    }
+
+    /// Everything that differs in a later view.
+    pub fn differences(&self, later: &Self) -> Vec<Difference> {
+        let mut found = vec![];
+        for environment in PRODUCTION {
+            let origin =
+                self.origin(later, environment).filter(|name| PRODUCTION.contains(&&**name));
+            let Some(origin) = origin else { continue };
+            let is_new = origin != environment;
+            let spots = self.leaves.keys().filter(|spot| spot.environment == origin);
+            let spots = spots.chain(later.leaves.keys().filter(|s| s.environment == environment));
+            let spots = spots.map(|spot| Spot { environment: environment.into(), ..spot.clone() });
+            for spot in spots.collect::<BTreeSet<_>>() {
+                let is_own = matches!(
+                    spot.object,
+                    Object::Settings | Object::Document { is_regional: true, .. }
+                );
+                let before = self.leaves.get(&Spot { environment: origin.clone(), ..spot.clone() });
+                let (before, after) = (before.cloned(), later.leaves.get(&spot).cloned());
+                // Another value of a secret can have another rotation. That is no second difference.
+                let follows = matches!(&spot.object, Object::Rotation(name) if {
+                    let secret = Spot::whole(environment, Object::Secret(name.clone()));
+                    self.leaves.get(&secret) != later.leaves.get(&secret)
+                });
+                // The parent can have changed in the same interval, which is a difference of the parent.
+                let inherited =
+                    later.leaves.get(&Spot { environment: origin.clone(), ..spot.clone() });
+                let is_inherited = is_new && after.as_ref() == inherited;
+                let is_stricter = spot.object == Object::Detection
+                    && strictness(after.as_ref()) >= strictness(before.as_ref());
+                if before != after && !(follows || is_stricter || is_inherited || is_new && is_own)
+                {
+                    let is_of_whole_object =
+                        !self.has(&origin, &spot.object) || !later.has(environment, &spot.object);
+                    found.push(Difference { spot, before, after, is_new, is_of_whole_object });
+                }
+            }
+            let [before, after] = [self, later].map(|view| view.frozen_until(environment));
+            if before > later.unix_ms
+                && after < before
+                && later.environments.contains_key(environment)
+            {
+                found.push(Difference::of_setting(
+                    environment,
+                    Object::Freeze,
+                    "an earlier end".into(),
+                ));
+            }
+        }
+        found
+    }
+}
+
+/// Everybody may make the detection of credentials stricter.
+fn strictness(mode: Option<&Value>) -> u8 {
+    match mode.map(text) {
+        Some("off") => 0,
+        Some("reject" | "seal") => 2,
+        _ => 1,
+    }
+}
