@@ -245,3 +245,32 @@ fn without_versions(text: &str) -> String {
         text + &mark + part.trim_start_matches(|letter: char| letter.is_ascii_digit())
     })
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+    use crate::name::ChangeId;
+    use crate::row::RowState as _;
+
+    /// Never change these bytes: approved changes could no longer be read.
+    #[test]
+    fn frozen_bytes_of_what_an_approver_has_seen() {
+        let name = |name| Environment::new(name).unwrap();
+        let environments = [(name("dev"), None), (name("prod"), Some(*b"0123456789abcdef"))].into();
+        let waiting = WaitingChange {
+            author: "a".into(),
+            at_ms: 1,
+            set: ChangeSet::new(ChangeId::new("c").unwrap(), vec![]),
+            bases: vec![],
+            approvals: vec![],
+            remarks: vec![],
+            seen: vec![SeenEffect { approver: "b".into(), environments }],
+        };
+        let frozen =
+            b"\x01a\x01\x07\x01c\0\0\0\0\0\0\0\0\x01\x01b\x02\x03dev\0\x04prod\x010123456789abcdef";
+        assert_eq!(waiting.encode(), &frozen[..]);
+        assert_eq!(WaitingChange::decode(frozen), Ok(waiting));
+    }
+}

@@ -131,3 +131,36 @@ impl PreparedWrite {
         (compares.collect(), ops.collect())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+    use crate::change::set::{ChangeSet, Edit};
+    use crate::name::{ChangeId, Environment};
+    use crate::row::{RefusalState, RowState as _};
+
+    /// Never change these bytes: stored changes that wait for approval could no longer be read.
+    #[test]
+    fn frozen_bytes_of_the_edits_of_the_guard() {
+        let address = |space, key: &'static str| RowAddress { space, key: key.into() };
+        let write = PreparedWrite {
+            writes: vec![(address(5, "k"), Some("v".into()))],
+            bases: vec![(address(3, "x"), 7)],
+            setting: None,
+        };
+        let state = RefusalState {
+            exceptions: [meridian_access::reach::Exception::SecretReplacement].into(),
+        };
+        let edits = vec![
+            Edit::RefuseExceptions { environment: Environment::new("e").unwrap(), state },
+            Edit::AllowExchange { tenant: "t".into() },
+            Edit::Prepared(write),
+        ];
+        let set = ChangeSet::new(ChangeId::new("c").unwrap(), edits);
+        let frozen = b"\x01c\x03\x13\x01e\x02\x01\x02\x14\x01t\x15\x01\x05\x01k\x01\x01v\x01\x03\x01x\x07\0\0\0\0\0";
+        assert_eq!(set.encode(), &frozen[..]);
+        assert_eq!(ChangeSet::decode(frozen), Ok(set));
+    }
+}

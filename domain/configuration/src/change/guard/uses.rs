@@ -201,3 +201,45 @@ impl FeatureWrite for ReviewException {
         false
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    /// Never change these bytes: stored uses of exceptions could no longer be read.
+    #[test]
+    fn frozen_bytes_of_a_use_and_its_keys() {
+        let used = ExceptionUse {
+            exception: Exception::KillSwitch,
+            author: "a".into(),
+            applied_by: "".into(),
+            reason: "r".into(),
+            environments: [Environment::new("prod").unwrap()].into(),
+            bypassed: vec!["b".into()],
+            paths: ["p".into()].into(),
+            review: Some(Review { reviewer: "v".into(), at_ms: 300, text: "t".into() }),
+        };
+        let frozen = b"\x01\x01a\0\x01r\x01\x04prod\x01\x01b\x01\x01p\x01\x01v\xac\x02\x01t";
+        assert_eq!(used.encode(), &frozen[..]);
+        assert_eq!(ExceptionUse::decode(frozen), Ok(used));
+        let change = || ChangeId::new("c").unwrap();
+        for (key, frozen) in [
+            (
+                Key::Exception { is_reviewed: false, change: change(), at_ms: 1 },
+                &b"uc\0\0\0\0\0\0\0\0\x01"[..],
+            ),
+            (
+                Key::Exception { is_reviewed: true, change: change(), at_ms: 1 },
+                b"wc\0\0\0\0\0\0\0\0\x01",
+            ),
+            (Key::Refusals(Environment::new("prod").unwrap()), b"nprod"),
+            (Key::Exchange, b"y"),
+            (Key::Setting { path: "secret".into(), what: "keys".into() }, b"zsecret\0keys"),
+        ] {
+            assert_eq!(key.encode(), frozen);
+            assert_eq!(Key::decode(frozen), Some(key));
+        }
+    }
+}
