@@ -79,6 +79,8 @@ pub enum Exception {
     SecretRestore,
     /// The configuration is exchanged with that of another tenant, to which a change of this tenant has agreed.
     TenantExchange,
+    /// The leader disables the rule of an experiment that harms users. Somebody with `bypass` has allowed that when creating it.
+    ExperimentGuardrail,
 }
 
 encoding! {
@@ -91,6 +93,7 @@ encoding! {
         5 => Erasure,
         6 => SecretRestore,
         7 => TenantExchange,
+        8 => ExperimentGuardrail,
     }
 }
 
@@ -107,7 +110,7 @@ pub struct ExceptionRule {
 }
 
 impl Exception {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::EmergencyChange,
         Self::KillSwitch,
         Self::SecretReplacement,
@@ -116,6 +119,7 @@ impl Exception {
         Self::Erasure,
         Self::SecretRestore,
         Self::TenantExchange,
+        Self::ExperimentGuardrail,
     ];
 
     /// The table of exceptions.
@@ -129,6 +133,7 @@ impl Exception {
             Self::Erasure => ("erasure", Verb::KeysShred, false),
             Self::SecretRestore => ("secret-restore", Verb::BackupRestore, false),
             Self::TenantExchange => ("tenant-exchange", Verb::BackupRestore, false),
+            Self::ExperimentGuardrail => ("experiment-guardrail", Verb::Bypass, false),
         };
         ExceptionRule { name, permission, is_refusable }
     }

@@ -113,6 +113,8 @@ pub struct Change {
     pub has_reason: bool,
     /// Whether approvals or freeze windows were bypassed.
     pub is_emergency: bool,
+    /// Who has marked its exception as reviewed. The guard accepts only another person.
+    pub reviewer: Option<Box<str>>,
     /// The environments whose rows it has changed. Empty: only rows for all environments.
     pub environments: BTreeSet<Box<str>>,
 }

@@ -207,13 +207,13 @@ impl<'a> FlagRule<'a> {
             pointer: pointer(self.definition),
             value: Value::List(self.rules),
         };
-        let set = ChangeSet {
-            reason: by.reason.into(),
-            break_glass: by.bypasses_approval,
-            ..ChangeSet::new(by.id.clone(), vec![edit])
+        let set =
+            ChangeSet { reason: by.reason.into(), ..ChangeSet::new(by.id.clone(), vec![edit]) };
+        let planned = if by.bypasses_approval {
+            meridian_configuration::change::plan::stop_experiment(call.view, call.now_ms, &set)?
+        } else {
+            ConfigIntent { operation: ChangeOperation::Commit(set) }.plan(call)?
         };
-        let intent = ConfigIntent { operation: ChangeOperation::Commit(set) };
-        let planned = intent.plan(call)?;
         if planned == Txn::default() {
             return Ok(Txn::guarded(vec![], vec![]));
         }

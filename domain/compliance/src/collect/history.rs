@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use meridian_access::person;
+use meridian_access::reach::Exception;
+use meridian_configuration::change::guard::uses;
 use meridian_configuration::change::history::Record;
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::layer::Place;
@@ -71,6 +73,14 @@ impl History {
                 }));
             }
         }
+        let used = match record.bypassed.as_slice() {
+            [] => None,
+            _ => uses::find(&RowReader::of(view), change, *at_ms)?,
+        };
+        if used.as_ref().is_some_and(|used| used.exception == Exception::ScheduledRotation) {
+            // No person has made this change, and the controls about rotation demand it.
+            return Ok(());
+        }
         let mut people = vec![person::recorded(view, &record.author)?];
         for approval in &record.approvals {
             let approver = person::recorded(view, &approval.approver)?;
@@ -86,6 +96,7 @@ impl History {
             has_reason: !record.reason.trim().is_empty(),
             is_emergency: !record.bypassed.is_empty(),
             author: people.first().map_or(record.author, |author| author.to_string().into()),
+            reviewer: used.and_then(|used| used.review).map(|review| review.reviewer),
             environments,
         });
         Ok(())

@@ -85,6 +85,10 @@ pub(super) fn reviewed_emergencies(facts: &Facts, environment: &Environment) -> 
         emergencies += 1;
         check.refer(Reference::change(change));
         let (id, day) = (&change.id, change.day);
+        if let Some(reviewer) = &change.reviewer {
+            check.evidence(format!("{} has reviewed {id}", Actor::parse(reviewer).name()));
+            continue;
+        }
         let reviews = &facts.records;
         let review = reviews.attestation(46, &environment.name, id, facts.today);
         if let Some(review) = review {

@@ -48,6 +48,7 @@ fn change(id: &str, days: u32) -> Change {
         approvals: 1,
         has_reason: true,
         is_emergency: false,
+        reviewer: None,
         environments: ["prod".into()].into(),
     }
 }

@@ -208,7 +208,7 @@ pub fn commit_for(
     set: &ChangeSet,
 ) -> Result<Txn, Rejection> {
     mandate.check_change(view, set, now_ms)?;
-    commit_by_system(view, mandate.author, Some(mandate), now_ms, set)
+    commit_by_system(view, (mandate.author, Some(mandate)), Exception::EmergencyChange, now_ms, set)
 }
 
 /// Plans the revert of a fault that a chaos experiment has injected. It is the only work that needs no permission of its author: a
@@ -219,14 +219,20 @@ pub fn end_fault_for(
     now_ms: u64,
     revert: &ChangeSet,
 ) -> Result<Txn, Rejection> {
-    commit_by_system(view, author, None, now_ms, &ChangeSet { break_glass: true, ..revert.clone() })
+    let set = ChangeSet { break_glass: true, ..revert.clone() };
+    commit_by_system(view, (author, None), Exception::ChaosRollback, now_ms, &set)
 }
 
-/// Without a mandate, this is the end of a fault.
+/// Plans the change with which the leader stops a harmful experiment that may bypass approvals.
+pub fn stop_experiment(view: &dyn View, now_ms: u64, set: &ChangeSet) -> Result<Txn, Rejection> {
+    let (leader, set) = (Principal::System.name(), ChangeSet { break_glass: true, ..set.clone() });
+    commit_by_system(view, (leader, None), Exception::ExperimentGuardrail, now_ms, &set)
+}
+
 fn commit_by_system(
     view: &dyn View,
-    author: &str,
-    mandate: Option<Mandate<'_>>,
+    (author, mandate): (&str, Option<Mandate<'_>>),
+    exception: Exception,
     now_ms: u64,
     set: &ChangeSet,
 ) -> Result<Txn, Rejection> {
@@ -235,7 +241,7 @@ fn commit_by_system(
         applied_by: Principal::System.name(),
         principal: &Principal::System,
         mandate,
-        exception: mandate.map_or(Exception::ChaosRollback, |_| Exception::EmergencyChange),
+        exception,
         now_ms,
         may_see: &|_| false,
     };
