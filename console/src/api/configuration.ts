@@ -115,6 +115,7 @@ export interface Violation {
 
 export interface Approval {
   who: string;
+  who_name?: string;
   unix_ms: number;
 }
 
@@ -131,6 +132,7 @@ export interface Running {
 /** A comment on a waiting change, or the reason for declining it. */
 export interface Remark {
   who: string;
+  who_name?: string;
   unix_ms: number;
   text: string;
   declined: boolean;
@@ -176,6 +178,7 @@ export interface Plan {
   needs: string[];
   moved: string[];
   author: string;
+  author_name?: string;
   approvals: Approval[];
   reason: string;
   ticket: string;
@@ -201,6 +204,7 @@ export interface Plan {
 export interface Waiting {
   id: string;
   author: string;
+  author_name?: string;
   unix_ms: number;
   reason: string;
   ticket: string;
@@ -217,7 +221,9 @@ export interface Waiting {
 export interface Applied {
   id: string;
   author: string;
+  author_name?: string;
   applied_by: string;
+  applied_by_name?: string;
   unix_ms: number;
   revision: number;
   reason: string;
@@ -226,7 +232,7 @@ export interface Applied {
   bypassed: string[];
   /** The exception from approvals and freeze windows that it has used. */
   exception?: string;
-  review?: { who: string; unix_ms: number; text: string } | null;
+  review?: { who: string; who_name?: string; unix_ms: number; text: string } | null;
   items: Item[];
 }
 

@@ -7,6 +7,7 @@ export interface OpenException {
   id: string;
   exception: string;
   author: string;
+  author_name?: string;
   unix_ms: number;
   reason: string;
   /** The protected or frozen environments that it has changed. */

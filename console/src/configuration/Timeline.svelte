@@ -27,7 +27,7 @@
       <div class="text">
         <p class="data"><a class="strong" href={router.to('changes', { applied: change.id })}><AppliedTitle {change} /></a></p>
         <p class="muted data">
-          <bdi>{personOf(change.author)}</bdi>{change.applied_by && change.applied_by !== change.author ? `, applied by ${personOf(change.applied_by)}` : ''},
+          <bdi>{personOf(change.author_name || change.author)}</bdi>{change.applied_by && change.applied_by !== change.author ? `, applied by ${personOf(change.applied_by_name || change.applied_by)}` : ''},
           <When unixMs={change.unix_ms} />, {plural(change.items.length, 'edit')}, revision {count(change.revision)}{#if change.ticket}, <Ticket ticket={change.ticket} />{/if}
         </p>
         {#if change.bypassed.length > 0}

@@ -41,7 +41,7 @@
       <li class="data">
         <State tone="warning">{stateOf(change)}</State>
         <a href={router.to('changes', { waiting: change.id })}>{contentOfChange(change.items)}</a>
-        <span class="muted">by <bdi>{personOf(change.author)}</bdi>{change.reason ? `: ${change.reason}` : ''}</span>
+        <span class="muted">by <bdi>{personOf(change.author_name || change.author)}</bdi>{change.reason ? `: ${change.reason}` : ''}</span>
       </li>
     {/each}
     {#if here.length > SHOWN}<li><a href={router.to('changes')}>More waiting changes</a></li>{/if}

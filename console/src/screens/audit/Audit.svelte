@@ -19,6 +19,7 @@
     index: number;
     unix_ms: number;
     actor: string;
+    actor_name?: string;
     action: string;
     verb: string;
     object: string;
@@ -128,7 +129,7 @@
                   {#each data.records as record (record.index)}
                     <tr>
                       <td class="time">{time(record.unix_ms)}</td>
-                      <td class="data">{record.actor || 'nobody'}<div class="muted">{record.address}</div></td>
+                      <td class="data">{record.actor_name || record.actor || 'nobody'}<div class="muted">{record.address}</div></td>
                       <td>{record.action}{record.verb && record.verb !== record.action ? ` (${record.verb})` : ''}{record.times > 1 ? ` × ${count(record.times)}` : ''}</td>
                       <td class="data">
                         <span class="mono">{object(record)}</span>{record.keys_count > record.keys.length ? ` and ${count(record.keys_count - record.keys.length)} more` : ''}

@@ -57,16 +57,16 @@
         <div class="stack">
           <dl class="facts">
             <div><dt>Name</dt><dd class="data">{id}</dd></div>
-            <div><dt>Author</dt><dd class="data">{personOf(found.author)}</dd></div>
-            <div><dt>Applied</dt><dd class="data"><When unixMs={found.unix_ms} />{found.applied_by ? ` by ${personOf(found.applied_by)}` : ''}</dd></div>
+            <div><dt>Author</dt><dd class="data">{personOf(found.author_name || found.author)}</dd></div>
+            <div><dt>Applied</dt><dd class="data"><When unixMs={found.unix_ms} />{found.applied_by ? ` by ${personOf(found.applied_by_name || found.applied_by)}` : ''}</dd></div>
             <div><dt>Revision</dt><dd>{count(found.revision)}</dd></div>
-            <div><dt>Approved by</dt><dd class="data">{found.approvals.map((approval) => personOf(approval.who)).join(', ') || 'nobody'}</dd></div>
+            <div><dt>Approved by</dt><dd class="data">{found.approvals.map((approval) => personOf(approval.who_name || approval.who)).join(', ') || 'nobody'}</dd></div>
             {#if found.exception}
               <div><dt>Exception</dt><dd>{exceptionText(found.exception)}</dd></div>
               <div>
                 <dt>Reviewed by</dt>
                 <dd class="data">
-                  {#if found.review}<bdi>{personOf(found.review.who)}</bdi>, <When unixMs={found.review.unix_ms} />{found.review.text ? `: ${found.review.text}` : ''}{:else}nobody yet{/if}
+                  {#if found.review}<bdi>{personOf(found.review.who_name || found.review.who)}</bdi>, <When unixMs={found.review.unix_ms} />{found.review.text ? `: ${found.review.text}` : ''}{:else}nobody yet{/if}
                 </dd>
               </div>
             {/if}

@@ -44,7 +44,7 @@
       {#each remarks as remark, place (place)}
         <li class="data">
           <p class="muted">
-            <bdi>{personOf(remark.who)}</bdi>, <When unixMs={remark.unix_ms} />
+            <bdi>{personOf(remark.who_name || remark.who)}</bdi>, <When unixMs={remark.unix_ms} />
             {#if remark.declined}<State tone={remark.settled ? 'neutral' : 'bad'}>declined{remark.settled ? ' an earlier state' : ''}</State>{/if}
           </p>
           <p class="text">{remark.text}</p>

@@ -116,18 +116,18 @@
         <div class="stack">
           <dl class="facts">
             <div><dt>Name</dt><dd class="data">{id}</dd></div>
-            <div><dt>Author</dt><dd class="data">{personOf(data.author) || 'unknown'}{isOwn ? ' (you)' : ''}</dd></div>
+            <div><dt>Author</dt><dd class="data">{personOf(data.author_name || data.author) || 'unknown'}{isOwn ? ' (you)' : ''}</dd></div>
             <div>
               <dt>Approved by</dt>
               <dd class="data">
-                {#each data.approvals as approval (approval.who)}<div><bdi>{personOf(approval.who)}</bdi>, <When unixMs={approval.unix_ms} /></div>
+                {#each data.approvals as approval (approval.who)}<div><bdi>{personOf(approval.who_name || approval.who)}</bdi>, <When unixMs={approval.unix_ms} /></div>
                 {:else}nobody yet{/each}
               </dd>
             </div>
             {#if data.ticket}<div><dt>Ticket</dt><dd><Ticket ticket={data.ticket} /></dd></div>{/if}
           </dl>
           {#each objections as one (one.who)}
-            <p class="data" role="alert"><State tone="bad"><strong>Declined by <bdi>{personOf(one.who)}</bdi></strong></State>: {one.text}</p>
+            <p class="data" role="alert"><State tone="bad"><strong>Declined by <bdi>{personOf(one.who_name || one.who)}</bdi></strong></State>: {one.text}</p>
           {/each}
           {#if isOwn && !isComplete && objections.length === 0}
             <div>

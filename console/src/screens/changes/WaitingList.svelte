@@ -75,10 +75,10 @@
         {#if change.plan && isSmall(change)}<div class="values"><PlanView plan={change.plan} isWhole isBrief /></div>
         {:else if change.reason && change.items.length > 0}<p class="data">{contentOfChange(change.items)}</p>{/if}
         <p class="muted data">
-          <bdi>{personOf(change.author)}</bdi>, <When unixMs={change.unix_ms} />{#if change.ticket}, <Ticket ticket={change.ticket} />{/if}
+          <bdi>{personOf(change.author_name || change.author)}</bdi>, <When unixMs={change.unix_ms} />{#if change.ticket}, <Ticket ticket={change.ticket} />{/if}
         </p>
         {#each objectionsOf(change) as one (one.who)}
-          <p class="data"><State tone="bad">declined by <bdi>{personOf(one.who)}</bdi></State>: {one.text}</p>
+          <p class="data"><State tone="bad">declined by <bdi>{personOf(one.who_name || one.who)}</bdi></State>: {one.text}</p>
         {/each}
         {#if change.plan && isReady(change.plan, clock.now)}<p><State tone="good">can be applied</State></p>{/if}
         {#if missing(change).length > 0}<p class="data"><State tone="warning">needs {missingText(missing(change))}</State></p>{/if}

@@ -156,7 +156,7 @@
               <State tone="warning">applied without approval</State>
               <a href={router.to('changes', { applied: one.id })}>{one.reason || one.id}</a>
               <span class="muted">
-                {exceptionText(one.exception)}{one.environments.length > 0 ? ` in ${one.environments.join(', ')}` : ''} by <bdi>{personOf(one.author)}</bdi>, <When unixMs={one.unix_ms} />
+                {exceptionText(one.exception)}{one.environments.length > 0 ? ` in ${one.environments.join(', ')}` : ''} by <bdi>{personOf(one.author_name || one.author)}</bdi>, <When unixMs={one.unix_ms} />
               </span>
             </li>
           {/each}
@@ -212,7 +212,7 @@
             <li class="change">
               <div class="text">
                 <p class="data"><a class="strong" href={router.to('changes', { applied: change.id })}>{contentOfChange(change.items)}</a></p>
-                <p class="data muted"><bdi>{personOf(change.author)}</bdi>, <When unixMs={change.unix_ms} />{change.reason ? `: ${change.reason}` : ''}</p>
+                <p class="data muted"><bdi>{personOf(change.author_name || change.author)}</bdi>, <When unixMs={change.unix_ms} />{change.reason ? `: ${change.reason}` : ''}</p>
               </div>
               {#if mayUndo.is(...UNDOING.map((verb) => `${verb} ${change.id}`))}
                 <a class="button small" href={router.to('changes', { applied: change.id, do: 'undo' })} aria-label="Undo {contentOfChange(change.items)}">Undo…</a>

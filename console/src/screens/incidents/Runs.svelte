@@ -36,6 +36,6 @@
       <div class="muted data">{run.kind === 'chaos' ? 'experiment' : 'runbook'} in {run.document}</div>
     </td>
     <td>{run.steps.filter((step) => step.state === 'done').length} of {run.steps.length} done</td>
-    <td class="data"><When unixMs={run.started_unix_ms} /> by {personOf(run.author)}</td>
+    <td class="data"><When unixMs={run.started_unix_ms} /> by {personOf(run.author_name || run.author)}</td>
   {/snippet}
 </List>

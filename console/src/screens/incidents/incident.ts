@@ -61,6 +61,7 @@ export interface Run {
   document: string;
   name: string;
   author: string;
+  author_name?: string;
   incident: number;
   state: string;
   stopped: string;
