@@ -5,7 +5,6 @@ use meridian_client::config::api;
 use meridian_client::{Client, GuardOptions};
 use serde_json::json;
 
-use crate::config::plan;
 use crate::failure::Failure;
 use crate::out::{Out, OutputFormat};
 
@@ -49,7 +48,7 @@ impl DirectOptions {
         self.propose.is_some()
     }
 
-    /// Prints the waiting change with its effect, if the write has become one. Returns whether it has.
+    /// Names the waiting change, if the write has become one. Returns whether it has.
     pub(crate) async fn show_proposal(
         &self,
         client: &Client,
@@ -67,10 +66,7 @@ impl DirectOptions {
             out.json(&json!({"id": id, "hash": planned.map(|planned| planned.hash)}))?;
             return Ok(true);
         }
-        if let Some(planned) = &planned {
-            plan(out, planned)?;
-        }
-        out.line(format!("change {id} is waiting"))?;
+        out.line(format!("change {id} is waiting; `meridian change plan {id}` shows its effect"))?;
         Ok(true)
     }
 }

@@ -275,12 +275,6 @@ mod tests {
     use super::*;
     use crate::document::Milliseconds;
 
-    fn parse_valid(document: &Json) -> Option<Channels> {
-        let (parsed, problems) = parse(document);
-        assert_eq!(problems, Vec::<String>::new());
-        parsed
-    }
-
     fn labels(pairs: &[(&str, &str)]) -> LabelSet {
         let pairs = pairs.iter();
         pairs.map(|(a, b)| ((*a).into(), (*b).into())).collect()

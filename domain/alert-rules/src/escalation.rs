@@ -205,12 +205,6 @@ mod tests {
 
     use super::*;
 
-    fn parse_valid(document: &Json) -> Option<Escalation> {
-        let (parsed, problems) = parse(document);
-        assert_eq!(problems, Vec::<String>::new());
-        parsed
-    }
-
     fn at(text: &str) -> u64 {
         let time = DateTime::parse_from_rfc3339(text).unwrap();
         time.timestamp_millis().try_into().unwrap()

@@ -35,7 +35,6 @@ mod step;
 mod transition;
 
 pub mod account;
-mod reach;
 pub mod request;
 pub mod rows;
 

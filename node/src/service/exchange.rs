@@ -46,7 +46,11 @@ pub async fn with_configuration(
         let rows = at_low_priority(|| exchange::changed_rows(&view, &other_view))?;
         let (change, author, reason) = (change.clone(), author.clone(), ctx.reason.clone());
         let needs_exception = !bypassed.is_empty();
-        let step = ExchangeStep::After { rows, bypassed };
+        if !needs_exception && rows.as_ref().is_some_and(Vec::is_empty) {
+            // Both have the same configuration.
+            continue;
+        }
+        let step = ExchangeStep::After { rows: rows.unwrap_or_default(), bypassed };
         let record = RecordExchange { other, change, author, at_ms, reason, step };
         records.push((own.record().name.clone(), needs_exception, record));
     }

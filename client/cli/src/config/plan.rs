@@ -94,12 +94,10 @@ fn rest_of_plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Fai
         "proposed by {}, {approved}",
         person::shown(&plan.author_name, &plan.author)
     )))?;
-    Ok(out.line(format!("change {} hash {}", plan.id, reviewed_hash(plan)))?)
-}
-
-/// The hash that stands for everything in a plan. Earlier versions have only that of the edits.
-fn reviewed_hash(plan: &api::PlanChangeResponse) -> &str {
-    if plan.effect_hash.is_empty() { &plan.hash } else { &plan.effect_hash }
+    if !plan.effect_hash.is_empty() && plan.effect_hash != plan.hash {
+        out.line(format!("approve exactly this effect with --hash {}", plan.effect_hash))?;
+    }
+    Ok(out.line(format!("change {} hash {}", plan.id, plan.hash))?)
 }
 
 /// Prints violations. A mistake that several environments, regions or labels inherit is one line.

@@ -67,7 +67,9 @@ impl Collector {
             let before = draft.stored().get(&Key::Content(layer.clone()))?;
             let before = before.map(|held| held.content()).transpose()?;
             let after = after.map(|held| held.content()).transpose()?;
-            let changed = diff(before.as_deref(), after.as_deref());
+            let mut changed = diff(before.as_deref(), after.as_deref());
+            // An empty object is a leaf, but no value that could fail to arrive.
+            changed.retain(|leaf| ![&leaf.before, &leaf.after].contains(&&Some(Value::empty())));
             let nulls = changed.iter().filter(|leaf| leaf.after == Some(Value::Null));
             let nulls = nulls.map(|leaf| leaf.pointer.clone()).collect();
             edits.insert(layer, (changed, nulls));

@@ -8,6 +8,8 @@
 //! The permissions are those on the secret. The leader advances rotations; each of its steps is one transaction with the
 //! change of the secret.
 
+mod reach;
+
 use std::cell::Cell;
 
 use meridian_access::principal::Caller;
@@ -31,7 +33,6 @@ use meridian_secret::write::{SealedWith, SecretOperation, SecretWrite};
 
 use crate::account::{self, Account};
 use crate::policy::Policy;
-use crate::reach;
 use crate::rejection::RotationRejection;
 use crate::rows::{self, StoredRotation};
 use crate::state::{Phase, Rotation};

@@ -5,11 +5,11 @@ use meridian_access::reach::{DirectWrite, Exception, Reach, Setting};
 use meridian_configuration::paths::secret_path;
 use meridian_core::view::View;
 
+use super::{ChangeRotation, Operation};
 use crate::policy::{Policy, Rotator};
-use crate::request::{ChangeRotation, Operation};
 use crate::rows;
 
-pub(crate) fn of_request(view: &dyn View, request: &ChangeRotation) -> Reach {
+pub(super) fn of_request(view: &dyn View, request: &ChangeRotation) -> Reach {
     let secret = &request.secret;
     // If the row cannot be read, the plan fails.
     let stored = || rows::read(view, secret).ok().flatten();

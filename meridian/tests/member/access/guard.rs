@@ -79,7 +79,8 @@ async fn an_approval_is_for_the_effect_that_its_approver_has_seen() {
         (approver, "change plan late", "ok has seen another effect"),
         (approver, "change approve late", "ok"),
         (editor, "change apply late", "ok"),
-        (approver, "change show late -o table", "ok shop/limits environment prod\n  + /max 999"),
+        (approver, "change show late -o table", "ok shop/limits environment prod\n"),
+        (editor, "config get shop/limits --env prod", "ok max: 999"),
     ];
     expect(&secured, &steps).await;
     secured.member.stop().await;

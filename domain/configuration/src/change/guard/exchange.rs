@@ -66,8 +66,11 @@ fn item(other: &TenantName) -> ChangedRow {
     })
 }
 
-/// The rows of a tenant that an exchange would replace; none if they are too large for a record.
-pub fn changed_rows(view: &dyn View, other: &dyn View) -> Result<Vec<ChangedRow>, Rejection> {
+/// The rows of a tenant that an exchange would replace. `None` if they are too large for a record.
+pub fn changed_rows(
+    view: &dyn View,
+    other: &dyn View,
+) -> Result<Option<Vec<ChangedRow>>, Rejection> {
     let mut rows: BTreeMap<_, [Option<_>; 2]> = BTreeMap::new();
     let ranges = exchange::ranges().into_iter().filter(|(space, _)| *space == Space::CONFIG);
     for (space, range) in ranges.filter(|(_, range)| range.start != RowKind::Reference.prefix()) {
@@ -86,7 +89,7 @@ pub fn changed_rows(view: &dyn View, other: &dyn View) -> Result<Vec<ChangedRow>
     let parts =
         changed.iter().flat_map(|row| [Some(&row.key), row.before.as_ref(), row.after.as_ref()]);
     let bytes: usize = parts.flatten().map(bytes::Bytes::len).sum();
-    Ok(if bytes > RECORDED_BYTES_MAX { vec![] } else { changed })
+    Ok((bytes <= RECORDED_BYTES_MAX).then_some(changed))
 }
 
 /// Records an exchange in one of its tenants.
