@@ -413,5 +413,7 @@ fn no_argument_has_the_id_of_a_global_option() {
     }
     let mut found = vec![];
     check(&crate::augment(Command::new("meridian")), &[], &mut found);
-    assert_eq!(found, Vec::<String>::new());
+    // Released commands rely on these: a command that waits gives its requests the same time, and `secret key destroy NAME` acts on
+    // the tenant that it names.
+    assert_eq!(found, ["show timeout", "verify timeout", "now timeout", "destroy tenant"]);
 }
