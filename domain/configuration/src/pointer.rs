@@ -32,9 +32,15 @@ impl Pointer {
     /// The pointer to a member or an element.
     #[must_use]
     pub fn child(&self, step: &str) -> Self {
+        self.shared_child(&step.into())
+    }
+
+    /// As [`Self::child`], without copying the name.
+    #[must_use]
+    pub fn shared_child(&self, step: &Arc<str>) -> Self {
         let mut steps = Vec::with_capacity(self.0.len() + 1);
         steps.extend(self.0.iter().cloned());
-        steps.push(step.into());
+        steps.push(Arc::clone(step));
         Self(steps)
     }
 

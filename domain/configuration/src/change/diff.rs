@@ -25,6 +25,49 @@ pub struct Difference {
 
 /// All leaves in which two values differ, in canonical order. A missing value has no leaves.
 pub fn diff(before: Option<&Value>, after: Option<&Value>) -> Vec<Difference> {
+    let mut found = vec![];
+    add_differences(&Pointer::root(), before, after, &mut found);
+    found
+}
+
+/// Descends only into members that differ: most leaves of a document stay as they are, and need no pointer.
+fn add_differences(
+    at: &Pointer,
+    before: Option<&Value>,
+    after: Option<&Value>,
+    found: &mut Vec<Difference>,
+) {
+    let [Some(old), Some(new)] =
+        [before, after].map(|side| side?.as_object().filter(|object| !object.is_empty()))
+    else {
+        for leaf in different_leaves(before, after) {
+            let steps = leaf.pointer.steps().iter();
+            let pointer = steps.fold(at.clone(), |pointer, step| pointer.shared_child(step));
+            found.push(Difference { pointer, ..leaf });
+        }
+        return;
+    };
+    let (mut old, mut new) = (old.iter().peekable(), new.iter().peekable());
+    loop {
+        let order = match (old.peek(), new.peek()) {
+            (None, None) => return,
+            (Some(_), None) => std::cmp::Ordering::Less,
+            (None, Some(_)) => std::cmp::Ordering::Greater,
+            (Some((a, _)), Some((b, _))) => a.cmp(b),
+        };
+        let removed = if order.is_le() { old.next() } else { None };
+        let added = if order.is_ge() { new.next() } else { None };
+        let [before, after] = [removed, added].map(|member| member.map(|(_, value)| value));
+        if let Some((name, _)) = removed.or(added)
+            && before != after
+        {
+            add_differences(&at.shared_child(name), before, after, found);
+        }
+    }
+}
+
+/// As [`diff`], by comparing all leaves.
+fn different_leaves(before: Option<&Value>, after: Option<&Value>) -> Vec<Difference> {
     let old = before.map(Value::leaves).unwrap_or_default();
     let new = after.map(Value::leaves).unwrap_or_default();
     let mut found = vec![];
@@ -169,6 +212,7 @@ mod tests {
         #[test]
         fn a_diff_is_empty_only_for_equal_values(a in any_value(), b in any_value()) {
             prop_assert_eq!(diff(Some(&a), Some(&b)).is_empty(), a == b);
+            prop_assert_eq!(diff(Some(&a), Some(&b)), different_leaves(Some(&a), Some(&b)));
         }
     }
 }
