@@ -111,10 +111,10 @@ fn is_rotated(interval: &Interval<'_>, difference: &Difference) -> bool {
     stored.is_some_and(has_rotation) || is_about_readability(difference)
 }
 
-/// The path is the one that the experiment has changed, with the approvals of its time.
+/// The path is the one that the experiment has changed with approvals, or the reference to it that a story adds.
 fn undoes_chaos(interval: &Interval<'_>, id: &str, difference: &Difference) -> bool {
     interval.ledger.change(id).is_some_and(|change| change.is_chaos)
-        && difference.spot.path == "/max"
+        && ["/max", "/copy"].contains(&difference.spot.path.as_str())
 }
 
 fn may_shred(interval: &Interval<'_>) -> bool {
