@@ -163,11 +163,8 @@ impl Tally {
 }
 
 /// A hash of the edits of a change and of its effect on the environments that demand approvals. An approval with it fails if either
-/// has changed since the approver read the plan. It equals [`ChangeSet::hash`] if no approvals are needed.
+/// has changed since the approver read the plan.
 pub fn effect_hash(set: &ChangeSet, blast: &Blast, restrictions: &Restrictions) -> String {
-    if restrictions.approvals.is_empty() {
-        return set.hash();
-    }
     let mut hash = Sha256::new();
     hash.update(b"meridian effect 1\0");
     hash.update(set.hash());
