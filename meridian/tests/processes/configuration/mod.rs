@@ -252,7 +252,7 @@ fn a_document_is_explained_changed_with_approval_watched_and_reverted() {
     member.run_ok("ann", "change revert faster --break-glass -m too-fast");
     watcher.until("times: 5");
     let history = member.run_ok("ann", "config history checkout/limits");
-    assert!(history.contains("break-glass"), "{history}");
+    assert!(history.contains("emergency-change"), "{history}");
     member.kill();
     member.spawn();
     assert!(member.shows("prod").contains("\"times\": 5"));
