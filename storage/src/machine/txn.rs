@@ -1,7 +1,7 @@
 //! Runs a transaction.
 //!
 //! 1. The compares of all levels select a path. They are evaluated on the state before the transaction.
-//! 2. The operations on this path are checked, in etcd's order: first puts (required keys and leases), then the
+//! 2. The operations on this path are checked in order, as in etcd 3.7: the keys and leases that puts require, and the
 //!    revisions of ranges.
 //! 3. The operations run in order. Each operation sees the writes of the earlier ones. An error that occurs only here
 //!    (the quota, a key deleted earlier in the transaction) reverts the whole transaction.
@@ -32,8 +32,7 @@ pub(super) fn run(
     fetch: Fetch<'_>,
 ) -> Result<TxnReply, ReadError> {
     let path = Path::choose(work.keyspace(), txn);
-    path.check(&|op| check_put(work.keyspace(), op))?;
-    path.check(&|op| check_range(work.keyspace(), op))?;
+    path.check(&|op| check_put(work.keyspace(), op).and(check_range(work.keyspace(), op)))?;
     // A single operation fails before it writes. Only with several operations is the previous state needed, for a
     // rollback or for reads at older revisions.
     let before = (path.length() > 1).then(|| work.keyspace().clone());

@@ -6,7 +6,7 @@
 //! difference prints the seed, the step, the request and both responses. `MERIDIAN_SEED=n` replays one seed.
 //!
 //! Not included, because the installed etcd may be older than the behaviour that Meridian follows: unknown sort options
-//! (not rejected before 3.6), and watches from a negative revision.
+//! (not rejected before 3.6), watches from a negative revision, and a failing range before a failing put in one transaction.
 
 mod auth;
 mod ctl;

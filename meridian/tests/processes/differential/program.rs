@@ -75,7 +75,9 @@ pub fn step(random: &mut StdRng, memory: &mut Memory) -> Step {
         58..=79 => {
             memory.revision += 1;
             let mut budget = 8;
-            Step::Txn(txn(random, memory, 0, &mut budget))
+            let mut txn = txn(random, memory, 0, &mut budget);
+            read_present_before_failing_puts(&mut txn, false);
+            Step::Txn(txn)
         }
         80..=84 => {
             let id = random.random_range(1..30);
@@ -169,6 +171,28 @@ fn txn(random: &mut StdRng, memory: &Memory, depth: usize, budget: &mut usize) -
         (0..ops).map(|_| op(random, memory, depth, budget)).collect()
     };
     pb::TxnRequest { compare, success: branch(random), failure: branch(random) }
+}
+
+/// Before version 3.6, etcd reports the error of a put before that of an earlier range, so no transaction may have both. Returns
+/// whether a put in or after the transaction can fail.
+fn read_present_before_failing_puts(txn: &mut pb::TxnRequest, can_fail_later: bool) -> bool {
+    let [success, failure] = [&mut txn.success, &mut txn.failure].map(|branch| {
+        let mut can_fail = can_fail_later;
+        for request in branch.iter_mut().rev().filter_map(|op| op.request.as_mut()) {
+            match request {
+                Request::RequestPut(put) => {
+                    can_fail |= put.ignore_value || put.ignore_lease || put.lease != 0;
+                }
+                Request::RequestRange(range) if can_fail => range.revision = 0,
+                Request::RequestTxn(inner) => {
+                    can_fail = read_present_before_failing_puts(inner, can_fail);
+                }
+                _ => {}
+            }
+        }
+        can_fail
+    });
+    success || failure
 }
 
 fn op(random: &mut StdRng, memory: &Memory, depth: usize, budget: &mut usize) -> pb::RequestOp {

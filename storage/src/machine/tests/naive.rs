@@ -121,18 +121,17 @@ impl Naive {
     pub(super) fn txn(&mut self, txn: &Txn) -> Result<TxnReply, Rejection> {
         let mut ops = vec![];
         self.flatten(txn, &mut ops);
-        for op in &ops {
-            let Op::Put(put) = op else { continue };
-            let live = self.live_at(&put.key, self.revision);
-            if (put.value.is_none() || put.lease.is_none()) && live.is_none() {
-                return Err(Rejection::KeyNotFound);
-            }
-            if put.lease.is_some_and(|id| id != 0 && !self.leases.contains_key(&id)) {
-                return Err(Rejection::LeaseNotFound);
-            }
-        }
         let floor = if self.compacted == 0 { -1 } else { self.compacted };
         for op in &ops {
+            if let Op::Put(put) = op {
+                let live = self.live_at(&put.key, self.revision);
+                if (put.value.is_none() || put.lease.is_none()) && live.is_none() {
+                    return Err(Rejection::KeyNotFound);
+                }
+                if put.lease.is_some_and(|id| id != 0 && !self.leases.contains_key(&id)) {
+                    return Err(Rejection::LeaseNotFound);
+                }
+            }
             let Op::Range(range) = op else { continue };
             if range.revision > self.revision {
                 return Err(Rejection::FutureRevision { current: self.revision });
