@@ -44,6 +44,13 @@ pub async fn files(
     Ok((named.collect(), missing))
 }
 
+/// The first entry of the oldest file; `None` if the archive has no log.
+pub async fn first_entry(archive: &Archive) -> Result<Option<u64>, ArchiveError> {
+    let joined = copies(archive).await?.into_iter().map(|(first, _)| first);
+    let single = single_files(archive, 0).await?.into_iter().map(|(first, _)| first);
+    Ok(joined.chain(single).min())
+}
+
 /// The ranges of all joined files.
 pub async fn copies(archive: &Archive) -> Result<Vec<(u64, u64)>, ArchiveError> {
     let folder = Folder::Joined.of(archive.lineage());

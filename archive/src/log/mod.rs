@@ -31,6 +31,7 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::point::Point;
 pub(crate) use crate::point::time;
+pub use files::first_entry;
 pub use join::join;
 pub use reader::{LogReader, Until};
 pub use segment::{Batch, Entries, SegmentContent, SegmentHeader, Writer};

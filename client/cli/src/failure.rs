@@ -214,7 +214,7 @@ impl From<Error> for Failure {
         };
         let hint = match error.hint() {
             Some(hint) if error.code() == Some("PERMISSION_DENIED") => {
-                let role = role_for(error.operation(), hint);
+                let role = role_for(hint);
                 Some(format!("{hint}\n{role}"))
             }
             Some(hint) => Some(hint.to_owned()),
@@ -228,6 +228,9 @@ impl From<Error> for Failure {
 const AUDITORS: &str = "administrators cannot have it: give the role meridian:auditor, or meridian:cluster-auditor for the \
     trail of the cluster, to another user";
 
+const AUDIT_MANAGERS: &str = "auditors do not have it: it is in the role meridian:tenant-admin, or meridian:cluster-admin for the trail \
+    of the cluster";
+
 const ROLES: &str = "`meridian access whoami` lists your roles; an administrator can add the permission to one of them with \
     `meridian access grant add`";
 
@@ -237,9 +240,11 @@ const CUSTODIANS: &str = "administrators do not have it: `meridian access bind a
 const TENANT_CUSTODIANS: &str = "administrators do not have it: `meridian access bind add NAME meridian:key-custodian` gives it to another user";
 
 /// How to get the permission that a rejection names, such as `this requires keys.slot on the cluster`.
-fn role_for(operation: &str, needed: &str) -> &'static str {
+fn role_for(needed: &str) -> &'static str {
     let is_for_keys = needed.starts_with("this requires keys.");
-    if operation.starts_with("audit ") {
+    if needed.starts_with("this requires audit.manage") {
+        AUDIT_MANAGERS
+    } else if needed.starts_with("this requires audit.") {
         AUDITORS
     } else if is_for_keys && needed.contains("on the cluster") {
         CUSTODIANS
@@ -416,13 +421,16 @@ mod tests {
     #[test]
     fn a_denied_caller_learns_which_role_has_the_permission() {
         let on_cluster = "this requires keys.slot on the cluster";
-        for (operation, needed, role) in [
-            ("keys slot add", on_cluster, "meridian:cluster-key-custodian --cluster"),
-            ("secret key rotate", "this requires keys.rotate", "meridian:key-custodian"),
-            ("audit tail", "this requires audit.read", "meridian:auditor"),
-            ("kv get", "this requires read on raw:keys.txt", "access grant add"),
+        for (needed, role) in [
+            (on_cluster, "meridian:cluster-key-custodian --cluster"),
+            ("this requires keys.rotate", "meridian:key-custodian"),
+            ("this requires audit.read", "meridian:auditor"),
+            ("this requires audit.verify on the cluster", "meridian:cluster-auditor"),
+            ("this requires audit.manage", "meridian:tenant-admin"),
+            ("this requires audit.manage on the cluster", "meridian:cluster-admin"),
+            ("this requires read on raw:audit.txt", "access grant add"),
         ] {
-            assert!(role_for(operation, needed).contains(role), "{needed}");
+            assert!(role_for(needed).contains(role), "{needed}");
         }
     }
 

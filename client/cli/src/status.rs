@@ -68,26 +68,45 @@ impl Status {
         let mut found = answers.iter().filter_map(|answer| answer.status.as_ref().ok()).peekable();
         let some_answer = found.peek().is_some();
         let has_leader = found.any(|(status, _)| status.leader_id != 0);
-        match answers.into_iter().find_map(|answer| answer.status.err()).or(unlisted) {
-            None => Ok(ExitCode::SUCCESS),
-            Some(error) if is_without_login(&error) => Err(Failure::from(error).hint(NO_LOGIN)),
-            // The general hint says how to repair a certificate; a restart does not.
-            Some(error) if error.message().contains("certificate") => Err(error.into()),
-            Some(error) if some_answer && !has_leader => Err(Failure::from(error).hint(
-                "there is no leader, because a majority of the members does not answer: start them again. Only if they are lost for \
-                 good, continue with `meridian recover plan`",
-            )),
-            Some(error) if some_answer => Err(Failure::from(error).hint(
-                "other members answer: start this one again, or replace it with `meridian member remove` and `add`",
-            )),
-            Some(error) => Err(error.into()),
-        }
+        let Some(error) = answers.into_iter().find_map(|answer| answer.status.err()).or(unlisted)
+        else {
+            return Ok(ExitCode::SUCCESS);
+        };
+        let leader = some_answer.then_some(has_leader);
+        let hint = next_step((error.code(), error.message()), is_without_login(&error), leader);
+        let failure = Failure::from(error);
+        Err(match hint {
+            Some(hint) => failure.hint(hint),
+            None => failure,
+        })
     }
 }
 
-/// Whether a password could not be checked, because too few members answer.
+/// Whether a password could not be checked.
 fn is_without_login(error: &Error) -> bool {
     error.operation() == "log in" && error.is_retryable()
+}
+
+/// What to do about an endpoint that failed with this code and message, unless the general hint for the error says it.
+/// `is_without_login`: a password could not be checked. `has_leader` is `None` if no other endpoint answers.
+fn next_step(
+    (code, message): (Option<&str>, &str),
+    is_without_login: bool,
+    has_leader: Option<bool>,
+) -> Option<&'static str> {
+    // The member runs. Neither a majority nor a restart repairs a certificate or opens its keys.
+    if code == Some("MEMBER_SEALED") || message.contains("certificate") {
+        return None;
+    }
+    if is_without_login {
+        return Some(NO_LOGIN);
+    }
+    Some(if has_leader? {
+        "other members answer: start this one again, or replace it with `meridian member remove` and `add`"
+    } else {
+        "there is no leader, because a majority of the members does not answer: start them again. Only if they are lost for \
+         good, continue with `meridian recover plan`"
+    })
 }
 
 /// A client for the client URLs of all members.
@@ -305,5 +324,22 @@ mod tests {
         let first = &value["endpoints"][0];
         assert_eq!((&first["role"], &first["db_size"]), (&json!("leader"), &json!(2048)));
         assert_eq!((&first["member_id"], &first["meridian"]), (&json!("a1"), &Value::Null));
+    }
+
+    #[test]
+    fn a_member_that_runs_is_not_blamed_on_a_majority_or_replaced() {
+        let expired = (None, "cannot connect: invalid peer certificate: certificate expired");
+        let sealed = (Some("MEMBER_SEALED"), "meridian: this member waits for the key of its data");
+        for error in [expired, sealed] {
+            for has_leader in [None, Some(false), Some(true)] {
+                assert_eq!(next_step(error, true, has_leader), None);
+                assert_eq!(next_step(error, false, has_leader), None);
+            }
+        }
+        let down = (None, "cannot connect: connection refused");
+        assert_eq!(next_step(down, true, None), Some(NO_LOGIN));
+        assert_eq!(next_step(down, false, None), None);
+        assert!(next_step(down, false, Some(true)).is_some_and(|hint| hint.contains("replace")));
+        assert!(next_step(down, false, Some(false)).is_some_and(|hint| hint.contains("majority")));
     }
 }

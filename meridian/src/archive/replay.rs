@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use meridian_archive::ArchiveError;
 use meridian_archive::full::{Full, download};
-use meridian_archive::log::{Entries, LogReader, Point, Until};
+use meridian_archive::log::{Entries, LogReader, Point, Until, first_entry};
 use meridian_cli::archive::TenantRevision;
 use meridian_cli::failure::Failure;
 use meridian_cli::out::size;
@@ -128,6 +128,9 @@ async fn replay_after(
         // Entries after a complete state are not needed.
         Err(_) if run.is_done && is_valid(run.last, verified) => {}
         Err(error) if is_damage(&error) => {
+            if let Some(expired) = before_retention(source, full, &error).await {
+                return Err(expired);
+            }
             let last = if is_valid(run.last, verified) { run.last } else { full.point() };
             let Point { log_id, time_ms } = last;
             return Err(failure(&error).hint(format!(
@@ -141,6 +144,24 @@ async fn replay_after(
     }
     let replayed = run.finish(full.point(), history)?;
     Ok(Replayed { damage, ..replayed })
+}
+
+/// The failure for a point between two full backups whose log has expired. Retention deletes the log from its beginning up to a full
+/// backup; anything else that is missing is damage.
+async fn before_retention(source: &Source, base: &Full, error: &ArchiveError) -> Option<Failure> {
+    let ArchiveError::Missing { from, .. } = error else { return None };
+    let begins = first_entry(&source.archive).await.ok()?.filter(|begins| begins > from)?;
+    let mut fulls = source.catalog.fulls.iter().map(Full::point);
+    let next = fulls.find(|full| full.log_id.index >= begins - 1)?;
+    let earlier = base.point();
+    let text = format!(
+        "this point is before the retention of the log: only full backups are kept before {next}"
+    );
+    Some(Failure::general(text).hint(format!(
+        "restore a later point, or the full backup before this one, of {}, with `meridian snapshot restore --index {}`",
+        time(earlier.time_ms),
+        earlier.log_id.index
+    )))
 }
 
 /// Whether an object is damaged or missing.

@@ -245,7 +245,14 @@ async fn publish(pipeline: &Pipeline, since: &mut Option<Instant>) -> Result<(),
     let table = keyring.with_own(|keyring| keyring.table().clone());
     let table = table.map_err(RequestError::from)?;
     if pipeline.settings.is_production() && !table.is_recoverable() {
-        keyring.set_locked(Some(Locked::NotRecoverable));
+        // A member that joins may not have received the slots of the cluster yet.
+        let deadline = Instant::now() + pipeline.settings.request_timeout();
+        if keyring.locked() != Some(Locked::NotRecoverable)
+            && pipeline.replica.read_barrier(deadline).await.is_ok()
+            && shared_keyring(pipeline)?.slots.is_none()
+        {
+            keyring.set_locked(Some(Locked::NotRecoverable));
+        }
         return Ok(());
     }
     let waited = since.get_or_insert_with(Instant::now).elapsed();

@@ -8,13 +8,14 @@ mod reset;
 use std::sync::Arc;
 
 use meridian_data_plane::service::Answer;
+use meridian_domain::backup::BackupState;
 use meridian_domain::command::MemberRecord;
 use meridian_domain::encryption::{
     EncryptionRejection, ReadSharedKeyring, ReplaceSlots, RotateStorageKeys, SharedKeyring,
     SlotUser,
 };
 use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantName;
+use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::rejection::{FeatureRejection as _, Rejection};
 use meridian_domain::view::ClusterView as _;
 use meridian_keyring::error::KeyringError;
@@ -235,6 +236,15 @@ fn step_error(error: StepError) -> RequestError {
     }
 }
 
+/// Why unencrypted files of the log stay, if backups are the reason: members keep the log until it is archived.
+fn waiting_for_backups(pipeline: &Pipeline) -> Option<&'static str> {
+    let setting = BackupState::of(&pipeline.store.tenant(TenantId::DEFAULT)?.view()).ok()?.setting;
+    (!setting.location.is_empty() && setting.is_paused).then_some(
+        "unencrypted files of the log are kept until they are archived, and backups are paused: continue them with \
+         `meridian backup resume`",
+    )
+}
+
 #[meridian_service::async_service]
 impl EncryptionService for Encryption {
     async fn status(
@@ -247,7 +257,10 @@ impl EncryptionService for Encryption {
         let read = self.pipeline.read(&ctx, &read, Consistency::Serializable);
         let shared = read.await?.content;
         let keyring = self.pipeline.keyring();
-        let progress = keyring.progress();
+        let mut progress = keyring.progress();
+        if progress.problem.is_empty() && progress.log.plain > 0 {
+            progress.problem = waiting_for_backups(&self.pipeline).unwrap_or_default().into();
+        }
         let mut response = EncryptionStatusResponse {
             encrypted: keyring.seal().is_encrypting(),
             log: files(progress.log),

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod copies;
+mod production;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -199,6 +200,26 @@ fn a_cluster_that_is_restored_without_its_keys_begins_with_new_ones() {
     wait_until("a record names the earlier trail", || {
         member.run(&verify).1.contains("according to record")
     });
+}
+
+#[test]
+fn the_status_says_that_encryption_waits_for_paused_backups() {
+    let mut member = Member::start();
+    let (folder, key) = (member.dir.path().join("backups"), member.dir.path().join("key.txt"));
+    fs::create_dir(&folder).unwrap();
+    let created = member.run_ok(&format!("backup keygen {}", key.display()));
+    let recipient = created.split_whitespace().find(|word| word.starts_with("age1")).unwrap();
+    member.run_ok(&format!("backup set --location {} --recipient {recipient}", folder.display()));
+    member.run_ok("backup pause");
+    write_canaries(&member);
+    member.kill();
+    member.flags = vec!["--encryption".into()];
+    member.spawn();
+    let names_backups = || member.run("keys status").1.contains("meridian backup resume");
+    wait_until("the status names the reason", names_backups);
+    member.run_ok("backup resume");
+    assert!(!names_backups());
+    wait_until("everything is encrypted", || is_complete(&member));
 }
 
 #[test]

@@ -125,6 +125,29 @@ async fn every_kind_of_point_can_be_restored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_point_before_the_retention_is_not_reported_as_damage() {
+    let mut cluster = Processes::start(1);
+    cluster.fill(0, "key", 30).await;
+    cluster.kill(0);
+    let log = FolderArchive::create(&cluster, 0, &[8, 24], None).await;
+    let data = cluster.dir.path().join("new").display().to_string();
+    let segments = log.folder.join(log.archive.lineage().to_string()).join("log");
+    for file in std::fs::read_dir(segments).unwrap().map(Result::unwrap) {
+        if *file.file_name().to_string_lossy() <= *format!("{:020}", 15) {
+            std::fs::remove_file(file.path()).unwrap();
+        }
+    }
+    for point in [["--at", &time_after(12)], ["--index", "10"]] {
+        let error =
+            fail(&[&["snapshot", "restore", "--data-dir", &data][..], &point].concat(), &log);
+        assert!(error.contains("before the retention") && !error.contains("is missing"), "{error}");
+        assert!(error.contains("--index 8`") && error.contains("log index 24"), "{error}");
+    }
+    let kept = ["snapshot", "restore", "--data-dir", &data, "--index", "8"];
+    assert_eq!(succeed(&kept, &log)["restored"]["index"], 8);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn unsuitable_points_keys_and_archives_are_rejected_and_nothing_remains() {
     let mut cluster = Processes::start(1);
     cluster.fill(0, "key", 20).await;
