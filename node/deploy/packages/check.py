@@ -86,7 +86,7 @@ def check_tarball(file: Path, scratch: Path) -> None:
 def check_debian(file: Path, scratch: Path) -> None:
     """Starts a member from the files of the Debian package, and checks the syntax of its scripts."""
     subprocess.run(["dpkg-deb", "--raw-extract", file, scratch / "root"], check=True)
-    for script in ("postinst", "prerm"):
+    for script in ("postinst", "prerm", "postrm"):
         subprocess.run(["sh", "-n", scratch / "root/DEBIAN" / script], check=True)
     unit = (scratch / "root/usr/lib/systemd/system/meridian.service").read_text()
     if "=/bin/kill " in unit and "procps" not in (scratch / "root/DEBIAN/control").read_text():
@@ -108,7 +108,10 @@ def unpack_image(file: Path, root: Path) -> dict[str, Any]:
                 sys.exit(f"the content of {digest} differs from its description")
             return content
 
-        manifest = json.loads(blob(json.loads(read("index.json"))["manifests"][0]))
+        described = json.loads(read("index.json"))["manifests"][0]
+        if "/meridian:" not in described["annotations"].get("io.containerd.image.name", ""):
+            sys.exit("the image has no name")
+        manifest = json.loads(blob(described))
         root.mkdir()
         for layer in manifest["layers"]:
             command = ["tar", "--extract", "--gzip", "--numeric-owner", "--directory", str(root)]

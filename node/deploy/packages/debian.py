@@ -43,6 +43,13 @@ set -e
 if [ "$1" = remove ] && [ -d /run/systemd/system ]; then systemctl disable --now meridian meridian-agent || true; fi
 """
 
+# The data, the settings and their user stay, also after a purge.
+POSTRM = """\
+#!/bin/sh
+set -e
+if [ "$1" = remove ] && [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi
+"""
+
 COPYRIGHT = """\
 Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/
 Upstream-Name: Meridian
@@ -74,6 +81,7 @@ def build(usr: Tree, output: Path, version: str, architecture: str, unix_time: i
     files.add("DEBIAN/control", control.encode())
     files.add("DEBIAN/postinst", POSTINST.encode(), 0o755)
     files.add("DEBIAN/prerm", PRERM.encode(), 0o755)
+    files.add("DEBIAN/postrm", POSTRM.encode(), 0o755)
     package = output / f"meridian_{version}_{architecture}.deb"
     with tempfile.TemporaryDirectory() as folder:
         Path(folder).chmod(0o755)

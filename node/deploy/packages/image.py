@@ -16,6 +16,7 @@ from typing import Any, Protocol
 
 from tree import Tree, tar
 
+NAME = "localhost/meridian"
 USER = 65532
 AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 SETTINGS = {
@@ -95,7 +96,11 @@ def build(program: Path, file: Path, release: Release) -> Path:
         "layers": [add("layer.v1.tar+gzip", gzip.compress(layer, compresslevel=6, mtime=0))],
     }
     described = add_json("manifest.v1", manifest)
-    described["annotations"] = {"org.opencontainers.image.ref.name": release.version}
+    # Podman, Docker and containerd prefer the full name. Without it, a loaded image is named after its tag.
+    described["annotations"] = {
+        "io.containerd.image.name": f"{NAME}:{release.version}",
+        "org.opencontainers.image.ref.name": release.version,
+    }
     layout.add("index.json", json.dumps({"schemaVersion": 2, "manifests": [described]}).encode())
     layout.add("oci-layout", b'{"imageLayoutVersion": "1.0.0"}')
     file.write_bytes(tar(layout, release.unix_time))

@@ -3,6 +3,7 @@ package io.meridian.config.openfeature;
 import dev.openfeature.sdk.ErrorCode;
 import dev.openfeature.sdk.EvaluationContext;
 import dev.openfeature.sdk.FeatureProvider;
+import dev.openfeature.sdk.ImmutableMetadata;
 import dev.openfeature.sdk.Metadata;
 import dev.openfeature.sdk.MutableStructure;
 import dev.openfeature.sdk.ProviderEvaluation;
@@ -77,6 +78,7 @@ public final class MeridianFlags implements FeatureProvider {
       Flag flag = configuration.evaluate(name, context == null ? Map.of() : context.asObjectMap());
       result.setReason(flag.reason());
       result.setVariant(flag.variant().isEmpty() ? null : flag.variant());
+      result.setFlagMetadata(metadata(flag.metadata()));
       if (flag.value() != null) {
         T value = convert.apply(flag.value());
         if (value == null) {
@@ -88,6 +90,28 @@ public final class MeridianFlags implements FeatureProvider {
     } catch (MeridianException error) {
       return failed(result, code(error.code()), error.getMessage());
     }
+  }
+
+  /** The metadata of OpenFeature has only texts, booleans and numbers. A number gets the smallest type that keeps it. */
+  static ImmutableMetadata metadata(Map<String, Object> found) {
+    var metadata = ImmutableMetadata.builder();
+    found.forEach((name, value) -> {
+      if (value instanceof String text) {
+        metadata.addString(name, text);
+      } else if (value instanceof Boolean flag) {
+        metadata.addBoolean(name, flag);
+      } else if (value instanceof BigDecimal number) {
+        int bits = number.scale() == 0 ? number.unscaledValue().bitLength() : Long.SIZE;
+        if (bits < Integer.SIZE) {
+          metadata.addInteger(name, number.intValue());
+        } else if (bits < Long.SIZE) {
+          metadata.addLong(name, number.longValue());
+        } else {
+          metadata.addDouble(name, number.doubleValue());
+        }
+      }
+    });
+    return metadata.build();
   }
 
   private static <T> ProviderEvaluation<T> failed(ProviderEvaluation<T> result, ErrorCode code, String message) {
