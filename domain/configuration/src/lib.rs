@@ -45,6 +45,8 @@ pub mod secret;
 pub mod segment;
 
 pub mod binding;
+mod shared;
+
 pub mod resolve;
 
 pub mod explain;

@@ -9,7 +9,8 @@
 //! ```
 //!
 //! Therefore a change only conflicts with changes of rows that it depends on; changes of unrelated documents do not
-//! conflict. A [`ReadSet`] checks on a later view whether the same rows are unchanged: then results that were computed
+//! conflict. Only if these comparisons would not fit into a request, the change depends on all documents of the tenant
+//! ([`RowReader::guards`]). A [`ReadSet`] checks on a later view whether the same rows are unchanged: then results that were computed
 //! from them are still valid. [`Draft`] overlays a reader with the rows of a change, so that the future state can be
 //! read like the present one.
 
@@ -26,11 +27,25 @@ use meridian_core::revision::Revision;
 use meridian_core::txn::{Compare, Operand, Relation};
 use meridian_core::view::View;
 
-use crate::key::{self, Key};
+use crate::key::{self, Key, RowKind};
 use crate::name::Document;
 use crate::rejection::ConfigRejection;
 use crate::row::{ChangedRow, Row, RowState, WriteStamp};
 use crate::value::Value;
+
+/// The memory for a row or a prefix that a reader remembers, without the state of the row, in bytes.
+const ROW_BYTES: usize = 384;
+/// The maximum size of the keys in comparisons of single rows and prefixes, in bytes. Most of a request remains for the change.
+const GUARD_KEY_BYTES_MAX: usize = 256 << 10;
+/// The kinds of rows of which a change can read very many, and that are only removed together with a new record of the history.
+const RECORDED: [RowKind; 6] = [
+    RowKind::Application,
+    RowKind::Binding,
+    RowKind::Content,
+    RowKind::Reference,
+    RowKind::Schema,
+    RowKind::SchemaVersion,
+];
 
 /// A decoded row with its revision.
 #[derive(Debug)]
@@ -40,11 +55,13 @@ pub struct DecodedRow {
     pub row: Row,
     content: OnceLock<Result<Arc<Value>, ConfigRejection>>,
     has_placeholder: OnceLock<bool>,
+    nodes: OnceLock<usize>,
 }
 
 impl DecodedRow {
     pub fn new(revision: Revision, row: Row) -> Arc<Self> {
-        Arc::new(Self { revision, row, content: OnceLock::new(), has_placeholder: OnceLock::new() })
+        let (content, has_placeholder, nodes) = Default::default();
+        Arc::new(Self { revision, row, content, has_placeholder, nodes })
     }
 
     /// Decodes the state.
@@ -70,6 +87,11 @@ impl DecodedRow {
         self.content.get_or_init(decode).clone()
     }
 
+    /// The number of values in the content of a layer.
+    pub(crate) fn nodes(&self) -> usize {
+        *self.nodes.get_or_init(|| self.content().map_or(0, |content| content.nodes()))
+    }
+
     /// Whether a text of the content contains `${`: only then it can refer to documents or secrets. Many effective documents
     /// share a layer, so its text is searched only once.
     pub fn has_placeholder(&self) -> bool {
@@ -89,6 +111,12 @@ pub trait Rows {
     /// and, unless `guarded`, if rows are added or changed.
     fn peek(&self, prefix: &Bytes, guarded: bool)
     -> Result<Vec<(Key, Arc<DecodedRow>)>, Rejection>;
+
+    /// The view, for reads that a change does not depend on.
+    fn unguarded(&self) -> &dyn View;
+
+    /// See [`View::spend`].
+    fn spend(&self, bytes: usize) -> Result<(), Rejection>;
 
     /// Decodes the state of a row, if it exists.
     fn state<S: RowState>(&self, key: &Key) -> Result<Option<S>, Rejection>
@@ -248,35 +276,69 @@ impl<'v> RowReader<'v> {
     }
 
     /// Comparisons that hold as long as all reads would return the same rows.
+    ///
+    /// If they are too many, one comparison for each kind of row notices all writes. It cannot notice that a row was removed. So for
+    /// the [recorded](RECORDED) kinds the history must stay as it is, and existing secrets keep their own comparisons.
     pub fn guards(&self) -> Result<Vec<Compare>, ConfigRejection> {
         let read = self.read.borrow();
-        let mut guards = vec![];
-        for (key, held) in &read.rows {
-            guards.push(Compare::equal(
-                Space::CONFIG,
-                KeyRange::single(key.clone()),
-                Operand::Mod(held.as_ref().map_or(0, |held| held.revision)),
-            ));
+        let rows = read.rows.iter().map(|(key, held)| {
+            Space::CONFIG.unchanged(key.clone(), held.as_ref().map_or(0, |held| held.revision))
+        });
+        let prefixes = read.prefixes.union(&read.peeked).cloned();
+        let mut guards: Vec<Compare> =
+            rows.chain(prefixes.map(|prefix| self.not_written(prefix))).collect();
+        let key_bytes: usize = guards.iter().map(|guard| guard.range.start.len()).sum();
+        if guards.len() <= limits::CHANGE_GUARDS_MAX && key_bytes <= GUARD_KEY_BYTES_MAX {
+            return Ok(guards);
         }
-        for prefix in read.prefixes.union(&read.peeked) {
-            guards.push(Compare {
-                space: Space::CONFIG,
-                range: KeyRange::prefix(prefix.clone()),
-                relation: Relation::Less,
-                operand: Operand::Mod(self.view.revision() + 1),
-            });
-        }
+        guards.retain(|guard| {
+            let is = |kind: RowKind| guard.range.start.first() == Some(&(kind as u8));
+            let exists = guard.relation == Relation::Equal && guard.operand != Operand::Mod(0);
+            !RECORDED.into_iter().any(is) && (exists || !is(RowKind::Secret))
+        });
         if guards.len() > limits::CHANGE_GUARDS_MAX {
             return Err(ConfigRejection::TooMany {
-                what: "rows that one change depends on",
+                what: "secrets and settings that one change depends on",
                 limit: limits::CHANGE_GUARDS_MAX,
             });
         }
+        let kinds = RECORDED.into_iter().chain([RowKind::Secret, RowKind::History]);
+        guards.extend(kinds.map(|kind| self.not_written(kind.prefix())));
         Ok(guards)
+    }
+
+    /// Holds if no row with a prefix was written after this view.
+    fn not_written(&self, prefix: Bytes) -> Compare {
+        Compare {
+            space: Space::CONFIG,
+            range: KeyRange::prefix(prefix),
+            relation: Relation::Less,
+            operand: Operand::Mod(self.view.revision() + 1),
+        }
+    }
+
+    /// Reads rows that are remembered.
+    fn remembered_range(
+        &self,
+        range: KeyRange,
+    ) -> Result<Vec<(Bytes, Arc<DecodedRow>)>, Rejection> {
+        let found = self.range(range)?;
+        let bytes: usize = found.iter().map(|(_, held)| ROW_BYTES + held.row.state.len()).sum();
+        self.spend(ROW_BYTES + bytes)?;
+        Ok(found)
     }
 }
 
 impl Rows for RowReader<'_> {
+    fn unguarded(&self) -> &dyn View {
+        self.read.borrow_mut().incomplete = true;
+        self.view
+    }
+
+    fn spend(&self, bytes: usize) -> Result<(), Rejection> {
+        self.view.spend(bytes)
+    }
+
     fn peek(
         &self,
         prefix: &Bytes,
@@ -295,7 +357,7 @@ impl Rows for RowReader<'_> {
         if let Some(held) = self.read.borrow().rows.get(&bytes) {
             return Ok(held.clone());
         }
-        let found = self.range(KeyRange::single(bytes.clone()))?;
+        let found = self.remembered_range(KeyRange::single(bytes.clone()))?;
         let held = found.into_iter().next().map(|(_, held)| held);
         self.read.borrow_mut().rows.insert(bytes, held.clone());
         Ok(held)
@@ -304,7 +366,7 @@ impl Rows for RowReader<'_> {
     fn scan(&self, prefix: &Bytes) -> Result<Vec<(Key, Arc<DecodedRow>)>, Rejection> {
         let seen = self.read.borrow().prefixes.contains(prefix);
         if !seen {
-            let found = self.range(KeyRange::prefix(prefix.clone()))?;
+            let found = self.remembered_range(KeyRange::prefix(prefix.clone()))?;
             let mut read = self.read.borrow_mut();
             for (key, held) in found {
                 // Keep the object of a row that was read before: its content is decoded only once.
@@ -401,6 +463,14 @@ impl<'s, 'v> Draft<'s, 'v> {
 }
 
 impl Rows for Draft<'_, '_> {
+    fn unguarded(&self) -> &dyn View {
+        self.stored.unguarded()
+    }
+
+    fn spend(&self, bytes: usize) -> Result<(), Rejection> {
+        self.stored.spend(bytes)
+    }
+
     fn get(&self, key: &Key) -> Result<Option<Arc<DecodedRow>>, Rejection> {
         match self.rows.get(&key.encode()) {
             Some(held) => Ok(held.clone()),

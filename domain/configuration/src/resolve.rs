@@ -14,23 +14,20 @@ use meridian_core::revision::Revision;
 use crate::binding::{BoundSchema, SchemaReader};
 use crate::key::{self, Key, RowKind};
 use crate::layer::{self, Labels, Layer, Place, Target};
-use crate::merge::{self, Strategies};
+use crate::merge::Strategies;
 use crate::name::{Application, Document, Environment, Profile, Region};
 use crate::reader::{DecodedRow, Rows, state};
 use crate::reference::{self, ReferenceError, ReferenceResolver};
 use crate::rejection::ConfigRejection;
 use crate::row::{ApplicationState, EnvironmentState};
 use crate::secret::{self, resolve::DocumentSecrets};
+use crate::shared::{MergedLayers, SharedValues};
 use crate::value::Value;
 
-/// A layer with its content.
-#[derive(Clone, Debug)]
-pub struct FilledLayer {
-    pub layer: Layer,
-    /// The row of the layer.
-    pub held: Arc<DecodedRow>,
-    pub content: Arc<Value>,
-}
+pub use crate::shared::FilledLayer;
+
+/// The memory for a document and a target, without the value, in bytes.
+const TARGET_BYTES: usize = 512;
 
 /// An effective document.
 #[derive(Clone, Debug)]
@@ -55,7 +52,8 @@ pub struct Resolver<'r> {
     /// An application that need not exist.
     optional: Option<Application>,
     chains: RefCell<BTreeMap<Environment, Arc<EnvironmentChain>>>,
-    merged: RefCell<BTreeMap<(Application, Document, Target), Option<Arc<MergedDocument>>>>,
+    merged: RefCell<BTreeMap<(Application, Document, Target), Option<MergedDocument>>>,
+    shared: SharedValues<'r>,
     schemas: SchemaReader<'r>,
     /// The number of values in all resolved documents, and its limit.
     values: Cell<usize>,
@@ -70,13 +68,9 @@ struct EnvironmentChain {
 }
 
 /// The merged layers of a document, before references are resolved.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct MergedDocument {
-    value: Arc<Value>,
-    /// Whether the value can refer to documents or secrets.
-    has_placeholder: bool,
-    layers: Arc<[FilledLayer]>,
-    strategies: Arc<Strategies>,
+    mixed: Arc<MergedLayers>,
     revision: Revision,
 }
 
@@ -87,14 +81,15 @@ impl<'r> Resolver<'r> {
             optional: None,
             chains: RefCell::default(),
             merged: RefCell::default(),
+            shared: SharedValues::new(rows),
             schemas: SchemaReader::new(rows),
             values: Cell::new(0),
             values_max: usize::MAX,
         }
     }
 
-    /// Limits the number of values in all documents that are resolved together. They are kept in memory, and a small document can
-    /// exist for thousands of targets and refer to large ones. A text that references create counts as a value per 64 bytes.
+    /// Limits the number of values in all documents that are resolved together. Each is compared and validated, and a small document
+    /// can exist for thousands of targets and refer to large ones. A text that references create counts as a value per 64 bytes.
     #[must_use]
     pub fn with_values_max(self, values_max: usize) -> Self {
         Self { values_max, ..self }
@@ -119,10 +114,10 @@ impl<'r> Resolver<'r> {
         document: &Document,
         target: &Target,
     ) -> Result<Option<Effective>, Rejection> {
-        let Some(mixed) = self.merged_document(application, document, target)? else {
+        let found = self.merged_document(application, document, target)?;
+        let Some(MergedDocument { mixed, mut revision }) = found else {
             return Ok(None);
         };
-        let mut revision = mixed.revision;
         let value = if mixed.has_placeholder && reference::has_reference(&mixed.value) {
             let mut merged = |application: &Application, document: &Document| {
                 let found = match self.merged_document(application, document, target) {
@@ -134,7 +129,7 @@ impl<'r> Resolver<'r> {
                 };
                 Ok::<_, Rejection>(found.map(|found| {
                     revision = revision.max(found.revision);
-                    Arc::clone(&found.value)
+                    Arc::clone(&found.mixed.value)
                 }))
             };
             let mut references = ReferenceResolver::new(&mut merged);
@@ -144,7 +139,7 @@ impl<'r> Resolver<'r> {
                 followed.map_err(|error| unresolved(application, document, target, error))?;
             self.release_merged(application, document, target);
             self.count_values(&followed, created)?;
-            Arc::new(followed)
+            self.share(followed, created)?
         } else {
             Arc::clone(&mixed.value)
         };
@@ -284,7 +279,7 @@ impl<'r> Resolver<'r> {
         application: &Application,
         document: &Document,
         target: &Target,
-    ) -> Result<Option<Arc<MergedDocument>>, Rejection> {
+    ) -> Result<Option<MergedDocument>, Rejection> {
         let cache_key = (application.clone(), document.clone(), target.clone());
         if let Some(mixed) = self.merged.borrow().get(&cache_key) {
             return Ok(mixed.clone());
@@ -294,32 +289,37 @@ impl<'r> Resolver<'r> {
         let (strategies, strategies_revision) =
             self.schemas.strategies(application, document, &contents)?;
         let revision = revision.max(strategies_revision);
-        let value = merge::merge(&contents, &strategies).map(|merged| merged.value());
-        if let Some(value) = &value {
-            self.count_values(value, 0)?;
+        self.rows.spend(TARGET_BYTES)?;
+        let mixed = self.shared.merge(layers, strategies)?;
+        if let Some(mixed) = &mixed {
+            self.count_values(&mixed.value, 0)?;
         }
-        let mixed = value.map(|value| {
-            Arc::new(MergedDocument {
-                value: Arc::new(value),
-                has_placeholder: layers.iter().any(|filled| filled.held.has_placeholder()),
-                layers: layers.into(),
-                strategies: Arc::new(strategies),
-                revision,
-            })
-        });
-        self.merged.borrow_mut().insert(cache_key, mixed.clone());
-        Ok(mixed)
+        let found = mixed.map(|mixed| MergedDocument { mixed, revision });
+        self.merged.borrow_mut().insert(cache_key, found.clone());
+        Ok(found)
     }
 
-    /// Removes a document from the cache after its references were resolved, so that it is kept and counted only once. If other
-    /// documents refer to it, it is merged again.
+    /// Returns an equal value that is in memory already, or else this one. Only requests for many documents search for it.
+    pub(crate) fn share(
+        &self,
+        value: Value,
+        created_bytes: usize,
+    ) -> Result<Arc<Value>, Rejection> {
+        if self.values_max == usize::MAX {
+            return Ok(Arc::new(value));
+        }
+        self.shared.keep(value, created_bytes)
+    }
+
+    /// Removes a document from the cache after its references were resolved, so that it is counted only once. If other documents
+    /// refer to it, it is counted again.
     fn release_merged(&self, application: &Application, document: &Document, target: &Target) {
         if self.values_max == usize::MAX {
             return;
         }
         let cache_key = (application.clone(), document.clone(), target.clone());
-        if let Some(Some(mixed)) = self.merged.borrow_mut().remove(&cache_key) {
-            self.values.set(self.values.get().saturating_sub(mixed.value.nodes()));
+        if let Some(Some(found)) = self.merged.borrow_mut().remove(&cache_key) {
+            self.values.set(self.values.get().saturating_sub(found.mixed.value.nodes()));
         }
     }
 

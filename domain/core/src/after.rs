@@ -138,4 +138,8 @@ impl View for After<'_> {
     fn cluster(&self) -> &dyn ClusterView {
         self.view.cluster()
     }
+
+    fn spend(&self, bytes: usize) -> Result<(), Rejection> {
+        self.view.spend(bytes)
+    }
 }

@@ -282,7 +282,8 @@ pub const EFFECTIVE_CHECKED_MAX: usize = 20_000;
 /// The maximum number of edits in one change. A directory of files is applied as one change.
 pub const CHANGE_EDITS_MAX: usize = 4_096;
 
-/// The maximum number of rows that one change can depend on: each is a comparison in apply.
+/// The maximum number of comparisons that guard one change in apply. Documents and applications do not count beyond it: a change that
+/// depends on more of them is guarded by ranges.
 pub const CHANGE_GUARDS_MAX: usize = 16_384;
 
 /// The maximum number of expired history entries that one change removes; the next changes remove the rest.

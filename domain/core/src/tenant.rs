@@ -7,7 +7,8 @@ use crate::stamp::Stamp;
 /// The limits of one tenant. Zero is no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Quota {
-    /// The size of all existing keys and values in bytes, plus [`crate::limits::PUT_OVERHEAD_BYTES`] for each.
+    /// The size of all existing keys and values in bytes, plus [`crate::limits::PUT_OVERHEAD_BYTES`] for each. Apply checks
+    /// this size. The member that receives a write also counts old versions.
     pub bytes: u64,
     /// The number of existing keys.
     pub keys: u64,
@@ -44,6 +45,8 @@ impl Quota {
 pub enum QuotaKind {
     /// [`Quota::bytes`].
     Bytes,
+    /// [`Quota::bytes`], or the tenant's share of the cluster, if old versions use it up.
+    OldVersions,
     /// [`Quota::keys`].
     Keys,
     /// [`Quota::watchers`].
@@ -58,6 +61,7 @@ impl std::fmt::Display for QuotaKind {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Bytes => "bytes",
+            Self::OldVersions => "bytes with its old versions",
             Self::Keys => "keys",
             Self::Watchers => "watchers",
             Self::RequestsPerSecond => "requests per second",

@@ -1,7 +1,7 @@
 //! Views: the interface through which planning and answering read the state.
 
 use std::any::Any;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 
@@ -47,6 +47,11 @@ pub trait View: Send + Sync {
     fn row_cache(&self) -> Option<&dyn RowCache> {
         None
     }
+    /// Announces that the computation keeps about `bytes` more in memory; long loops without reads announce zero. It fails, as may
+    /// every later read, if the member stops the computation. The member then discards the result, so no result depends on it.
+    fn spend(&self, _bytes: usize) -> Result<(), Rejection> {
+        Ok(())
+    }
 }
 
 /// A row in the form in which its feature uses it.
@@ -60,6 +65,8 @@ pub trait RowCache: Send + Sync {
     fn get(&self, space: Space, key: &Bytes, revision: Revision) -> Option<CachedRow>;
     /// Adds a row of `bytes` bytes.
     fn insert(&self, space: Space, key: &Bytes, revision: Revision, bytes: usize, row: CachedRow);
+    /// The place for the index of the history of configuration. It is never evicted, and is smaller than the keys of its rows.
+    fn history_index(&self) -> &OnceLock<CachedRow>;
 }
 
 /// An immutable snapshot of the facts of the cluster.

@@ -51,16 +51,18 @@ pub fn depth(value: &Value, above: usize) -> usize {
     below.unwrap_or(above)
 }
 
-/// Returns the approximate size of a value as text, in bytes.
+/// Returns about the least size of a value as text, in bytes.
 fn size(value: &Value) -> usize {
+    // A comma or the closing bracket follows each part.
+    let enclosed = |parts: usize| 1 + parts.max(1);
     match value {
         Value::Null | Value::Bool(_) => 4,
-        Value::Number(_) => 8,
+        // The source may have a shorter form, such as `1e15`.
+        Value::Number(number) => number.to_string().len().min(4),
         Value::String(text) => text.len() + 2,
-        Value::Array(items) => items.iter().map(|v| size(v) + 1).sum::<usize>() + 2,
+        Value::Array(items) => enclosed(items.iter().map(|item| size(item) + 1).sum()),
         Value::Object(fields) => {
-            let fields = fields.iter().map(|(k, v)| k.len() + 4 + size(v));
-            fields.sum::<usize>() + 2
+            enclosed(fields.iter().map(|(name, field)| name.len() + 3 + size(field) + 1).sum())
         }
     }
 }

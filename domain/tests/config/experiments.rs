@@ -232,3 +232,31 @@ fn a_repeated_batch_changes_nothing() {
     let other = fixture.apply("system", count(started_ms + 1, &[4]));
     assert_eq!(code(other), "EXPERIMENT_NOT_FOUND");
 }
+
+#[test]
+#[ignore = "slow; .ci/release runs it"]
+fn the_limits_of_experiments_can_be_reached() {
+    use super::limits::is_refused;
+
+    let mut fixture = ConfigFixture::with_flags();
+    let mut change = |number: usize, operation| {
+        fixture.changes += 1;
+        let name = format!("a{number}/basket").parse().unwrap();
+        let change = change_id(&format!("e{}", fixture.changes));
+        if matches!(operation, Operation::Create(_)) {
+            let flags = content(&format!("a{number}/flags@defaults"), FLAGS);
+            fixture.commit("ann", vec![super::application(&format!("a{number}")), flags]).unwrap();
+        }
+        fixture.apply("as:ann", ChangeExperiment { name, operation, change })
+    };
+    let with_metrics = |count: usize| {
+        let metric = |n| Metric { name: format!("m{n}").into(), ..definition().metrics[0].clone() };
+        Operation::Create(Definition { metrics: (0..count).map(metric).collect(), ..definition() })
+    };
+    is_refused(20, change(0, with_metrics(21)));
+    change(0, with_metrics(20)).unwrap();
+    (1..1_000).for_each(|number| change(number, with_metrics(1)).unwrap());
+    is_refused(1_000, change(1_000, with_metrics(1)));
+    (0..100).for_each(|number| change(number, Operation::Start).unwrap());
+    is_refused(100, change(100, Operation::Start));
+}

@@ -11,7 +11,8 @@
 )]
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use meridian_domain::access::change::AccessChange;
@@ -35,7 +36,7 @@ use meridian_domain::revision::Revision;
 use meridian_domain::stamp::Stamp;
 use meridian_domain::tenant::{Quota, Retention, TenantRecord, Usage};
 use meridian_domain::txn::{Op, Txn};
-use meridian_domain::view::{ClusterView, LeaseView, View};
+use meridian_domain::view::{CachedRow, ClusterView, LeaseView, RowCache, View};
 
 /// The current time, unless a test sets another one.
 pub const NOW_MS: u64 = 1_700_000_000_000;
@@ -57,6 +58,11 @@ pub struct TestTenant {
     pub level: u32,
     /// The time of requests.
     pub now_ms: u64,
+    /// The number of reads and of the rows that they returned.
+    pub rows_read: AtomicUsize,
+    /// The memory that computations have announced.
+    pub spent_bytes: AtomicUsize,
+    pub history_index: OnceLock<CachedRow>,
 }
 
 /// A tenant without quota.
@@ -92,6 +98,9 @@ impl TestTenant {
             leases: vec![],
             now_ms: NOW_MS,
             level: 0,
+            rows_read: AtomicUsize::new(0),
+            spent_bytes: AtomicUsize::new(0),
+            history_index: OnceLock::new(),
         }
     }
 
@@ -272,7 +281,15 @@ impl View for TestTenant {
                 kv.value = Bytes::new();
             }
         }
+        self.rows_read.fetch_add(1 + kvs.len(), Ordering::Relaxed);
         Ok(RangeReply { kvs, more, count })
+    }
+    fn spend(&self, bytes: usize) -> Result<(), Rejection> {
+        self.spent_bytes.fetch_add(bytes, Ordering::Relaxed);
+        Ok(())
+    }
+    fn row_cache(&self) -> Option<&dyn RowCache> {
+        Some(self)
     }
     fn lease(&self, id: LeaseId) -> Option<LeaseView> {
         self.leases.contains(&id).then(|| LeaseView {
@@ -291,6 +308,17 @@ impl View for TestTenant {
     }
     fn cluster(&self) -> &dyn ClusterView {
         self
+    }
+}
+
+/// Keeps no rows, because tests replace them without a new revision.
+impl RowCache for TestTenant {
+    fn get(&self, _: Space, _: &Bytes, _: Revision) -> Option<CachedRow> {
+        None
+    }
+    fn insert(&self, _: Space, _: &Bytes, _: Revision, _: usize, _: CachedRow) {}
+    fn history_index(&self) -> &OnceLock<CachedRow> {
+        &self.history_index
     }
 }
 

@@ -31,6 +31,7 @@ mod incidents;
 mod instances;
 mod invalid_input;
 mod kv;
+mod limits;
 mod live_values;
 mod local_reads;
 mod mistakes;

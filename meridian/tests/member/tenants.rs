@@ -8,6 +8,7 @@ use meridian_proto::etcdserverpb::lease_client::LeaseClient;
 use meridian_proto::etcdserverpb::{DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest};
 use tonic::Code;
 
+use crate::command_line::run;
 use crate::requests::{assert_refused, bytes, get, prefix, put, under};
 use crate::test_member::TestMember;
 
@@ -132,5 +133,71 @@ async fn leases_expire_although_their_tenant_is_above_its_rate_limit() {
     for path in ["/livez", "/readyz", "/health"] {
         assert_eq!(member.http("GET", path).await.0, 200, "{path}");
     }
+    member.stop().await;
+}
+
+/// Overwrites one key of a tenant until that is refused. Returns the hint, and the last revision.
+async fn overwrite_until_refused(member: &TestMember, tenant: &'static str) -> (String, i64) {
+    let (mut kv, mut revision, mut hint) = (member.kv().await, 0, String::new());
+    for bytes in [100_000, 2_000] {
+        let value = "x".repeat(bytes);
+        let refusal = loop {
+            match kv.put(under(tenant, put("status", &value))).await {
+                Ok(written) => revision = written.into_inner().header.unwrap().revision,
+                Err(refusal) => break refusal,
+            }
+        };
+        assert_eq!(refusal.metadata().get("meridian-code").unwrap(), "QUOTA_EXCEEDED");
+        refusal.metadata().get("meridian-hint").unwrap().to_str().unwrap().clone_into(&mut hint);
+    }
+    (hint, revision)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_versions_stop_only_the_tenant_that_wrote_them() {
+    for (quota, cluster) in [("200000", "2000000"), ("0", "2000000"), ("200000", "-1")] {
+        let member = TestMember::with(&[("quota-backend-bytes", cluster)]).await;
+        let mut tenants = TenantServiceClient::new(member.channel().await);
+        for name in
+            ["loop".into(), "busy".into()].into_iter().chain((0..18).map(|n| format!("t{n}")))
+        {
+            let create = CreateTenantRequest { name, ..CreateTenantRequest::default() };
+            tenants.create(create).await.unwrap();
+        }
+        run(&member, &format!("tenant quota loop --bytes {quota}")).await.ok();
+        let mut kv = member.kv().await;
+        // More than an equal share.
+        kv.put(under("busy", put("data", &"x".repeat(120_000)))).await.unwrap();
+
+        let (hint, revision) = overwrite_until_refused(&member, "loop").await;
+        assert!(hint.contains("tenant loop") && hint.contains("kv compact REVISION"), "{hint}");
+        kv.put(under("busy", put("small", &"x".repeat(3_000)))).await.unwrap();
+        assert!(!run(&member, "alarm list").await.ok().contains("NOSPACE"));
+        if quota != "0" {
+            assert!(hint.contains("of 200000 bytes"), "{hint}");
+        }
+        run(&member, &format!("--tenant loop kv compact {revision}")).await.ok();
+        kv.put(under("loop", put("status", &"x".repeat(50_000)))).await.unwrap();
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_tenant_with_more_old_versions_than_its_quota_can_halt_delete_and_compact() {
+    let member = TestMember::start().await;
+    let mut kv = member.kv().await;
+    run(&member, "app create shop").await.ok();
+    run(&member, "config set shop/limits /max 1").await.ok();
+    for _ in 0..60 {
+        kv.put(put("status", &"x".repeat(100_000))).await.unwrap();
+    }
+    run(&member, "tenant quota default --bytes 200000").await.ok();
+    assert_eq!(kv.put(put("k", "v")).await.unwrap_err().code(), Code::ResourceExhausted);
+    for line in ["halt --reason full", "config unset shop/limits", "kv delete status"] {
+        run(&member, line).await.ok();
+    }
+    let revision = kv.range(get("k")).await.unwrap().into_inner().header.unwrap().revision;
+    run(&member, &format!("kv compact {revision}")).await.ok();
+    kv.put(put("k", "v")).await.unwrap();
     member.stop().await;
 }

@@ -18,6 +18,7 @@ mod emergencies;
 mod encryption;
 mod healing;
 mod live;
+mod long_computations;
 mod preloaded;
 mod quickstart;
 mod rotation;

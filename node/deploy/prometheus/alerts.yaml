@@ -82,7 +82,7 @@ groups:
           severity: warning
         annotations:
           summary: "A tenant of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its bytes"
-          description: "Its puts will be refused at the limit. Find it with `meridian tenant list`, then delete keys or raise its limit with `meridian tenant quota`."
+          description: "Its puts will be refused at the limit. Find it with `meridian tenant list`, then compact its old versions, delete keys, or raise its limit with `meridian tenant quota`."
       - alert: MeridianStoreNearQuota
         expr: max by (job) (etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0)) > 0.9
         for: 5m

@@ -23,6 +23,7 @@ use hyper_util::server::conn::auto;
 use tokio_util::sync::CancellationToken;
 
 use crate::byte_stream::ByteStream;
+use crate::caller::WatchedRequest;
 use crate::header::{HeaderWatch, ObservedBody, ObservedStream};
 use crate::joined::JoinedWrites;
 use crate::requests::{RequestExecutor, Requests};
@@ -88,10 +89,10 @@ impl Respond {
 impl Service<Request<Incoming>> for Respond {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = ResponseFuture;
+    type Future = WatchedRequest<Result<Response<Body>, Infallible>>;
 
-    fn call(&self, request: Request<Incoming>) -> ResponseFuture {
-        (self.0)(request)
+    fn call(&self, request: Request<Incoming>) -> Self::Future {
+        WatchedRequest::new((self.0)(request))
     }
 }
 

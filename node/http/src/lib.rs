@@ -4,6 +4,7 @@
 //! fully optimised in every release build, and it has one type for all streams, so that hyper is compiled once.
 
 mod byte_stream;
+mod caller;
 mod connection;
 mod header;
 mod joined;
@@ -14,6 +15,7 @@ mod requests;
 pub use axum::body::Body;
 
 pub use self::byte_stream::ByteStream;
+pub use self::caller::{Caller, watch_caller};
 pub use self::connection::{FIRST_BYTE_TIMEOUT, Respond, serve};
 pub use self::lookup::find_header;
 pub use self::requests::move_to_own_task;

@@ -32,9 +32,21 @@ impl Turns {
 
     /// Waits for a turn. `None` only if the semaphores were closed, which never happens.
     pub async fn begin(&self, tenant: TenantId) -> Option<Turn> {
+        self.begin_many(tenant, 1).await
+    }
+
+    /// Waits for several turns at once, at most as many as a tenant has.
+    pub async fn begin_many(&self, tenant: TenantId, count: u32) -> Option<Turn> {
         // First the one of the tenant, so that its waiting requests take no turns of others.
-        let own = self.of_tenant(tenant).acquire_owned().await.ok()?;
-        let together = Arc::clone(&self.together).acquire_owned().await.ok()?;
+        let own = self.of_tenant(tenant).acquire_many_owned(count).await.ok()?;
+        let together = Arc::clone(&self.together).acquire_many_owned(count).await.ok()?;
+        Some(Turn { _own: own, _together: together })
+    }
+
+    /// Takes several turns if they are free and nobody waits for them.
+    pub fn try_many(&self, tenant: TenantId, count: u32) -> Option<Turn> {
+        let own = self.of_tenant(tenant).try_acquire_many_owned(count).ok()?;
+        let together = Arc::clone(&self.together).try_acquire_many_owned(count).ok()?;
         Some(Turn { _own: own, _together: together })
     }
 

@@ -244,7 +244,7 @@ impl ChangeService for Changes {
     }
 
     async fn plan(&self, request: Request<PlanChangeRequest>) -> Answer<PlanChangeResponse> {
-        let ctx = self.pipeline.context(&request)?;
+        let mut ctx = self.pipeline.context(&request)?;
         let planned = match request.into_inner().change {
             Some(plan_change_request::Change::Waiting(name)) => {
                 let change = parse_id(&name)?;
@@ -264,6 +264,8 @@ impl ChangeService for Changes {
             }
         };
         let mut answer = config_result(wire::write_plan(&planned))?;
+        // Otherwise a plan that has waited or computed for long would be discarded although its caller still waits.
+        ctx.restart(self.pipeline.settings.request_timeout());
         ask::add_affected_instances(&self.pipeline, &ctx, &planned, &mut answer).await?;
         add_running_revisions(&self.pipeline, &ctx, &planned, &mut answer).await?;
         add_reassigned_users(&self.pipeline, &ctx, &planned, &mut answer).await?;

@@ -92,7 +92,7 @@ metric!(TENANT_HISTORY_BYTES: IntGaugeVec = register_int_gauge_vec!(
 metric!(TENANT_BYTES_LIMIT: IntGaugeVec = register_int_gauge_vec!(
     "meridian_node_tenant_bytes_limit", "Quota of a tenant in bytes; 0 is no limit.", &["tenant"]));
 metric!(TENANT_QUOTA_USED: prometheus::Gauge = register_gauge!(
-    "meridian_node_tenant_quota_used_ratio", "The largest part of its quota in bytes that any tenant uses; 1 is all of it."));
+    "meridian_node_tenant_quota_used_ratio", "The largest part of its quota in bytes that any tenant uses, with old versions; 1 is all of it."));
 metric!(TENANT_KEYS: IntGaugeVec = register_int_gauge_vec!(
     "meridian_node_tenant_keys", "Live keys of a tenant; the largest 200 are shown.", &["tenant"]));
 metric!(RESIDENT: IntGauge = register_int_gauge!(
@@ -193,7 +193,10 @@ fn update_tenant_metrics(pipeline: &Pipeline) {
         COMPACTED.set(view.compacted());
     }
     let limited = tenants.iter().filter(|(record, _)| record.quota.bytes > 0);
-    let used = limited.map(|(record, usage)| usage.bytes as f64 / record.quota.bytes as f64);
+    let used = limited.filter_map(|(record, _)| {
+        let stored = pipeline.store.tenant(record.id)?.root().stored_bytes();
+        Some(stored as f64 / record.quota.bytes as f64)
+    });
     TENANT_QUOTA_USED.set(used.fold(0.0, f64::max));
     tenants.sort_by_key(|(_, usage)| std::cmp::Reverse(usage.bytes));
     for series in [&*TENANT_BYTES, &*TENANT_HISTORY_BYTES, &*TENANT_BYTES_LIMIT, &*TENANT_KEYS] {

@@ -12,6 +12,7 @@
 //! more than a small multiple of the tenant's rows, which are in memory anyway.
 
 use std::collections::HashMap;
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 use meridian_domain::key::Space;
@@ -33,6 +34,7 @@ type Rows = HashMap<RowId, (CachedRow, usize)>;
 #[derive(Default)]
 pub struct DecodedRows {
     generations: Mutex<Generations>,
+    history_index: OnceLock<CachedRow>,
 }
 
 #[derive(Default)]
@@ -82,6 +84,10 @@ impl RowCache for DecodedRows {
         let id = (space, Bytes::copy_from_slice(key), revision);
         let evicted = self.generations.lock().keep(id, row, bytes);
         drop(evicted);
+    }
+
+    fn history_index(&self) -> &OnceLock<CachedRow> {
+        &self.history_index
     }
 }
 

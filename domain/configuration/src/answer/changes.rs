@@ -10,6 +10,7 @@ use meridian_access::request::{Call, Read, Required};
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
+use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
@@ -199,34 +200,27 @@ impl Read for query::History {
     fn answer(&self, call: Call<'_>) -> Result<Vec<HistoryEntry>, Rejection> {
         let visibility = Visibility::of(call.principal);
         let (application, document) = (self.application.as_ref(), self.document.as_ref());
-        let mut found = history::all(&RowReader::of(call.view))?;
-        found.reverse();
-        found.retain(|past| self.before <= 0 || past.revision < self.before);
-        found.retain_mut(|past| {
+        let words: Vec<String> = self.text.split_whitespace().map(str::to_lowercase).collect();
+        let is_visible = |item: &ChangedRow| {
+            let key = Key::decode(&item.key);
+            key.is_some_and(|key| visibility.allows_row(Verb::ReadMeta, &key))
+        };
+        let select = |past: &mut HistoryEntry| {
             let items = &mut past.record.items;
-            let is_visible = |item: &ChangedRow| {
-                let key = Key::decode(&item.key);
-                key.is_some_and(|key| visibility.allows_row(Verb::ReadMeta, &key))
-            };
             let was_empty = items.is_empty();
             items.retain(is_visible);
-            was_empty || !items.is_empty()
-        });
-        found.retain(|past| {
-            let mut items = past.record.items.iter();
-            application.is_none() && document.is_none()
-                || items.any(|item| is_content_of(&item.key, application, document))
-        });
-        let words: Vec<String> = self.text.split_whitespace().map(str::to_lowercase).collect();
-        if !words.is_empty() {
-            found.retain(|past| {
-                let text = searched_text(past);
-                words.iter().all(|word| text.contains(word))
-            });
-        }
-        if self.limit > 0 {
-            found.truncate(self.limit);
-        }
+            let is_selected = (was_empty || !items.is_empty())
+                && (application.is_none() && document.is_none()
+                    || items.iter().any(|item| is_content_of(&item.key, application, document)));
+            is_selected
+                && (words.is_empty() || {
+                    let text = searched_text(past);
+                    words.iter().all(|word| text.contains(word))
+                })
+        };
+        let before = if self.before > 0 { self.before } else { Revision::MAX };
+        let limit = if self.limit > 0 { self.limit } else { usize::MAX };
+        let found = history::page(&RowReader::of(call.view), before, limit, select)?;
         found.into_iter().map(|past| with_exception(call.view, past)).collect()
     }
 

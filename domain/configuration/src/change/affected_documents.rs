@@ -11,7 +11,7 @@
 //!   a secret                       the documents that refer to it, in the environments to which another version applies
 //! ```
 //!
-//! Documents that refer to an affected document, directly or indirectly, are affected too.
+//! Descriptions and approvals of environments and applications affect no document. Documents that refer to an affected document, directly or indirectly, are affected too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +26,7 @@ use crate::name::{Application, Document, Environment, SecretName};
 use crate::reader::{Draft, Rows};
 use crate::rejection::ConfigRejection;
 use crate::resolve::Resolver;
+use crate::row::{ApplicationState, EnvironmentState, RowState};
 use crate::secret::usage::referenced_secrets;
 
 /// A document and an environment in which it may differ. `None`: readers without an environment.
@@ -68,6 +69,17 @@ pub(super) fn too_many_documents() -> Rejection {
     .into()
 }
 
+fn targets(
+    applications: &[Application],
+    document: &Document,
+    environments: &[Option<Environment>],
+) -> impl Iterator<Item = DocumentTarget> {
+    applications.iter().flat_map(move |application| {
+        let each = environments.iter();
+        each.map(move |environment| (application.clone(), document.clone(), environment.clone()))
+    })
+}
+
 struct Search<'a, 'r> {
     draft: &'a Draft<'a, 'a>,
     before: &'a Resolver<'r>,
@@ -98,15 +110,18 @@ impl Search<'_, '_> {
                 continue;
             }
             let environments: BTreeSet<&Option<Environment>> = environments.flatten().collect();
-            let targets = self.targets_of_layer(&layer)?.into_iter();
-            let targets = targets.filter(|(_, _, environment)| environments.contains(environment));
-            self.found.targets.extend(targets);
+            let (applications, mut reached) = self.scope_of(&layer)?;
+            reached.retain(|environment| environments.contains(environment));
+            self.add(&applications, &layer.document, &reached)?;
         }
         Ok(())
     }
 
-    /// The documents and environments to which a layer applies.
-    fn targets_of_layer(&self, layer: &Layer) -> Result<Vec<DocumentTarget>, Rejection> {
+    /// The applications and environments to which a layer applies.
+    fn scope_of(
+        &self,
+        layer: &Layer,
+    ) -> Result<(Vec<Application>, Vec<Option<Environment>>), Rejection> {
         let applications = match &layer.application {
             Some(application) => vec![application.clone()],
             None => self.applications()?,
@@ -115,29 +130,53 @@ impl Search<'_, '_> {
             Place::Environment(name) => self.descendants(name)?,
             _ => self.all_environments()?,
         };
-        let mut found = vec![];
-        for application in applications {
-            for environment in &environments {
-                let document = layer.document.clone();
-                found.push((application.clone(), document, environment.clone()));
+        Ok((applications, environments))
+    }
+
+    /// Adds a document of some applications in some environments. One layer can reach millions, so the limit is checked here.
+    fn add(
+        &mut self,
+        applications: &[Application],
+        document: &Document,
+        environments: &[Option<Environment>],
+    ) -> Result<(), Rejection> {
+        self.draft.spend(0)?;
+        for target in targets(applications, document, environments) {
+            self.found.targets.insert(target);
+            if self.found.targets.len() > limits::EFFECTIVE_CHECKED_MAX {
+                return Err(too_many_documents());
             }
         }
-        Ok(found)
+        Ok(())
     }
 
     fn add_bound_layer(&mut self, layer: &Layer) -> Result<(), Rejection> {
-        let targets = self.targets_of_layer(layer)?;
-        self.found.with_other_schemas.extend(targets.iter().cloned());
-        self.found.targets.extend(targets);
+        let (applications, environments) = self.scope_of(layer)?;
+        self.add(&applications, &layer.document, &environments)?;
+        let bound = targets(&applications, &layer.document, &environments);
+        self.found.with_other_schemas.extend(bound);
         Ok(())
+    }
+
+    /// Whether a part of a row is the same before and after the change. False if the row is created or removed.
+    fn keeps<S: RowState, P: PartialEq>(
+        &self,
+        key: &Key,
+        part: fn(S) -> P,
+    ) -> Result<bool, Rejection> {
+        let before = self.draft.stored().state(key)?.map(part);
+        Ok(before.is_some() && before == self.draft.state(key)?.map(part))
     }
 
     fn add_row(&mut self, key: &Key) -> Result<(), Rejection> {
         match key {
             Key::Content(layer) => {
-                let targets = self.targets_of_layer(layer)?;
-                self.found.targets.extend(targets);
+                let (applications, environments) = self.scope_of(layer)?;
+                self.add(&applications, &layer.document, &environments)?;
             }
+            Key::Environment(_)
+                if self.keeps(key, |state: EnvironmentState| (state.parent, state.profiles))? => {}
+            Key::Application(_) if self.keeps(key, |state: ApplicationState| state.profiles)? => {}
             Key::Binding(layer) => self.add_bound_layer(layer)?,
             Key::Schema(name) => {
                 for (key, held) in self.draft.peek(&RowKind::Binding.prefix(), true)? {
@@ -187,10 +226,7 @@ impl Search<'_, '_> {
         let mut documents = self.before.documents(application)?;
         documents.extend(self.after.documents(application)?);
         for document in documents {
-            for environment in environments {
-                let target = (application.clone(), document.clone(), environment.clone());
-                self.found.targets.insert(target);
-            }
+            self.add(std::slice::from_ref(application), &document, environments)?;
         }
         Ok(())
     }
@@ -235,10 +271,10 @@ impl Search<'_, '_> {
                             open.push(target);
                         }
                     }
+                    if self.found.targets.len() > limits::EFFECTIVE_CHECKED_MAX {
+                        return Err(too_many_documents());
+                    }
                 }
-            }
-            if self.found.targets.len() > limits::EFFECTIVE_CHECKED_MAX {
-                return Err(too_many_documents());
             }
         }
         Ok(())

@@ -3,8 +3,8 @@
 //! `affected_documents` finds the documents. Each is compared and validated for all regions and label combinations of its
 //! layers, and without them. If the change is not limited to environments, the target without an environment is checked, too.
 
-use std::collections::BTreeSet;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -20,7 +20,7 @@ use crate::change::notes::{Collector, Notes};
 use crate::change::reached::{self, SecretEffect, Sides};
 use crate::layer::Target;
 use crate::name::{Application, Document, Environment};
-use crate::reader::Draft;
+use crate::reader::{Draft, Rows};
 use crate::rejection::{ConfigRejection, Violation};
 use crate::resolve::{Effective, Resolver, too_many_values};
 use crate::segment;
@@ -28,8 +28,12 @@ use crate::validation::flags::FlagCheck;
 use crate::validation::{self, raw_keys};
 use crate::value::Value;
 
-/// The maximum number of values in the effective documents that a change affects. They take about 400 MB.
+/// The maximum number of values in the effective documents that a change affects. If all documents differ, they take about 400 MB.
 const AFFECTED_VALUES_MAX: usize = 10_000_000;
+/// The memory for the effect on one document, without its values, in bytes.
+const EFFECT_BYTES: usize = 512;
+/// The memory for a difference in a response, without its values, in bytes.
+const DIFFERENCE_BYTES: usize = 320;
 
 /// An effective document that a change affects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,6 +136,8 @@ fn compare(
         found.push_violation(violation);
     }
     let mut comparison = Comparison {
+        rows: draft,
+        shown_bytes: BTreeMap::new(),
         restored: draft.restored(),
         before: &before,
         after: &after,
@@ -181,6 +187,9 @@ impl Blast {
 
 /// Compares effective documents before and after the change.
 struct Comparison<'c, 'r> {
+    rows: &'c dyn Rows,
+    /// The memory for showing the differences between two values, by their addresses.
+    shown_bytes: BTreeMap<[Option<usize>; 2], usize>,
     restored: &'c BTreeSet<Document>,
     before: &'c Resolver<'r>,
     after: &'c Resolver<'r>,
@@ -224,6 +233,8 @@ impl Comparison<'_, '_> {
         if self.found.checked > limits::EFFECTIVE_CHECKED_MAX {
             return Err(too_many_documents());
         }
+        // Also lets the member stop the plan between two documents, whose rules may be costly.
+        self.rows.spend(EFFECT_BYTES)?;
         let old = document_or_violation(self.before.effective(application, document, &target))?;
         // A document that was invalid before had no effective value.
         let old = old.ok().flatten();
@@ -254,7 +265,7 @@ impl Comparison<'_, '_> {
         if let Some(notes) = &mut self.notes {
             notes.add((application, document), &target, old.as_ref(), new.as_ref());
         }
-        let (before, after) = compared_values(old, new);
+        let (before, after) = compared_values(self.after, old, new)?;
         let effect = Effect {
             application: application.clone(),
             document: document.clone(),
@@ -264,9 +275,28 @@ impl Comparison<'_, '_> {
         };
         if effect.is_changed() {
             self.found.reached.insert(effect.target.environment.clone());
+            if self.notes.is_some() {
+                self.spend_for_showing(&effect)?;
+            }
             self.found.effects.push(effect);
         }
         Ok(())
+    }
+
+    /// Announces the memory for the differences of an effect: a response repeats them for each target.
+    fn spend_for_showing(&mut self, effect: &Effect) -> Result<(), Rejection> {
+        let sides = [&effect.before, &effect.after];
+        let addresses = sides.map(|side| side.as_ref().map(|value| Arc::as_ptr(value).addr()));
+        let bytes = self.shown_bytes.entry(addresses).or_insert_with(|| {
+            let each = effect.differences().into_iter().map(|leaf| {
+                let values = [leaf.before, leaf.after].into_iter().flatten();
+                // As a value, as lines, and both in the encoded response.
+                let values: usize = values.map(|value| 4 * value.bytes()).sum();
+                DIFFERENCE_BYTES + values
+            });
+            each.sum()
+        });
+        self.rows.spend(*bytes)
     }
 
     /// The document that a new environment inherits: that of the nearest environment above it that exists already. What was accepted
@@ -364,17 +394,18 @@ impl Comparison<'_, '_> {
 
 /// The values of [`Effect::before`] and [`Effect::after`].
 fn compared_values(
+    resolver: &Resolver<'_>,
     before: Option<Effective>,
     after: Option<Effective>,
-) -> (Option<Arc<Value>>, Option<Arc<Value>>) {
+) -> Result<(Option<Arc<Value>>, Option<Arc<Value>>), Rejection> {
     if let (Some(before), Some(after)) = (&before, &after)
         && before.secrets != after.secrets
         && (before.template == after.template || has_other_versions(before, after))
     {
-        return (Some(with_versions(before)), Some(with_versions(after)));
+        return Ok((Some(with_versions(resolver, before)?), Some(with_versions(resolver, after)?)));
     }
     let template = |effective: Effective| effective.template;
-    (before.map(template), after.map(template))
+    Ok((before.map(template), after.map(template)))
 }
 
 fn has_other_versions(before: &Effective, after: &Effective) -> bool {
@@ -382,10 +413,10 @@ fn has_other_versions(before: &Effective, after: &Effective) -> bool {
     secrets.is_some_and(|(before, after)| before.has_other_versions(after))
 }
 
-fn with_versions(effective: &Effective) -> Arc<Value> {
+fn with_versions(resolver: &Resolver<'_>, effective: &Effective) -> Result<Arc<Value>, Rejection> {
     match &effective.secrets {
-        Some(secrets) => Arc::new(secrets.with_versions(&effective.value)),
-        None => Arc::clone(&effective.value),
+        Some(secrets) => resolver.share(secrets.with_versions(&effective.value), 0),
+        None => Ok(Arc::clone(&effective.value)),
     }
 }
 

@@ -25,6 +25,7 @@ use crate::reference;
 use crate::rejection::ConfigRejection;
 use crate::row::{self, ExchangeState, LabelState, ReferenceState, Row, RowState, WriteStamp};
 use crate::secret::usage;
+use crate::shared::VALUE_BYTES;
 use crate::value::Value;
 
 /// The rows as they will be after a waiting change. Fails if the change does not fit the present rows.
@@ -327,6 +328,7 @@ pub(super) fn set_content(
     };
     let state = content.encode();
     check_size(layer, &content, state.len())?;
+    draft.spend(state.len() + content.nodes() * VALUE_BYTES)?;
     usage::check_references(&*draft, old.as_deref(), &content)?;
     let stored_content = match &stored {
         Some(held) => Some(held.content()?),

@@ -14,12 +14,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use meridian_core::actor::Actor;
 use meridian_core::codec::{Encoding, Reader, Writer};
+use meridian_core::key::{KeyRange, RangeEnd, Space};
+use meridian_core::kv::{Order, Range};
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
 use crate::change::guard::uses::ExceptionUse;
+use crate::change::history_index::HistoryIndex;
 use crate::change::reapply::has_same_parents;
 use crate::change::set::encoding::owner;
 use crate::change::{Approval, WaitingChange};
@@ -28,11 +31,14 @@ use crate::name::ChangeId;
 use crate::pointer::Pointer;
 use crate::reader::{DecodedRow, RowReader, Rows};
 use crate::rejection::ConfigRejection;
-use crate::row::{LabelState, RetentionState, RowState, WriteStamp};
+use crate::row::{LabelState, RetentionState, Row, RowState, WriteStamp};
 use crate::time::When;
 use crate::value::Value;
 
 pub use crate::row::ChangedRow;
+
+/// The memory for a decoded record and its message, without its texts and rows, in bytes.
+const ENTRY_BYTES: usize = 1_024;
 
 /// The history record of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,6 +126,27 @@ pub fn all(rows: &impl Rows) -> Result<Vec<HistoryEntry>, Rejection> {
         .collect()
 }
 
+/// Up to `limit` records before a revision, latest first. `select` may change a record, and says whether it belongs to the page.
+pub fn page(
+    rows: &impl Rows,
+    before: Revision,
+    limit: usize,
+    mut select: impl FnMut(&mut HistoryEntry) -> bool,
+) -> Result<Vec<HistoryEntry>, Rejection> {
+    let index = HistoryIndex::of(rows)?;
+    let (mut records, mut found) = (index.before(before), vec![]);
+    while found.len() < limit
+        && let Some((key, held)) = records.next().transpose()?
+    {
+        let mut past = decode_entry(&key, &held)?;
+        if select(&mut past) {
+            rows.spend(ENTRY_BYTES + held.row.state.len())?;
+            found.push(past);
+        }
+    }
+    Ok(found)
+}
+
 /// The keys of all rows that were changed after a time, in milliseconds since 1970-01-01T00:00:00Z.
 pub fn changed_after(
     rows: &impl Rows,
@@ -145,12 +172,10 @@ pub fn changed_after(
 
 /// The record of a change.
 pub fn find(rows: &impl Rows, change: &ChangeId) -> Result<HistoryEntry, Rejection> {
-    for (key, held) in rows.peek(&RowKind::History.prefix(), false)?.into_iter().rev() {
-        if matches!(&key, Key::History { change: held, .. } if held == change) {
-            return decode_entry(&key, &held);
-        }
-    }
-    Err(ConfigRejection::NotFound { what: "change", name: change.to_string() }.into())
+    let found = HistoryIndex::of(rows)?.find(change)?;
+    let missing = || ConfigRejection::NotFound { what: "change", name: change.to_string() };
+    let (key, held) = found.ok_or_else(missing)?;
+    decode_entry(&key, &held)
 }
 
 /// The edits of some rows since a revision of each.
@@ -175,14 +200,15 @@ pub fn later_edits(
     rows: &impl Rows,
     since: &BTreeMap<Bytes, Revision>,
 ) -> Result<LaterEdits, Rejection> {
-    let mut records = rows.peek(&RowKind::History.prefix(), false)?;
-    records.sort_by_key(|(_, held)| held.written_at());
-    let begins = records.first().map_or(0, |(_, held)| held.written_at());
+    let index = HistoryIndex::of(rows)?;
     let oldest = since.values().copied().min().unwrap_or(Revision::MAX);
     let mut edits: BTreeMap<Bytes, Vec<LaterEdit>> = BTreeMap::new();
-    let later = records.iter().rev().take_while(|(_, held)| held.written_at() > oldest);
-    for (_, held) in later {
+    for found in index.before(Revision::MAX) {
+        let (_, held) = found?;
         let revision = held.written_at();
+        if revision <= oldest {
+            break;
+        }
         let record: Record = held.state()?;
         for item in record.items {
             if since.get(&item.key).is_some_and(|since| revision > *since) {
@@ -196,7 +222,8 @@ pub fn later_edits(
             }
         }
     }
-    Ok(LaterEdits { edits, begins })
+    // Afterwards, because records may have expired meanwhile.
+    Ok(LaterEdits { edits, begins: index.begins().unwrap_or(0) })
 }
 
 impl LaterEdits {
@@ -284,14 +311,7 @@ pub fn revision_of(rows: &impl Rows, view: &dyn View, when: &When) -> Result<Rev
     let revision = match when {
         When::Now => current,
         When::Revision(revision) => *revision,
-        When::Time(at_ms) => {
-            let found = rows.peek(&RowKind::History.prefix(), false)?;
-            let before = found
-                .iter()
-                .rev()
-                .find(|(key, _)| matches!(key, Key::History { at_ms: held, .. } if held <= at_ms));
-            before.map_or(1, |(_, held)| held.written_at())
-        }
+        When::Time(at_ms) => revision_at(rows.unguarded(), *at_ms)?,
         When::Label(name) => {
             let found = rows.state::<LabelState>(&Key::Label(name.clone()))?;
             let found = found.ok_or_else(|| ConfigRejection::NotFound {
@@ -307,6 +327,17 @@ pub fn revision_of(rows: &impl Rows, view: &dyn View, when: &When) -> Result<Rev
     Ok(revision)
 }
 
+/// The revision of the last change at or before a time; 1 if there is none.
+fn revision_at(view: &dyn View, at_ms: u64) -> Result<Revision, Rejection> {
+    let start = RowKind::History.prefix();
+    // No name begins with this byte.
+    let end = RangeEnd::Before([&start[..], &at_ms.to_be_bytes(), &[0xff]].concat().into());
+    let until = Range::of(Space::CONFIG, KeyRange { start, end });
+    let last = view.range(&Range { order: Order::Descend, limit: 1, ..until })?.kvs;
+    let Some(last) = last.first() else { return Ok(1) };
+    Ok(DecodedRow::new(last.mod_revision, Row::decode(&last.value)?).written_at())
+}
+
 /// Converts the point of a restore to a revision. A point before the first change is rejected, because restoring it would
 /// delete all configuration.
 pub fn revision_to_restore(
@@ -316,22 +347,13 @@ pub fn revision_to_restore(
 ) -> Result<Revision, Rejection> {
     let revision = revision_of(rows, view, when)?;
     check_retained(rows, revision)?;
-    match by_revision(rows)?.first() {
-        Some((first, _)) if revision < *first => {
+    match HistoryIndex::of(rows)?.begins() {
+        Some(first) if revision < first => {
             let what = "the configuration".into();
             Err(ConfigRejection::NotYetCreated { what }.into())
         }
         _ => Ok(revision),
     }
-}
-
-/// The keys of all records, ordered by revision.
-fn by_revision(rows: &impl Rows) -> Result<Vec<(Revision, Key)>, Rejection> {
-    let all = rows.peek(&RowKind::History.prefix(), false)?.into_iter();
-    let mut all: Vec<(Revision, Key)> = all.map(|(key, held)| (held.written_at(), key)).collect();
-    // Keys are ordered by the clocks of members, which can differ slightly.
-    all.sort();
-    Ok(all)
 }
 
 /// The expired records that a change at `now_ms` must remove. `keep` is the retention after the change.
@@ -346,23 +368,22 @@ pub fn expired(
     for (_, held) in rows.peek(&RowKind::Label.prefix(), true)? {
         oldest_labelled = oldest_labelled.min(held.state::<LabelState>()?.revision);
     }
-    let all = by_revision(rows)?;
-    // Count the record of the planned change, too.
-    let count = all.len() as u64 + 1;
-    let next = all.iter().skip(1).map(|(revision, _)| *revision);
-    let next = next.chain([Revision::MAX]);
-    let expired = (0..count).zip(all.iter().zip(next));
-    let expired = expired.take_while(|(before, ((_, key), next))| {
-        let Key::History { at_ms, .. } = key else {
-            return false;
-        };
-        let is_one_too_many = keep.changes != 0 && count - before > keep.changes;
-        let is_too_old = keep.age_ms != 0 && at_ms.saturating_add(keep.age_ms) < now_ms;
+    let index = HistoryIndex::of(rows)?;
+    let (count, oldest) = index.oldest(limits::HISTORY_REMOVED_MAX + 1);
+    let next = oldest.iter().skip(1).map(|position| position.revision).chain([Revision::MAX]);
+    let candidates = oldest.iter().zip(next).take(limits::HISTORY_REMOVED_MAX);
+    let mut expired = vec![];
+    for (before, (position, next)) in candidates.enumerate() {
+        // Count the record of the planned change, too.
+        let is_one_too_many = keep.changes != 0 && (count + 1 - before) as u64 > keep.changes;
+        let is_too_old = keep.age_ms != 0 && position.at_ms.saturating_add(keep.age_ms) < now_ms;
         // A labelled revision needs the last record at or before it.
-        *next <= oldest_labelled && (is_one_too_many || is_too_old)
-    });
-    let expired = expired.map(|(_, ((_, key), _))| key.clone());
-    Ok(expired.take(limits::HISTORY_REMOVED_MAX).collect())
+        if next > oldest_labelled || !(is_one_too_many || is_too_old) {
+            break;
+        }
+        expired.extend(index.record(*position)?.map(|(key, _)| key));
+    }
+    Ok(expired)
 }
 
 /// Returns an error if history no longer covers a revision.
@@ -370,10 +391,8 @@ pub fn check_retained(rows: &impl Rows, revision: Revision) -> Result<(), Reject
     if rows.get(&Key::Retention)?.is_none() {
         return Ok(());
     }
-    match by_revision(rows)?.first() {
-        Some((begins, _)) if revision < *begins => {
-            Err(ConfigRejection::HistoryExpired { begins: *begins }.into())
-        }
+    match HistoryIndex::of(rows)?.begins() {
+        Some(begins) if revision < begins => Err(ConfigRejection::HistoryExpired { begins }.into()),
         _ => Ok(()),
     }
 }

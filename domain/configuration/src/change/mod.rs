@@ -34,7 +34,7 @@
 //! | [`outside`] | those for documents that lead to requests to outside services |
 //! | [`persons`] | authors, and who counts as somebody else |
 //! | [`standing`] | whether authors and approvers still have their permissions |
-//! | [`history`], `record` | records of applied changes |
+//! | [`history`], `history_index`, `record` | records of applied changes |
 //! | [`clean`] | removing secrets from these records |
 //! | [`secret`] | new versions of secrets |
 //! | [`plan`] | all steps in order, for dry runs and for commits |
@@ -59,6 +59,7 @@ pub mod draft;
 mod flat_names;
 pub mod guard;
 pub mod history;
+mod history_index;
 mod inherited;
 pub mod lines;
 pub mod notes;

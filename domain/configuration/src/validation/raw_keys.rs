@@ -199,13 +199,15 @@ pub fn check_stored(
             limit: limits::KEYS_CHECKED_MAX,
         })?;
         for kv in found {
+            view.spend(0)?;
             let mut found = violations(&compiled, state, &kv.key, &kv.value, false);
             if !found.is_empty() && !may_see(&kv.key) {
                 for violation in &mut found {
                     HIDDEN.clone_into(&mut violation.document);
                 }
             }
-            all.extend(found);
+            let room = limits::VIOLATIONS_SHOWN_MAX.saturating_sub(all.len());
+            all.extend(found.into_iter().take(room));
         }
     }
     Ok(all)

@@ -1,12 +1,18 @@
 //! Hints: what the caller can do about a rejection.
 
 use super::Rejection;
+use crate::tenant::QuotaKind;
 
 impl Rejection {
     /// Returns the next step for the caller, if the error text does not contain it.
     pub fn hint(&self) -> Option<String> {
         Some(match self {
             Self::Feature(rejection) => return rejection.hint(),
+            Self::QuotaExceeded { tenant, kind: kind @ QuotaKind::OldVersions, used, limit } => format!(
+                "tenant {tenant} would use {used} of {limit} {kind}; remove them with `meridian kv compact REVISION` \
+                 (`meridian tenant show {tenant}` has the current revision). An operator of the cluster can make that automatic with \
+                 `meridian tenant quota {tenant} --keep-revisions NUMBER`"
+            ),
             Self::QuotaExceeded {
                 tenant,
                 kind,

@@ -60,9 +60,11 @@ async fn metrics_of_alerts_and_dashboards_exist_from_the_start() {
     }
     let mut kv = cluster.kv(0).await;
     kv.put(put("k", vec![0; 600])).await.unwrap();
+    // The old version counts, too.
+    kv.put(put("k", vec![0; 600])).await.unwrap();
     let mut limit = Command::new(env!("CARGO_BIN_EXE_meridian"));
     limit.args(["--endpoints", &cluster.members[0].endpoint]);
-    limit.args(["tenant", "quota", "default", "--bytes", "1000"]);
+    limit.args(["tenant", "quota", "default", "--bytes", "2000"]);
     assert!(limit.status().await.unwrap().success());
     let text = cluster.http(0, "/metrics").await;
     let used =

@@ -17,6 +17,8 @@ pub struct Member {
     pub client: String,
     /// More flags of the server, from the next start on.
     pub flags: Vec<String>,
+    /// The limit of its memory from the next start on.
+    pub data_kib: Option<u64>,
     peer: String,
     child: Option<Child>,
 }
@@ -39,6 +41,7 @@ impl Member {
             dir: tempfile::tempdir().unwrap(),
             client: url(0),
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
+            data_kib: None,
             peer: url(1),
             child: None,
         };
@@ -75,7 +78,11 @@ impl Member {
     }
 
     pub fn spawn_without_waiting(&mut self) {
-        let child = Command::new(MERIDIAN)
+        let mut command = Command::new(if self.data_kib.is_some() { "sh" } else { MERIDIAN });
+        if let Some(kib) = self.data_kib {
+            command.args(["-c", &format!(r#"ulimit -d {kib} && exec "$0" "$@""#), MERIDIAN]);
+        }
+        let child = command
             .arg("server")
             .args(self.identity())
             .args(["--listen-peer-urls", &self.peer])
@@ -89,6 +96,13 @@ impl Member {
             .spawn()
             .unwrap();
         self.child = Some(child);
+    }
+
+    /// The names of the threads of the process.
+    pub fn threads(&self) -> Vec<String> {
+        let tasks = std::fs::read_dir(format!("/proc/{}/task", self.child.as_ref().unwrap().id()));
+        let names = tasks.unwrap().map(|task| std::fs::read_to_string(task?.path().join("comm")));
+        names.flatten().map(|name| name.trim().to_owned()).collect()
     }
 
     /// A file of the kernel about the process.

@@ -4,8 +4,9 @@
 //!   stored (all versions that are not compacted)  +  in flight through this member  +  this write  <  quota
 //! ```
 //!
-//! One tenant must not use up the space of the others. So the last tenth of the quota is only for tenants that use less than an equal
-//! share of it, or less than their own quota. A cluster with a single tenant has no such reserve, as etcd.
+//! One tenant must not use up the space of the others. So its old versions count for its own quota. And the last tenth of the quota is
+//! only for tenants that use less than an equal share of it, less than their own quota, or little in relation to the free space. A cluster
+//! with a single tenant has no such reserve, as etcd.
 //!
 //! The check is local, and no replicated state depends on it, so members may have different versions and settings. It
 //! does not include writes in flight through other members, so the quota may be exceeded by these writes.
@@ -15,6 +16,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use meridian_domain::command::Command;
 use meridian_domain::plan::Plan;
+use meridian_domain::reserve::quota_for_row;
+use meridian_domain::tenant::QuotaKind;
+use meridian_domain::txn::Op;
+use meridian_domain::{level, tenant};
 
 /// The cost of a lease in bytes, as in etcd.
 const LEASE_BYTES: u64 = 64;
@@ -22,12 +27,58 @@ const LEASE_BYTES: u64 = 64;
 /// The part of the quota that is reserved for tenants that use little.
 const RESERVED_PART: u64 = 10;
 
-/// The space that a tenant uses, with all versions that are not compacted, in bytes.
+/// A tenant may use reserved space while it stores less than this multiple of the free space. So the tenant that has filled the store
+/// stops first, and each further one leaves a fifth of what was free.
+const FREE_SPACE_FACTOR: u64 = 4;
+
+/// Old versions are the reason for a rejection if they use more than this part of a limit. So a tenant that is almost full need not
+/// compact before each write.
+const OLD_VERSIONS_PART: u64 = 10;
+
+/// The space that a tenant uses, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct TenantSpace {
+    /// With all versions that are not compacted.
     pub stored: u64,
+    /// Without old versions.
+    pub live: u64,
     /// Its own quota; zero: none.
     pub quota: u64,
+    /// Whether it has a revision after its last compaction. Rules and counts add versions without one.
+    pub can_compact: bool,
+}
+
+impl TenantSpace {
+    /// Whether a write of `cost` bytes exceeds the tenant's quota because of old versions. Apply checks the live bytes.
+    pub fn has_too_many_old_versions(self, cost: u64) -> bool {
+        self.quota > 0
+            && self.stored.saturating_add(cost) > self.quota
+            && self.exceeded(self.quota) == QuotaKind::OldVersions
+    }
+
+    /// What the tenant has too much of if it exceeds a limit.
+    pub fn exceeded(self, limit: u64) -> QuotaKind {
+        let old = self.stored.saturating_sub(self.live);
+        if self.can_compact && old > limit / OLD_VERSIONS_PART {
+            QuotaKind::OldVersions
+        } else {
+            QuotaKind::Bytes
+        }
+    }
+}
+
+/// Whether a write only adds rows for which a full tenant has a [reserve](meridian_domain::reserve), such as alerts. Old versions do not
+/// prevent it.
+pub fn has_reserve(plan: &Plan) -> bool {
+    let Command::Txn(txn) = &plan.command else { return false };
+    let full = tenant::Quota { bytes: 1, ..tenant::Quota::default() };
+    txn.success.iter().chain(&txn.failure).all(|op| match op {
+        // The write that makes a guarded transaction fail has no value.
+        Op::Put(put) if put.value.is_none() => put.space != meridian_domain::key::Space::RAW,
+        Op::Put(put) => quota_for_row(full, put.space, &put.key, level::NEWEST) != full,
+        Op::Delete(_) | Op::Range(_) => true,
+        Op::Txn(_) => false,
+    })
 }
 
 /// Whether a write of `cost` bytes may need the space that is reserved for tenants that use little.
@@ -36,11 +87,17 @@ pub fn needs_reserve(stored: u64, cost: u64, limit: u64) -> bool {
 }
 
 /// The share of a tenant if a write of `cost` bytes exceeds it. `tenants` is the number of all tenants.
-pub fn exceeded_share(of: TenantSpace, tenants: usize, cost: u64, limit: u64) -> Option<u64> {
+pub fn exceeded_share(
+    of: TenantSpace,
+    tenants: usize,
+    cost: u64,
+    (limit, free): (u64, u64),
+) -> Option<u64> {
     if tenants < 2 {
         return None;
     }
-    let share = (limit / tenants as u64).max(of.quota);
+    let by_free_space = free.saturating_sub(cost).saturating_mul(FREE_SPACE_FACTOR);
+    let share = (limit / tenants as u64).max(of.quota).max(by_free_space);
     (of.stored.saturating_add(cost) > share).then_some(share)
 }
 
@@ -100,14 +157,33 @@ mod tests {
         assert!(!needs_reserve(800, 99, limit));
         assert!(needs_reserve(800, 100, limit));
         let share = |stored, quota, tenants| {
-            exceeded_share(TenantSpace { stored, quota }, tenants, 10, limit)
+            let space = TenantSpace { stored, live: stored, quota, can_compact: true };
+            exceeded_share(space, tenants, 10, (limit, 50))
         };
         assert_eq!(share(950, 0, 1), None, "alone, as in etcd");
         assert_eq!(share(890, 0, 2), Some(500));
         assert_eq!(share(490, 0, 2), None);
         assert_eq!(share(0, 0, 50), None);
+        assert_eq!(share(150, 0, 50), None, "above an equal share, but not the cause");
+        assert_eq!(share(151, 0, 50), Some(160));
         assert_eq!(share(890, 900, 50), None, "an operator has given it more");
         assert_eq!(share(890, 100, 2), Some(500), "a lower quota is checked elsewhere");
+    }
+
+    #[test]
+    fn old_versions_count_if_compaction_would_make_space() {
+        for (stored, live, quota, can_compact, is_refused) in [
+            (990, 10, 1_000, true, false),
+            (991, 10, 1_000, true, true),
+            (50_000, 10, 1_000, true, true),
+            (1_100, 1_000, 1_000, true, false),
+            (1_101, 1_000, 1_000, true, true),
+            (50_000, 10, 0, true, false),
+            (50_000, 10, 1_000, false, false),
+        ] {
+            let space = TenantSpace { stored, live, quota, can_compact };
+            assert_eq!(space.has_too_many_old_versions(10), is_refused, "{space:?}");
+        }
     }
 
     #[test]

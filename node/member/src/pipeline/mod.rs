@@ -12,6 +12,7 @@
 //!
 //! Deliberately absent: wire types, status codes, the queues of tenants ([`crate::admission`]).
 
+mod allowance;
 pub mod assurance;
 mod audit;
 pub mod browser;
@@ -22,6 +23,7 @@ mod heavy;
 pub mod joining;
 mod level;
 mod login;
+mod memory_cap;
 mod permit;
 mod read;
 mod role;
@@ -122,7 +124,7 @@ impl Pipeline {
             replica,
             ids,
             admission: Arc::default(),
-            long_turns: heavy::LongTurns::default(),
+            long_turns: heavy::LongTurns::under(memory_cap::bytes()),
             quota: Arc::default(),
             authn: Arc::new(Authn::new(store.clone(), &settings, fetch)),
             audience: Arc::default(),

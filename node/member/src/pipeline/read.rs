@@ -18,7 +18,8 @@ use meridian_storage::store::Tenant;
 use tokio::time::Instant;
 
 use super::Pipeline;
-use super::heavy::LongWork;
+use super::allowance::Allowance;
+use super::heavy::{LongWork, next_attempt};
 use crate::metering::RequestKind;
 use crate::request::RequestContext;
 use crate::status::{EtcdError, RequestError};
@@ -115,10 +116,30 @@ impl Pipeline {
             let is_heavy = read.is_heavy(&view);
             (is_heavy, is_heavy && read.takes_turn(&view))
         };
-        // Boxed, because it would make the state of every read larger.
-        let _turn =
-            if takes_turn { Box::pin(self.long_turn(ctx, LongWork::Reads)).await? } else { None };
-        self.answer_open_read(tenant, ctx, read, is_heavy)
+        if takes_turn {
+            // Boxed, because it would make the state of every read larger.
+            return Box::pin(self.answer_long_read(tenant, ctx, read)).await;
+        }
+        self.answer_open_read(tenant, ctx, read, is_heavy, None)
+    }
+
+    /// Each attempt begins with more memory than the last one, up to the limit of the tenant.
+    async fn answer_long_read(
+        &self,
+        tenant: &Arc<Tenant>,
+        ctx: &RequestContext,
+        read: &mut dyn Answerable,
+    ) -> Result<(), RequestError> {
+        let mut mebibytes = 0;
+        loop {
+            let allowance = self.allowance(ctx, LongWork::Reads, mebibytes).await?;
+            let _turn = self.long_turn(ctx, LongWork::Reads).await?;
+            let answered = self.answer_open_read(tenant, ctx, read, true, allowance.as_ref());
+            match allowance.map_or(Ok(()), Allowance::finish) {
+                Ok(()) => return answered,
+                Err(stop) => mebibytes = next_attempt(stop)?,
+            }
+        }
     }
 
     /// Waits until this member is as fresh as the read requires, and counts the read towards the tenant's rate limit. Returns
@@ -182,7 +203,7 @@ impl Pipeline {
     ) -> Result<Answer<R::Answer>, RequestError> {
         let mut open = OpenRead { read, answer: None };
         let is_heavy = read.is_heavy(&tenant.view());
-        self.answer_open_read(tenant, ctx, &mut open, is_heavy)?;
+        self.answer_open_read(tenant, ctx, &mut open, is_heavy, None)?;
         Ok(open.into_answer())
     }
 
@@ -192,11 +213,14 @@ impl Pipeline {
         ctx: &RequestContext,
         read: &mut dyn Answerable,
         is_heavy: bool,
+        allowance: Option<&Allowance>,
     ) -> Result<(), RequestError> {
         let span = tracing::debug_span!("answer", tenant = %ctx.tenant);
         let view = tenant.view();
         let principal = self.authn.principal(&view, &ctx.requester)?;
-        let mut compute = || span.in_scope(|| read.answer(ctx.call(&view, &principal)));
+        let metered = allowance.map(|allowance| allowance.on(&view));
+        let seen = metered.as_ref().map_or(&view as &dyn View, |metered| metered);
+        let mut compute = || span.in_scope(|| read.answer(ctx.call(seen, &principal)));
         let answered = if is_heavy { block_in_place(compute) } else { compute() };
         // If the history of this member is damaged, the answer above may be a rejection.
         match view.fault() {

@@ -26,7 +26,6 @@ use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::plan::{Plan, plan};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::service_level::Signal;
-use meridian_domain::tenant::QuotaKind;
 use meridian_raft::unavailable::{Delay, Unavailable};
 use meridian_storage::store::Tenant;
 use meridian_write::{Author, View, Write, record, run};
@@ -34,7 +33,8 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::Pipeline;
-use super::heavy::LongWork;
+use super::allowance::Allowance;
+use super::heavy::{LongTurn, LongWork, next_attempt};
 use crate::admission::quota::{self, Quota, QuotaReservation};
 use crate::admission::{Lane, WritePermit};
 use crate::authn::rule_locks::RuleLock;
@@ -43,7 +43,6 @@ use crate::metering::RequestKind;
 use crate::request::RequestContext;
 use crate::status::{EtcdError, RequestError};
 use crate::threads::{at_low_priority, block_in_place};
-use crate::turns::Turn;
 
 /// Bytes of a put's record that etcd's records do not have: tenant, time and rules revision. They do not count towards
 /// `--max-request-bytes`.
@@ -73,7 +72,7 @@ struct Request<'p> {
     /// Held while access rules change, so that writes and changes of rules do not overtake one another forever.
     lock: Option<RuleLock>,
     /// The turn for all plans under the lock.
-    turn: Option<Turn>,
+    turn: Option<LongTurn>,
     planning: PlanningTime,
 }
 
@@ -127,6 +126,33 @@ impl Request<'_> {
         Ok(())
     }
 
+    /// Plans in a turn, with limited memory. Each attempt begins with more memory than the last one, up to the limit of the tenant.
+    async fn plan_in_turn(
+        &mut self,
+        tenant: &Arc<Tenant>,
+        needs_lock: bool,
+    ) -> Result<Result<(Plan, Principal), Rejection>, RequestError> {
+        let mut mebibytes = 0;
+        loop {
+            let allowance = self.pipeline.allowance(&self.ctx, LongWork::Plans, mebibytes).await?;
+            if self.lock.is_none() && needs_lock {
+                self.lock_rules(tenant, false).await?;
+            }
+            let _turn = match self.lock {
+                None => self.pipeline.long_turn(&self.ctx, LongWork::Plans).await?,
+                Some(_) => None,
+            };
+            let planned = self.pipeline.plan(tenant, &self.ctx, self.intent, allowance.as_ref());
+            match allowance.map_or(Ok(()), Allowance::finish) {
+                Ok(()) => return Ok(planned),
+                Err(stop) => mebibytes = next_attempt(stop)?,
+            }
+            // Changes of access rules must not wait until there is memory.
+            (self.lock, self.turn) = (None, None);
+            self.restart_deadline()?;
+        }
+    }
+
     /// Whether the plan may take long and is not urgent.
     fn needs_turn(&self) -> bool {
         is_heavy(self.intent) && !matches!(self.intent, Intent::Feature(write) if write.is_stop())
@@ -160,16 +186,16 @@ impl Write for Request<'_> {
         if self.planning.is_over() {
             return Err(self.contended());
         }
-        if self.lock.is_none() && (changes_rules || view == View::Changing) {
-            self.lock_rules(tenant, changes_rules).await?;
-        }
-        let turn = if self.needs_turn() && self.lock.is_none() {
-            Box::pin(self.pipeline.long_turn(&self.ctx, LongWork::Plans)).await?
+        let needs_lock = changes_rules || view == View::Changing;
+        let planned = if self.needs_turn() && !changes_rules {
+            // Boxed, because it would make the state of every write larger.
+            Box::pin(self.plan_in_turn(tenant, needs_lock)).await?
         } else {
-            None
+            if self.lock.is_none() && needs_lock {
+                self.lock_rules(tenant, changes_rules).await?;
+            }
+            self.pipeline.plan(tenant, &self.ctx, self.intent, None)
         };
-        let planned = self.pipeline.plan(tenant, &self.ctx, self.intent);
-        drop(turn);
         if is_heavy(self.intent) {
             self.restart_deadline()?;
         }
@@ -202,7 +228,7 @@ impl Write for Request<'_> {
             Lane::of(&principal, tenant.id())
         };
         let is_urgent = lane == Lane::Priority || plan.command.frees_space();
-        let cost = quota::cost(&plan);
+        let cost = (quota::cost(&plan), quota::has_reserve(&plan));
         let record = self.pipeline.encode(&self.ctx, tenant, (&principal, self.intent), plan)?;
         let reservation = self.pipeline.reserve_quota(&self.ctx, tenant, cost).await?;
         self.pipeline.propose(&self.ctx, lane, record, is_urgent, reservation).await
@@ -297,6 +323,7 @@ impl Pipeline {
         tenant: &Arc<Tenant>,
         ctx: &RequestContext,
         intent: &Intent,
+        allowance: Option<&Allowance>,
     ) -> Result<(Plan, Principal), Rejection> {
         let _span = tracing::debug_span!("plan", tenant = %ctx.tenant).entered();
         let view = tenant.view();
@@ -304,7 +331,9 @@ impl Pipeline {
         if let Intent::Feature(write) = intent {
             self.check_cluster_halt(ctx, &view, &**write)?;
         }
-        let plan = || plan(ctx.call(&view, &principal), intent.clone());
+        let metered = allowance.map(|allowance| allowance.on(&view));
+        let seen = metered.as_ref().map_or(&view as &dyn meridian_domain::view::View, |it| it);
+        let plan = || plan(ctx.call(seen, &principal), intent.clone());
         let plan = if is_heavy(intent) { at_low_priority(plan) } else { plan() }?;
         Ok((plan, principal))
     }
@@ -344,21 +373,22 @@ impl Pipeline {
     }
 
     /// Reserves space below `--quota-backend-bytes`. A write that would exceed the quota is rejected and raises the alarm
-    /// `NOSPACE`, as in etcd, unless only its own tenant has used up its share. While compaction is removing versions, the write
+    /// `NOSPACE`, as in etcd, unless only its own tenant has used up its space. While compaction is removing versions, the write
     /// waits for the space.
     async fn reserve_quota(
         &self,
         ctx: &RequestContext,
         tenant: &Tenant,
-        cost: u64,
+        (cost, has_reserve): (u64, bool),
     ) -> Result<Option<QuotaReservation>, RequestError> {
-        let Some(limit) = self.settings.quota_bytes().filter(|_| cost > 0) else {
+        if cost == 0 {
             return Ok(None);
-        };
+        }
+        let limit = self.settings.quota_bytes().unwrap_or(u64::MAX);
         let mut is_final = false;
         loop {
             let stored = self.store.stored_bytes();
-            let exceeded = self.exceeded_share(ctx, tenant, cost, limit);
+            let exceeded = self.exceeded_space(ctx, tenant, (cost, has_reserve), limit);
             if exceeded.is_none()
                 && let Some(reservation) = Quota::reserve(&self.quota, stored, cost, limit)
             {
@@ -387,28 +417,34 @@ impl Pipeline {
         }
     }
 
-    /// The rejection of a write for which its tenant would use space that is reserved for the others.
-    fn exceeded_share(
+    /// The rejection of a write for which its tenant would exceed its quota by old versions, or use space that is reserved for the others.
+    fn exceeded_space(
         &self,
         ctx: &RequestContext,
         tenant: &Tenant,
-        cost: u64,
+        (cost, has_reserve): (u64, bool),
         limit: u64,
     ) -> Option<Rejection> {
-        let is_own = matches!(ctx.requester, Requester::Cluster);
-        if is_own || !quota::needs_reserve(self.store.stored_bytes(), cost, limit) {
+        if matches!(ctx.requester, Requester::Cluster) {
             return None;
         }
-        let record = tenant.record();
-        let space =
-            quota::TenantSpace { stored: tenant.root().stored_bytes(), quota: record.quota.bytes };
-        let share = quota::exceeded_share(space, self.store.tenants().len(), cost, limit)?;
-        Some(Rejection::QuotaExceeded {
-            tenant: record.name.clone(),
-            kind: QuotaKind::Bytes,
-            used: space.stored + cost,
-            limit: share,
-        })
+        let (root, stored) = (tenant.root(), self.store.stored_bytes());
+        let space = quota::TenantSpace {
+            stored: root.stored_bytes(),
+            live: root.usage().bytes,
+            quota: root.record().quota.bytes,
+            can_compact: root.compacted() < root.revision(),
+        };
+        let limit = if !has_reserve && space.has_too_many_old_versions(cost) {
+            space.quota
+        } else if quota::needs_reserve(stored, cost, limit) {
+            let free = limit.saturating_sub(stored);
+            quota::exceeded_share(space, self.store.tenants().len(), cost, (limit, free))?
+        } else {
+            return None;
+        };
+        let (tenant, kind) = (root.record().name.clone(), space.exceeded(limit));
+        Some(Rejection::QuotaExceeded { tenant, kind, used: space.stored + cost, limit })
     }
 
     /// Raises the alarm `NOSPACE` for this member. The future is boxed because it is part of another write.

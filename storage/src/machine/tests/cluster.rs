@@ -369,3 +369,14 @@ fn a_state_without_any_write_of_a_tenant_is_read_back_from_history() {
     assert_eq!(machine.digest(), hash);
     assert!(machine.store().tenant_named("default").is_some());
 }
+
+#[test]
+#[ignore = "slow; .ci/release runs it"]
+fn a_tenant_has_up_to_a_million_leases() {
+    let mut rig = Rig::new();
+    let mut grant =
+        |id| rig.apply(&record(&proposal_of(Command::LeaseGrant { id, ttl_seconds: 9 })));
+    assert!((1..=1_000_000).all(|id| matches!(grant(id).verdict, Verdict::Applied(_))));
+    let beyond = grant(1_000_001);
+    assert!(matches!(rejection(&beyond), Rejection::QuotaExceeded { limit: 1_000_000, .. }));
+}
