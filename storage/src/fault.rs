@@ -56,7 +56,7 @@ pub enum Fault {
         /// The text of the first fault.
         cause: String,
     },
-    /// The sled database of an earlier version cannot be read, but is not damaged: for example, access was denied. A
+    /// A sled database cannot be used, but is not damaged: for example, access was denied. A
     /// damaged database is reported as [`Fault::Damaged`], moved aside and rebuilt.
     #[error("{operation} on the version store: {source}")]
     Backend { operation: &'static str, source: Arc<sled::Error> },

@@ -92,6 +92,14 @@ impl Backend for Encrypted {
         self.inner.reserve_space(bytes)
     }
 
+    fn release_space(&self) -> Result<bool, Fault> {
+        self.inner.release_space()
+    }
+
+    fn size_of_rows(&self) -> u64 {
+        self.inner.size_of_rows()
+    }
+
     fn size_on_disk(&self) -> Result<u64, Fault> {
         self.inner.size_on_disk()
     }

@@ -1,7 +1,7 @@
 //! Backends: ordered maps from bytes to bytes, which store the history.
 //!
 //! ```text
-//!   history ----> trait Backend ----> RowLog     files on disk, wrapped in Encrypted; the log can rebuild them
+//!   history ----> trait Backend ----> RowLog     sled and files, wrapped in Encrypted; the log can rebuild them
 //!                              \----> Memory     nothing on disk: tests, experiments
 //! ```
 //!
@@ -57,6 +57,16 @@ pub trait Backend: Send + Sync + fmt::Debug {
     /// space, the backend stays usable and returns an error for which [`Fault::is_full`] is true.
     fn reserve_space(&self, _bytes: u64) -> Result<(), Fault> {
         Ok(())
+    }
+
+    /// Releases some of the space that replaced and removed values use. Returns whether another call would release more.
+    fn release_space(&self) -> Result<bool, Fault> {
+        Ok(false)
+    }
+
+    /// The size of all keys and values on disk, in bytes.
+    fn size_of_rows(&self) -> u64 {
+        0
     }
 
     /// The size on disk, in bytes.

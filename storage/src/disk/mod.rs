@@ -23,6 +23,7 @@
 pub mod encrypted;
 pub mod faulty;
 pub mod os;
+pub mod paced;
 pub mod read_only;
 pub(crate) mod readable;
 
@@ -75,6 +76,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// Locks a file, which is created if necessary. Fails with [`Fault::Directory`] if this or another process holds
     /// the lock. The lock is released when the value is dropped or the process ends.
     fn lock(&self, path: &Path) -> Result<Lock, Fault>;
+
+    /// Whether a library that writes files by itself, such as sled, may use the same paths.
+    fn is_of_the_system(&self) -> bool {
+        false
+    }
 }
 
 /// A held lock, released on drop.
@@ -120,6 +126,11 @@ pub trait File: Send + Sync + fmt::Debug {
 
     /// Flushes the content and the metadata needed to read it (the size), including the device's cache.
     fn sync_data(&self) -> Result<(), Fault>;
+
+    /// Numbers that no other open file of this machine has, if they are known.
+    fn id(&self) -> Option<(u64, u64)> {
+        None
+    }
 
     /// Flushes the content and all metadata.
     fn sync_all(&self) -> Result<(), Fault>;

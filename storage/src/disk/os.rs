@@ -5,9 +5,7 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::FileExt;
-#[cfg(target_os = "linux")]
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -153,6 +151,10 @@ impl Disk for OsDisk {
             Err(e) => Err(Fault::io("lock", path, e.into())),
         }
     }
+
+    fn is_of_the_system(&self) -> bool {
+        true
+    }
 }
 
 /// Reads until the buffer is full or the file ends. Returns the number of bytes.
@@ -223,6 +225,10 @@ impl File for OsFile {
         self.file.sync_data().map_err(|e| Fault::io("flush", &self.path, e))?;
         self.counters.file_syncs.fetch_add(1, Ordering::Relaxed);
         Ok(())
+    }
+
+    fn id(&self) -> Option<(u64, u64)> {
+        self.file.metadata().ok().map(|metadata| (metadata.dev(), metadata.ino()))
     }
 
     fn sync_all(&self) -> Result<(), Fault> {

@@ -8,8 +8,8 @@
 //! ```
 //!
 //! To replace a store, a new database is written in the unused slot and flushed, and then a new `current` is renamed
-//! over the old one. So after a crash the old or the new database is in use, never a mixture. A sled database of an earlier
-//! version is replaced in the same way when it is opened.
+//! over the old one. So after a crash the old or the new database is in use, never a mixture. A database of an earlier
+//! version with all values in sled is replaced in the same way when it is opened.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
@@ -20,7 +20,7 @@ use crate::backend::Backend;
 use crate::backend::encrypted::Encrypted;
 use crate::backend::memory::Memory;
 use crate::backend::row_log::{self, Options, RowLog};
-use crate::backend::sled;
+use crate::backend::sled::earlier;
 use crate::disk::{Disk, if_present};
 use crate::fault::Fault;
 use crate::seal::Seal;
@@ -140,20 +140,31 @@ impl Location {
         Ok((backend, slot))
     }
 
+    /// Opens the current store of a stopped member without changing a file. `None` if there is none, or one of an earlier version.
+    pub fn open_stopped(&self) -> Result<Option<Arc<dyn Backend>>, Fault> {
+        let (Location::Directory { disk, dir, seal, .. }, Some(slot)) = (self, self.pointer()?)
+        else {
+            return Ok(None);
+        };
+        let path = dir.join(slot.name());
+        let log = if_present(RowLog::open_stopped(Arc::clone(disk), &path))?.flatten();
+        Ok(log.map(|log| Arc::new(Encrypted::new(Arc::new(log), Arc::clone(seal), path)) as _))
+    }
+
     /// Replaces a sled database of an earlier version. Returns the slot that is in use then.
     fn convert(&self, used: Slot) -> Result<Slot, Fault> {
         let Location::Directory { disk, dir, options, .. } = self else {
             return Ok(used);
         };
         let old = dir.join(used.name());
-        if !sled::is_database(&**disk, &old)? {
+        if !earlier::is_database(&**disk, &old)? {
             return Ok(used);
         }
         tracing::info!(dir = %dir.display(), "converting the version store of an earlier version");
         let slot = used.other();
         // Values are copied as they are, also if they are encrypted.
         let new = RowLog::open(Arc::clone(disk), &dir.join(slot.name()), *options)?;
-        match sled::copy(&old, &new) {
+        match earlier::copy(&old, &new) {
             Err(fault) if fault.is_full() => {
                 drop(new);
                 self.discard(slot)?;

@@ -28,8 +28,10 @@
 //!   (call [`History::reset`] or [`History::clear`]), or from a read or the writer thread at run time (the node
 //!   restarts; `Settings::on_fault` notifies it).
 //!
-//! Limits: pending rows are bounded, and [`History::submit`] blocks at the bound (back-pressure on apply). If the disk
-//! is nearly full, the writer thread waits for space, and pending rows stay in memory. A temporary history fails instead.
+//! Limits: pending rows are bounded, and [`History::submit`] blocks at the bound (back-pressure on apply). If only the
+//! reserve of the disk is left, the history reports that, so that ordinary writes are rejected, and releases as much space as it can.
+//! It uses the reserve for what is committed, because deletions come after that. Without any space, pending rows stay in memory. A
+//! temporary history fails at the reserve.
 //!
 //! Deliberately absent: live values (they are in the keyspace), the encoding of facts, a clock.
 
@@ -66,7 +68,8 @@ use parking_lot::Mutex;
 pub use pin::Pin;
 
 use crate::backend::memory::Memory;
-use crate::backend::{Backend, row_log};
+use crate::backend::{Backend, Step, row_log};
+use crate::disk::paced::Pace;
 use crate::disk::{Disk, OsDisk};
 use crate::fault::Fault;
 use crate::row::{Batch, Rows};
@@ -75,6 +78,9 @@ use crate::thread::{self, JoinHandle};
 
 use location::Location;
 use state::Shared;
+
+/// The default of [`Settings::reserve_bytes`].
+pub const RESERVE_BYTES: u64 = 64 << 20;
 
 /// Called once with the fault that stopped the history, by the thread that met the fault.
 pub type OnFault = Arc<dyn Fn(Fault) + Send + Sync>;
@@ -92,7 +98,7 @@ pub struct Settings {
     pub cache_bytes: usize,
     /// Up to this many dropped versions in the blocks, only blocks that are at least half dead are rewritten.
     pub dead_rows_threshold: u64,
-    /// The writer thread waits while the disk has less free space than this, in bytes.
+    /// The disk counts as full while it has less free space than this, in bytes.
     pub reserve_bytes: u64,
     /// The smallest size of a file of the store, in bytes: the space of deleted data is released by whole files.
     pub segment_bytes_min: u64,
@@ -113,7 +119,7 @@ impl Default for Settings {
             batch_wait_ms: 200,
             cache_bytes: 4 << 20,
             dead_rows_threshold: 256 << 10,
-            reserve_bytes: 64 << 20,
+            reserve_bytes: RESERVE_BYTES,
             segment_bytes_min: row_log::Options::default().segment_bytes_min,
             disk: Arc::new(OsDisk::new()),
             is_temporary: false,
@@ -185,17 +191,32 @@ impl History {
         settings: Settings,
         seal: Arc<dyn Seal>,
     ) -> Result<(Self, Option<Box<dyn Rows>>), Fault> {
-        let location = Location::Directory {
-            disk: Arc::clone(&settings.disk),
-            dir: dir.to_path_buf(),
-            seal,
-            options: row_log::Options {
-                segment_bytes_min: settings.segment_bytes_min,
-                is_temporary: settings.is_temporary,
-            },
-        };
+        let location = Self::location(dir, &settings, seal);
         let (opened, slot) = load::open(&location)?;
         Self::start(Shared::new(location, slot, settings, opened))
+    }
+
+    /// The rows in the history of a stopped member, read without changing a file. They can be read any number of times, and are verified
+    /// each time. `None` if there are none.
+    pub fn read_stopped(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        seal: Arc<dyn Seal>,
+    ) -> Result<Option<Box<dyn Rows>>, Fault> {
+        let settings = Settings { disk, ..Settings::default() };
+        let location = Self::location(dir, &settings, seal);
+        let Some(backend) = location.open_stopped()? else {
+            return Ok(None);
+        };
+        let opened = load::read_backend(backend, dir)?;
+        let shared = Arc::new(Shared::new(location, location::Slot::A, settings, opened));
+        Ok(load::StoredRows::new(&shared).map(|rows| Box::new(rows) as Box<dyn Rows>))
+    }
+
+    fn location(dir: &Path, settings: &Settings, seal: Arc<dyn Seal>) -> Location {
+        let Settings { segment_bytes_min, is_temporary, .. } = *settings;
+        let options = row_log::Options { segment_bytes_min, is_temporary };
+        Location::Directory { disk: Arc::clone(&settings.disk), dir: dir.into(), seal, options }
     }
 
     /// Creates a history in memory only.
@@ -291,7 +312,31 @@ impl History {
         Pin::new(self)
     }
 
-    /// Whether rows wait for disk space. If this continues, [`History::submit`] blocks.
+    /// The approximate size of all rows, also the pending ones, in bytes. A snapshot is not larger.
+    pub fn size_of_rows(&self) -> u64 {
+        let pending = self.shared().state.lock().pending_bytes();
+        self.shared().backend().size_of_rows() + pending as u64
+    }
+
+    /// The free disk space below which the disk counts as full, in bytes.
+    pub fn reserve_bytes(&self) -> u64 {
+        self.shared().settings.reserve_bytes
+    }
+
+    /// Reads all values and verifies their checksums. Blocks.
+    pub fn verify(&self, pace: &Pace) -> Result<(), Fault> {
+        self.shared().backend().scan(b"", b"", &mut |key, value| {
+            envelope::unwrap(self.shared().path(), key, &value)?;
+            pace(value.len()).map(|()| Step::Next)
+        })
+    }
+
+    /// Stops the history, and with it the member, because [`History::verify`] has found damage. The next start rebuilds it.
+    pub fn fail(&self, damage: Fault) {
+        self.shared().poison(self.shared().state.lock(), damage);
+    }
+
+    /// Whether only the reserve of the disk is left, or rows wait for disk space.
     pub fn is_disk_full(&self) -> bool {
         self.shared().is_disk_full.load(Ordering::Relaxed)
     }

@@ -74,7 +74,7 @@ pub struct Shared {
     pub work: Condvar,
     /// Wakes the threads that wait for the writer thread: for room for pending rows, or for a flush.
     pub progress: Condvar,
-    /// Whether the writer thread waits for disk space.
+    /// Whether only the reserve is left, or the writer thread waits for disk space.
     pub is_disk_full: AtomicBool,
 }
 

@@ -84,13 +84,33 @@ impl Shared {
                 drop(state);
                 return self.wait_for_space(bytes as u64);
             }
-            if state.backlog.is_empty() {
+            if state.backlog.is_empty() && self.is_disk_full.load(Ordering::Relaxed) {
+                match MutexGuard::unlocked(&mut state, || self.release_space()) {
+                    Ok(true) => {}
+                    Ok(false) => _ = self.work.wait_for(&mut state, SPACE_WAIT),
+                    Err(fault) => {
+                        self.poison(state, fault);
+                        return false;
+                    }
+                }
+            } else if state.backlog.is_empty() {
                 self.work.wait(&mut state);
             } else {
                 let pause = Duration::from_millis(self.settings.batch_wait_ms);
                 waited = self.work.wait_for(&mut state, pause).timed_out();
             }
         }
+    }
+
+    /// Releases some space, and looks whether the disk is still full. Returns whether there is more to do at once.
+    fn release_space(&self) -> Result<bool, Fault> {
+        let has_more = {
+            let _write_lock = self.write_lock.lock();
+            self.backend().release_space()?
+        };
+        let is_full = self.location.available_space() < self.settings.reserve_bytes;
+        self.is_disk_full.store(is_full, Ordering::Relaxed);
+        Ok(has_more || !is_full)
     }
 
     /// Waits while the disk has no space for `bytes` more. Waiting flushes fail with [`Fault::DiskFull`]. Returns false if the
@@ -102,9 +122,10 @@ impl Shared {
             let available = self.location.available_space();
             // The write itself finds and reports any other error.
             let reserved = self.backend().reserve_space(bytes);
-            let is_full = available < reserve || reserved.is_err_and(|fault| fault.is_full());
+            let has_no_space = reserved.is_err_and(|fault| fault.is_full());
+            let is_full = has_no_space || available < reserve;
             self.is_disk_full.store(is_full, Ordering::Relaxed);
-            if !is_full {
+            if !(has_no_space || is_full && self.settings.is_temporary) {
                 return true;
             }
             let mut state = self.state.lock();

@@ -1,4 +1,4 @@
-//! The index: where the value of each key is, and how much of each segment is still needed.
+//! The index: the map of all keys, and how much of each segment is still needed.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -6,22 +6,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::segment::{HEADER_BYTES, StoredRow, StoredValue};
+use super::map::{Changes, Map, Position, Row};
+use super::segment::{self, HEADER_BYTES, StoredBatch, StoredValue};
+use crate::backend::sled::Database;
 use crate::disk::File;
 use crate::fault::Fault;
 
 /// All keys, and all segments by number.
 #[derive(Default)]
 pub struct Index {
-    rows: BTreeMap<Box<[u8]>, Place>,
+    pub map: Map,
     pub segments: BTreeMap<u32, Segment>,
-}
-
-/// The position of a value.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Place {
-    segment: u32,
-    value: StoredValue,
 }
 
 /// A file with batches.
@@ -40,22 +35,33 @@ impl Segment {
     }
 }
 
-/// A value in a file. It can be read without a lock, also after its segment was deleted.
-pub struct FoundValue {
-    file: Arc<dyn File>,
-    value: StoredValue,
+/// A value. It can be read without a lock, also after its segment was deleted.
+pub enum FoundValue {
+    Small(Bytes),
+    InFile(Arc<dyn File>, StoredValue),
 }
 
 impl FoundValue {
-    pub fn read(&self) -> Result<Bytes, Fault> {
-        let mut bytes = vec![0; self.value.length as usize];
-        self.file.read_exact_at(&mut bytes, self.value.offset)?;
-        Ok(bytes.into())
+    pub fn read(self) -> Result<Bytes, Fault> {
+        match self {
+            Self::Small(value) => Ok(value),
+            Self::InFile(file, value) => {
+                let mut bytes = vec![0; value.length as usize];
+                file.read_exact_at(&mut bytes, value.offset)?;
+                Ok(bytes.into())
+            }
+        }
     }
 }
 
-fn row_bytes(key_bytes: usize, value: StoredValue) -> u64 {
-    key_bytes as u64 + u64::from(value.length)
+fn row_bytes(key: &[u8], row: &Row) -> u64 {
+    key.len() as u64 + u64::from(row.value.length)
+}
+
+fn add_live(segments: &mut BTreeMap<u32, Segment>, key: &[u8], row: &Row) {
+    if let Some(segment) = segments.get_mut(&row.segment) {
+        segment.live += row_bytes(key, row);
+    }
 }
 
 impl Index {
@@ -69,55 +75,111 @@ impl Index {
         self.segments.values().map(|segment| segment.end).sum()
     }
 
-    fn at(&self, place: Place) -> Option<FoundValue> {
-        let file = Arc::clone(&self.segments.get(&place.segment)?.file);
-        Some(FoundValue { file, value: place.value })
+    fn value(&self, row: Row) -> Option<FoundValue> {
+        let file = Arc::clone(&self.segments.get(&row.segment)?.file);
+        Some(row.small.map_or(FoundValue::InFile(file, row.value), FoundValue::Small))
     }
 
     /// The value of a key.
-    pub fn find(&self, key: &[u8]) -> Option<FoundValue> {
-        self.at(*self.rows.get(key)?)
+    pub fn find(&self, key: &[u8]) -> Result<Option<FoundValue>, Fault> {
+        Ok(self.map.get(key)?.and_then(|row| self.value(row)))
     }
 
     /// The value of a key, if it is this one.
-    pub fn find_current(&self, key: &[u8], segment: u32, value: StoredValue) -> Option<FoundValue> {
-        let place = *self.rows.get(key)?;
-        if place == (Place { segment, value }) { self.at(place) } else { None }
+    pub fn find_current(
+        &self,
+        key: &[u8],
+        segment: u32,
+        value: StoredValue,
+    ) -> Result<Option<FoundValue>, Fault> {
+        let row = self.map.get(key)?.filter(|row| (row.segment, row.value) == (segment, value));
+        Ok(row.and_then(|row| self.value(row)))
     }
 
     /// Up to `limit` rows whose keys begin with `prefix`, ascending.
     pub fn range(
         &self,
         prefix: &[u8],
-        from: Bound<Box<[u8]>>,
+        from: Bound<&[u8]>,
         limit: usize,
-    ) -> Vec<(Box<[u8]>, FoundValue)> {
-        let rows = self.rows.range((from, Bound::Unbounded));
-        let rows = rows.take_while(|(key, _)| key.starts_with(prefix)).take(limit);
-        rows.filter_map(|(key, place)| Some((key.clone(), self.at(*place)?))).collect()
+    ) -> Result<Vec<(Box<[u8]>, FoundValue)>, Fault> {
+        let rows = self.map.range(prefix, from, limit)?.into_iter();
+        Ok(rows.filter_map(|(key, row)| Some((key, self.value(row)?))).collect())
     }
 
-    /// Adds a batch that ends at `end` of a segment.
-    pub fn apply(&mut self, segment: u32, rows: Vec<StoredRow>, end: u64) {
-        for StoredRow { key, value } in rows {
-            let key_bytes = key.len();
-            let replaced = match value {
-                Some(value) => {
-                    if let Some(segment) = self.segments.get_mut(&segment) {
-                        segment.live += row_bytes(key_bytes, value);
-                    }
-                    self.rows.insert(key, Place { segment, value })
-                }
-                None => self.rows.remove(&key),
-            };
-            if let Some(Place { segment, value }) = replaced
-                && let Some(segment) = self.segments.get_mut(&segment)
-            {
-                segment.live = segment.live.saturating_sub(row_bytes(key_bytes, value));
+    /// Adds a batch of a segment.
+    pub fn apply(&mut self, segment: u32, batch: StoredBatch) -> Result<(), Fault> {
+        let position = Position { segment, offset: batch.offset, checksum: batch.checksum };
+        let changes: Changes = (batch.rows.into_iter())
+            .map(|row| (row.key, row.value.map(|value| Row { segment, value, small: row.small })))
+            .collect();
+        let segments = &mut self.segments;
+        if let Some(segment) = segments.get_mut(&segment) {
+            segment.end = segment.end.max(batch.end);
+        }
+        for (key, row) in &changes {
+            if let Some(row) = row {
+                add_live(segments, key, row);
             }
         }
-        if let Some(segment) = self.segments.get_mut(&segment) {
-            segment.end = end;
-        }
+        self.map.apply(changes, position, &mut |key, row| {
+            if let Some(segment) = segments.get_mut(&row.segment) {
+                segment.live = segment.live.saturating_sub(row_bytes(key, row));
+            }
+        })
     }
+
+    /// Continues the map in a database with the later batches. Returns false if it does not belong to these segments: it is new or
+    /// damaged, or a crash has lost batches that it contains.
+    pub fn resume(&mut self, database: Database) -> Result<bool, Fault> {
+        let segments = &mut self.segments;
+        let loaded = Map::load(database, &mut |key, row| add_live(segments, key, row))?;
+        let Some((map, Position { segment: number, offset, checksum })) = loaded else {
+            return Ok(false);
+        };
+        let Some(Segment { file, end, .. }) = self.segments.get(&number) else {
+            return Ok(false);
+        };
+        let last = segment::read_batch(&**file, *end, offset, None, false)?;
+        let Some(last) = last.filter(|last| last.checksum == checksum) else {
+            return Ok(false);
+        };
+        self.map = map;
+        self.read_batches(number, last.end).map(|()| true)
+    }
+
+    /// Replaces the map with an empty one, and fills it from the segments.
+    pub fn rebuild(&mut self, map: Map) -> Result<(), Fault> {
+        self.map = map;
+        self.segments.values_mut().for_each(|segment| segment.live = 0);
+        self.read_batches(0, 0)
+    }
+
+    /// Adds the batches from an offset in a segment on.
+    fn read_batches(&mut self, first: u32, offset: u64) -> Result<(), Fault> {
+        let segments = self.segments.range(first..);
+        let segments = segments.map(|(number, of)| (*number, Arc::clone(&of.file), of.end));
+        for (number, file, end) in segments.collect::<Vec<_>>() {
+            let mut at = if number == first { offset } else { HEADER_BYTES as u64 };
+            while at < end {
+                let Some(batch) = segment::read_batch(&*file, end, at, None, false)? else {
+                    let (path, what) = (file.path().to_path_buf(), "a batch is invalid".into());
+                    return Err(Fault::Damaged { path, offset: at, what });
+                };
+                at = batch.end;
+                if let Some(database) = self.map.database() {
+                    database.reserve_space(map_bytes(&batch))?;
+                }
+                self.apply(number, batch)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The approximate size of the rows of a batch in the map, in bytes.
+pub fn map_bytes(batch: &StoredBatch) -> u64 {
+    let rows = batch.rows.iter();
+    rows.map(|row| 48 + row.key.len() + row.small.as_ref().map_or(0, Bytes::len)).sum::<usize>()
+        as u64
 }

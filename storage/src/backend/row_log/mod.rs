@@ -1,13 +1,17 @@
-//! The backend on disk: an ordered map whose batches are appended to files.
+//! The backend on disk: an ordered map in sled, whose values are in append-only files.
 //!
 //! ```text
 //!   00000007.rows   [batch][batch][batch]...      complete and flushed; the oldest segment is emptied first
 //!   00000008.rows   [batch][batch][batch]...
 //!   00000009.rows   [batch][batch]                the newest segment, to which batches are appended
 //!
-//!   index: key -> segment, offset, length         in memory; values are read from the files
+//!   map/            key -> segment, offset, length, and the value if it is small         sled
 //! ```
 //!
+//! - sled needs several times the size of large values, in memory and on disk. So it gets their location.
+//! - A batch is appended first, and then applied to the map. Only the segments are flushed: opening continues the map with the batches
+//!   that it lacks. A map that is missing, damaged or ahead of the segments is built again from their keys. So no fault of sled loses a
+//!   row or stops a member.
 //! - A value that is replaced or removed stays in its file. [`reclaim`] explains how its space is released.
 //! - A segment is flushed before the next one begins. So a crash can only lose the last batches of the newest segment.
 //!   Opening keeps all batches up to the first incomplete one. If that one was flushed, the store is damaged.
@@ -19,6 +23,7 @@
 //! One thread writes. Reads wait for it only while it updates the index.
 
 mod index;
+mod map;
 mod open;
 mod reclaim;
 mod segment;
@@ -34,6 +39,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use self::index::{Index, Segment};
+use self::map::Map;
 use super::{Backend, Edit, RowVisitor, Step};
 use crate::disk::{Disk, File, Lock};
 use crate::fault::Fault;
@@ -42,6 +48,9 @@ pub use self::open::is_unused;
 
 /// The name of the file that is locked while a map is open. It is empty.
 pub const LOCK: &str = "lock";
+
+/// The directory of the map.
+const MAP: &str = "map";
 
 /// The largest size at which a segment ends, in bytes.
 const SEGMENT_BYTES_MAX: u64 = 64 << 20;
@@ -69,7 +78,7 @@ impl Default for Options {
     }
 }
 
-/// An ordered map in append-only files.
+/// An ordered map with its values in append-only files.
 pub struct RowLog {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
@@ -117,6 +126,29 @@ impl RowLog {
         self.failure.get().map_or(Ok(()), |cause| Err(poisoned(cause)))
     }
 
+    /// Reads the index. If sled fails, the read is repeated without it.
+    fn look_up<T>(&self, read: impl Fn(&Index) -> Result<T, Fault>) -> Result<T, Fault> {
+        let result = read(&self.index.read());
+        result.or_else(|fault| {
+            let mut index = self.index.write();
+            self.leave_sled(&mut index, &fault)?;
+            read(&index)
+        })
+    }
+
+    /// Keeps the map in memory until the next start, because sled has failed.
+    fn leave_sled(&self, index: &mut Index, why: &Fault) -> Result<(), Fault> {
+        self.check()?;
+        if index.map.database().is_none() {
+            return Ok(());
+        }
+        open::discard_map(&*self.disk, &self.dir, why);
+        // A part of the map must not be taken for all of it.
+        index.rebuild(Map::default()).inspect_err(|fault| {
+            self.failure.get_or_init(|| fault.to_string());
+        })
+    }
+
     /// Flushes a file or a directory, unless the rows are temporary.
     fn sync(&self, flush: impl FnOnce() -> Result<(), Fault>) -> Result<(), Fault> {
         if self.options.is_temporary {
@@ -158,9 +190,10 @@ impl RowLog {
         }
         let needed = writer.end.saturating_add(bytes);
         if needed > writer.reserved {
-            let reserved = needed.saturating_add(RESERVED_STEP);
-            writer.file.allocate(reserved)?;
-            writer.reserved = reserved;
+            let allocate = |size| writer.file.allocate(size).map(|()| size);
+            // The last free bytes may be what a batch of deletions needs.
+            let reserved = allocate(needed.saturating_add(RESERVED_STEP));
+            writer.reserved = reserved.or_else(|_| allocate(needed))?;
         }
         Ok(())
     }
@@ -173,25 +206,31 @@ impl RowLog {
         let encoded = segment::encode(writer.batch, writer.flushed, edits).ok_or_else(|| {
             Fault::Inconsistent { what: "a batch for the version store is too large".into() }
         })?;
-        let rows = segment::stored_rows(edits, writer.end);
+        let batch = segment::stored_batch(edits, &encoded, writer.end, writer.flushed);
         writer.file.write_at(&encoded, writer.end)?;
         writer.end += length;
         writer.batch += 1;
-        self.index.write().apply(writer.segment, rows, writer.end);
+        let mut index = self.index.write();
+        let database = index.map.database();
+        let reserved = database.map_or(Ok(()), |of| of.reserve_space(index::map_bytes(&batch)));
+        if let Err(fault) = reserved.and_then(|()| index.apply(writer.segment, batch)) {
+            index.segments.entry(writer.segment).and_modify(|segment| segment.end = writer.end);
+            self.leave_sled(&mut index, &fault)?;
+        }
         Ok(length)
     }
 }
 
 impl Backend for RowLog {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Fault> {
-        let found = self.index.read().find(key);
-        found.map(|value| value.read()).transpose()
+        self.look_up(|index| index.find(key))?.map(index::FoundValue::read).transpose()
     }
 
     fn scan(&self, prefix: &[u8], from: &[u8], each: RowVisitor<'_>) -> Result<(), Fault> {
-        let mut next = Bound::Included(Box::from(from.max(prefix)));
+        let mut next: Bound<Box<[u8]>> = Bound::Included(from.max(prefix).into());
         loop {
-            let found = self.index.read().range(prefix, next, SCAN_ROWS);
+            let from = next.as_ref().map(|key| &**key);
+            let found = self.look_up(|index| index.range(prefix, from, SCAN_ROWS))?;
             let Some((last, _)) = found.last() else {
                 return Ok(());
             };
@@ -225,13 +264,27 @@ impl Backend for RowLog {
         if writer.segment == number {
             writer.flushed = writer.flushed.max(end);
         }
-        Ok(())
+        // The next start then has no batches to add to the map.
+        self.look_up(|index| {
+            index.map.database().map_or(Ok(()), |of| of.with(|db| db.flush().map(drop)))
+        })
     }
 
     fn reserve_space(&self, bytes: u64) -> Result<(), Fault> {
         // For headers, and for batches that move other rows.
         let more = (bytes / 8).saturating_add(64 << 10);
         self.make_room(&mut self.writer.lock(), bytes.saturating_add(more))
+    }
+
+    fn release_space(&self) -> Result<bool, Fault> {
+        match self.reclaim_eagerly(&mut self.writer.lock()) {
+            Err(fault) if fault.is_full() => Ok(false),
+            released => released,
+        }
+    }
+
+    fn size_of_rows(&self) -> u64 {
+        self.index.read().live()
     }
 
     fn size_on_disk(&self) -> Result<u64, Fault> {

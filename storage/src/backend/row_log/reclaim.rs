@@ -27,17 +27,43 @@ const MOVED_BYTES: u64 = 1 << 20;
 const MOVED_BATCH_BYTES: usize = 256 << 10;
 
 impl RowLog {
-    /// Moves rows out of the oldest segments while too much space is used by replaced and removed ones, and deletes segments
-    /// without rows. `written` is the size of the batch before this call, which limits the work.
+    /// Releases space after a batch of `written` bytes, which limits the work.
     pub(super) fn reclaim(&self, writer: &mut Writer, written: u64) -> Result<(), Fault> {
-        let mut budget = written.saturating_mul(MOVED_PER_WRITTEN).saturating_add(MOVED_BYTES);
+        // More than a third of the space is used by replaced and removed rows. Small stores may have two such segments.
+        let tolerated = |live| live / 2 + 2 * self.segment_bytes(live);
+        let budget = written.saturating_mul(MOVED_PER_WRITTEN).saturating_add(MOVED_BYTES);
+        self.empty_oldest(writer, budget, &tolerated)
+    }
+
+    /// Releases some space although little is wasted. Returns whether another call would release more.
+    pub(super) fn reclaim_eagerly(&self, writer: &mut Writer) -> Result<bool, Fault> {
+        // More than the headers and tables need, so that this ends.
+        let tolerated = |live| live / 4 + self.options.segment_bytes_min / 4;
+        if !is_wasteful(&self.index.read(), &tolerated) {
+            return Ok(false);
+        }
+        if self.index.read().segments.len() == 1 {
+            self.begin_segment(writer)?;
+        }
+        self.empty_oldest(writer, MOVED_BYTES, &tolerated)?;
+        Ok(is_wasteful(&self.index.read(), &tolerated))
+    }
+
+    /// Moves about `budget` bytes of rows out of the oldest segments while more space is wasted than `tolerated` returns for the size
+    /// of all rows. Deletes segments without rows.
+    fn empty_oldest(
+        &self,
+        writer: &mut Writer,
+        mut budget: u64,
+        tolerated: &dyn Fn(u64) -> u64,
+    ) -> Result<(), Fault> {
         while budget > 0 {
             let (number, file, end) = {
                 let index = self.index.read();
                 let Some((number, oldest)) = index.segments.first_key_value() else {
                     return Ok(());
                 };
-                if *number == writer.segment || !self.is_wasteful(&index) {
+                if *number == writer.segment || !is_wasteful(&index, tolerated) {
                     return Ok(());
                 }
                 (*number, Arc::clone(&oldest.file), oldest.end)
@@ -61,13 +87,6 @@ impl RowLog {
         Ok(())
     }
 
-    /// Whether more than a third of the space is used by replaced and removed rows. Small stores may have two such segments.
-    fn is_wasteful(&self, index: &Index) -> bool {
-        let live = index.live();
-        let unused = index.size().saturating_sub(live);
-        unused > live / 2 + 2 * self.segment_bytes(live)
-    }
-
     /// The rows of some batches of a segment that were not replaced or removed since, and the offset after these batches.
     fn current_rows(
         &self,
@@ -81,9 +100,9 @@ impl RowLog {
             let Some(stored) = segment::read_batch(file, end, from, None, false)? else {
                 return Err(Fault::damaged(file.path(), "a batch is invalid"));
             };
-            for StoredRow { key, value } in stored.rows {
+            for StoredRow { key, value, .. } in stored.rows {
                 let Some(value) = value else { continue };
-                let found = self.index.read().find_current(&key, number, value);
+                let found = self.look_up(|index| index.find_current(&key, number, value))?;
                 if let Some(found) = found {
                     bytes += key.len() + value.length as usize;
                     edits.push((Bytes::from(key), Some(found.read()?)));
@@ -93,4 +112,9 @@ impl RowLog {
         }
         Ok((edits, from))
     }
+}
+
+fn is_wasteful(index: &Index, tolerated: &dyn Fn(u64) -> u64) -> bool {
+    let live = index.live();
+    index.size().saturating_sub(live) > tolerated(live)
 }

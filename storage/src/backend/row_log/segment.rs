@@ -28,6 +28,9 @@ use crate::fault::Fault;
 /// The size of the header of a segment.
 pub const HEADER_BYTES: usize = 32;
 
+/// Values up to this size are in the map, too: the table of contents with the applied position, and blocks of a few small versions.
+const SMALL_BYTES: usize = 128;
+
 const MAGIC: &[u8; 8] = b"MERIROWS";
 const FORMAT: u32 = 1;
 const SUFFIX: &str = ".rows";
@@ -42,6 +45,8 @@ const FIRST_READ_BYTES: usize = 4 << 10;
 pub struct StoredRow {
     pub key: Box<[u8]>,
     pub value: Option<StoredValue>,
+    /// The value itself, if it is small and was just written.
+    pub small: Option<Bytes>,
 }
 
 /// The position of a value in its segment.
@@ -56,7 +61,10 @@ pub struct StoredBatch {
     pub rows: Vec<StoredRow>,
     /// The segment was flushed up to this offset before the batch was written.
     pub flushed: u64,
+    pub offset: u64,
     pub end: u64,
+    /// The checksum of its header and its table.
+    pub checksum: u32,
 }
 
 /// The path of a segment.
@@ -158,19 +166,22 @@ pub fn encode(number: u64, flushed: u64, edits: &[Edit]) -> Option<Vec<u8>> {
     Some(batch)
 }
 
-/// The rows of a batch that is written at `offset`.
-pub fn stored_rows(edits: &[Edit], offset: u64) -> Vec<StoredRow> {
+/// The batch of these edits, which [`encode`] has encoded, if it is written at `offset`.
+pub fn stored_batch(edits: &[Edit], mut encoded: &[u8], offset: u64, flushed: u64) -> StoredBatch {
     let keys: usize = edits.iter().map(|(key, _)| 8 + key.len()).sum();
     let mut at = offset + (BATCH_HEADER_BYTES + keys) as u64;
     let row = |(key, value): &Edit| {
+        let small = value.as_deref().filter(|value| value.len() <= SMALL_BYTES);
         let value = value.as_ref().map(|value| {
             let stored = StoredValue { offset: at, length: value.len() as u32 };
             at += value.len() as u64;
             stored
         });
-        StoredRow { key: Box::from(&key[..]), value }
+        StoredRow { key: Box::from(&key[..]), value, small: small.map(Bytes::copy_from_slice) }
     };
-    edits.iter().map(row).collect()
+    let rows = edits.iter().map(row).collect();
+    let checksum = encoded.try_get_u32_le().unwrap_or_default();
+    StoredBatch { rows, flushed, offset, end: at, checksum }
 }
 
 /// Reads the batch at `offset` of a file with `size` bytes. `None` if there is no complete batch with this number; a batch
@@ -214,7 +225,7 @@ pub fn read_batch(
         let what = "the table of a batch is invalid, but not its checksum".into();
         return Err(Fault::Damaged { path: file.path().to_path_buf(), offset, what });
     };
-    Ok(Some(StoredBatch { rows, flushed, end }))
+    Ok(Some(StoredBatch { rows, flushed, offset, end, checksum: sum }))
 }
 
 /// How far a segment was flushed according to the complete batches after `from`, where there is an invalid one with the number `batch`.
@@ -264,7 +275,7 @@ fn read_table(mut table: &[u8], values: u64) -> Option<(Vec<StoredRow>, u64)> {
             at += u64::from(length);
             Some(StoredValue { offset, length })
         };
-        rows.push(StoredRow { key: key.into(), value });
+        rows.push(StoredRow { key: key.into(), value, small: None });
     }
     Some((rows, at))
 }

@@ -366,6 +366,121 @@ fn disk_space_is_reserved_or_the_disk_is_reported_as_full() {
     log.write(vec![("k".into(), Some("v".into()))]).unwrap();
 }
 
+fn open_with_sled(dir: &Path) -> RowLog {
+    let log = RowLog::open(Arc::new(OsDisk::new()), dir, small()).unwrap();
+    assert!(log.index.read().map.database().is_some(), "the map is in sled");
+    log
+}
+
+fn copy_directory(from: &Path, to: &Path) {
+    let _ = std::fs::remove_dir_all(to);
+    std::fs::create_dir_all(to).unwrap();
+    for entry in std::fs::read_dir(from).unwrap().map(Result::unwrap) {
+        if entry.path().is_file() {
+            std::fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
+        }
+    }
+}
+
+/// After a crash, sled can be older or newer than the segments. After a downgrade, it can belong to other batches.
+#[test]
+fn the_map_follows_the_segments_whatever_sled_contains() {
+    let parent = tempfile::tempdir().unwrap();
+    let path = |name: &str, n: usize| parent.path().join(format!("{name}-{n}"));
+    let (dir, mut model, mut contents) = (path("store", 0), Rows::new(), vec![]);
+    for (n, batches) in [30, 1, 2, 200].into_iter().enumerate() {
+        let (log, mut random) = (open_with_sled(&dir), n as u64);
+        for _ in 0..batches {
+            let edits = batch(&mut random, 40);
+            apply(&mut model, &edits);
+            log.write(edits).unwrap();
+        }
+        log.flush().unwrap();
+        drop(log);
+        copy_directory(&dir, &path("segments", n));
+        copy_directory(&dir.join("map"), &path("map", n));
+        contents.push(model.clone());
+    }
+    for (segments, expected) in contents.iter().enumerate() {
+        for map in 0..contents.len() {
+            let dir = path(&format!("mixed-{map}"), segments);
+            copy_directory(&path("segments", segments), &dir);
+            copy_directory(&path("map", map), &dir.join("map"));
+            let log = open_with_sled(&dir);
+            assert_eq!(content(&log), *expected, "segments {segments}, map {map}");
+            let live: usize = expected.iter().map(|(key, value)| key.len() + value.len()).sum();
+            assert_eq!(log.size_of_rows(), live as u64);
+        }
+    }
+}
+
+#[test]
+fn a_start_with_sled_does_not_read_the_keys_of_older_segments() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_with_sled(dir.path());
+    let row = |n: u8| (Bytes::from(vec![n]), Bytes::from(vec![n; 400]));
+    (0..9).map(row).for_each(|(key, value)| log.write(vec![(key, Some(value))]).unwrap());
+    log.flush().unwrap();
+    drop(log);
+    // The table of the first batch.
+    let first = OsDisk::new().open(&dir.path().join("00000001.rows")).unwrap();
+    first.write_at(&[0xFF; 8], 68).unwrap();
+    assert_eq!(content(&open_with_sled(dir.path())), (0..9).map(row).collect());
+}
+
+#[test]
+fn no_damage_of_sled_loses_a_row() {
+    let parent = tempfile::tempdir().unwrap();
+    let intact = parent.path().join("intact");
+    let (log, mut model) = (open_with_sled(&intact), Rows::new());
+    write(&log, &mut model, &mut vec![], 9).unwrap();
+    log.flush().unwrap();
+    drop(log);
+    let db = std::fs::read(intact.join("map/db")).unwrap();
+    let end = db.iter().rposition(|byte| *byte != 0).unwrap();
+    let flipped = (0..12).map(|n| {
+        let mut db = db.clone();
+        db[end * n / 12] ^= 4;
+        ("db", db)
+    });
+    let others = [("db", db[..end / 2].to_vec()), ("db", vec![0xA5; 9_000]), ("conf", vec![7; 60])];
+    for (n, (name, bytes)) in flipped.chain(others).enumerate() {
+        let dir = parent.path().join(n.to_string());
+        copy_directory(&intact, &dir);
+        copy_directory(&intact.join("map"), &dir.join("map"));
+        std::fs::write(dir.join("map").join(name), bytes).unwrap();
+        assert_eq!(content(&open_with_sled(&dir)), model, "damage {n}");
+    }
+}
+
+#[test]
+fn the_file_of_sled_does_not_grow_with_the_number_of_writes() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = RowLog::open(Arc::new(OsDisk::new()), dir.path(), Options::default()).unwrap();
+    let mut random = 1;
+    for _ in 0..10_000 {
+        log.write(batch(&mut random, 500)).unwrap();
+    }
+    let size = std::fs::metadata(dir.path().join("map/db")).unwrap().len();
+    assert!(size < 1 << 20, "{size}");
+}
+
+#[test]
+fn all_wasted_space_is_released_on_request() {
+    for (kept, segment_bytes_min) in [(0, 600), (3, 600), (40, 600), (3, 100_000)] {
+        let disk = FaultyDisk::new();
+        let options = Options { segment_bytes_min, ..small() };
+        let log = RowLog::open(Arc::new(disk), Path::new(DIR), options).unwrap();
+        let row = |n: u8| (Bytes::from(vec![n]), Bytes::from(vec![n; 500]));
+        (0..100).map(row).for_each(|(key, value)| log.write(vec![(key, Some(value))]).unwrap());
+        log.write((kept..100).map(|n| (row(n).0, None)).collect()).unwrap();
+        assert!((0..100).any(|_| !log.release_space().unwrap()), "it ends");
+        let (size, live) = (log.size_on_disk().unwrap(), log.size_of_rows());
+        assert!(size <= live + live / 4 + segment_bytes_min / 4, "{size} bytes for {live}");
+        assert_eq!(content(&log), (0..kept).map(row).collect());
+    }
+}
+
 proptest! {
     #[test]
     fn any_file_gives_rows_or_an_error(

@@ -292,7 +292,7 @@ fn the_store_of_an_earlier_version_is_converted() {
     let naive = create_store(&dir, 7);
     let stored = rows(&open_files(&dir.join("a")), b"", b"", usize::MAX);
     fs::remove_dir_all(dir.join("a")).unwrap();
-    crate::backend::sled::tests::create(&dir.join("a"), &stored);
+    crate::backend::sled::earlier::tests::create(&dir.join("a"), &stored);
     for _ in 0..2 {
         let (history, rows) = open(&dir);
         assert_eq!(Naive::of(rows.unwrap().as_mut()), naive);

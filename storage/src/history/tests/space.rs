@@ -245,7 +245,7 @@ impl Disk for LimitedDisk {
 }
 
 #[test]
-fn writes_wait_while_the_disk_is_full_and_reads_continue() {
+fn committed_rows_use_the_reserve_and_the_disk_is_reported_as_full() {
     let parent = tempfile::tempdir().unwrap();
     let disk = LimitedDisk::new(0);
     let available = Arc::clone(&disk.available);
@@ -259,11 +259,11 @@ fn writes_wait_while_the_disk_is_full_and_reads_continue() {
         naive.absorb(&batch);
         history.submit(batch);
     }
-    assert!(matches!(history.flush(), Err(Fault::DiskFull { available: 0, reserve: 1000, .. })));
+    assert_eq!(history.flush().unwrap(), naive.applied);
+    assert!(history.is_disk_full());
     naive.check(&history);
     *available.lock() = 1000;
-    assert_eq!(history.flush().unwrap(), naive.applied);
-    naive.check(&history);
+    until("not full without another write", || !history.is_disk_full());
     assert!(history.poisoned().is_none());
 }
 

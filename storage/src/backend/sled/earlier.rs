@@ -1,6 +1,6 @@
-//! Reads the databases of earlier versions, which kept the version store in sled 0.34.7.
+//! Reads the databases of earlier versions, which kept all values in sled.
 //!
-//! They split large values, because sled could not store large ones safely:
+//! They split large values, because sled cannot store large ones safely:
 //!
 //! ```text
 //!   key                             a value up to 6 KiB that does not begin with F5: unchanged
@@ -9,18 +9,13 @@
 //! ```
 //!
 //! Numbers are big-endian. No key of the version store begins with FF.
-//!
-//! sled panics on some damaged files, and can wait forever for an unfinished operation when a database is dropped after a
-//! failure. So each call catches panics, and a database that failed is never dropped.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::{Backend, Edit};
+use super::{fault, guarded};
+use crate::backend::{Backend, Edit};
 use crate::disk::Disk;
 use crate::fault::Fault;
 
@@ -39,10 +34,6 @@ const EXTRA_LOOKUPS: usize = 8;
 
 /// The size of a batch of copied rows, in bytes.
 const BATCH_BYTES: usize = 1 << 20;
-
-/// How often, and at which interval, opening tries to get the lock: another process may just have ended.
-const LOCK_TRIES: usize = 20;
-const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
 /// Whether a directory contains a database.
 pub fn is_database(disk: &dyn Disk, dir: &Path) -> Result<bool, Fault> {
@@ -64,19 +55,7 @@ pub fn copy(dir: &Path, into: &dyn Backend) -> Result<(), Fault> {
 }
 
 fn open(dir: &Path) -> Result<sled::Db, Fault> {
-    let config = sled::Config::new().path(dir).cache_capacity(CACHE_BYTES).flush_every_ms(None);
-    for _ in 0..LOCK_TRIES {
-        match guarded(dir, || config.open().map_err(|error| fault(dir, error))) {
-            Err(Fault::Backend { source, .. }) if is_locked(&source) => {
-                std::thread::sleep(LOCK_PAUSE);
-            }
-            opened => return opened,
-        }
-    }
-    Err(Fault::Directory {
-        path: dir.to_path_buf(),
-        what: "another process uses the version store; stop it first".into(),
-    })
+    super::open(sled::Config::new().cache_capacity(CACHE_BYTES), dir)
 }
 
 fn copy_rows(dir: &Path, db: &sled::Db, into: &dyn Backend) -> Result<(), Fault> {
@@ -126,57 +105,13 @@ fn assemble(dir: &Path, db: &sled::Db, key: &[u8], reference: &[u8]) -> Result<B
     Ok(whole.into())
 }
 
-/// Calls `run`. A panic becomes [`Fault::Damaged`].
-fn guarded<T>(dir: &Path, run: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
-    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
-        let message = panic
-            .downcast_ref::<String>()
-            .map(String::as_str)
-            .or_else(|| panic.downcast_ref::<&str>().copied())
-            .unwrap_or("no message");
-        Err(Fault::damaged(dir, format!("sled panicked: {message}")))
-    })
-}
-
-fn fault(dir: &Path, source: sled::Error) -> Fault {
-    if is_damage(&source) {
-        return Fault::damaged(dir, format!("sled failed: {source}"));
-    }
-    Fault::Backend { operation: "reading", source: Arc::new(source) }
-}
-
-/// Whether an error of sled means that its files are damaged. Other errors of the operating system, such as a full
-/// disk, do not.
-fn is_damage(error: &sled::Error) -> bool {
-    use std::io::ErrorKind;
-    let sled::Error::Io(source) = error else {
-        return true;
-    };
-    match source.kind() {
-        ErrorKind::NotFound
-        | ErrorKind::UnexpectedEof
-        | ErrorKind::InvalidData
-        | ErrorKind::InvalidInput
-        | ErrorKind::NotADirectory
-        | ErrorKind::IsADirectory => true,
-        // sled's own errors.
-        ErrorKind::Other => !is_locked(error),
-        _ => false,
-    }
-}
-
-/// Whether another process holds sled's lock. sled reports this only in the text of the error.
-fn is_locked(error: &sled::Error) -> bool {
-    matches!(error, sled::Error::Io(source) if source.to_string().contains("could not acquire lock"))
-}
-
 #[cfg(test)]
 pub mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use super::super::memory::Memory;
-    use super::super::tests::rows;
     use super::*;
+    use crate::backend::memory::Memory;
+    use crate::backend::tests::rows;
     use crate::disk::OsDisk;
 
     /// Creates a database with these rows, like earlier versions.
@@ -243,18 +178,6 @@ pub mod tests {
             std::fs::write(dir.path().join("conf"), &garbage).unwrap();
             let copied = copy(dir.path(), &Memory::new());
             assert!(matches!(copied, Err(Fault::Damaged { .. })), "{copied:?}");
-        }
-    }
-
-    #[test]
-    fn errors_of_the_environment_are_not_reported_as_damage() {
-        use std::io::{Error, ErrorKind};
-        let io = |error: Error| is_damage(&sled::Error::Io(error));
-        assert!(io(Error::new(ErrorKind::UnexpectedEof, "failed to fill whole buffer")));
-        assert!(io(Error::other("encountered torn segment")));
-        assert!(is_damage(&sled::Error::ReportableBug(String::new())));
-        for code in [rustix::io::Errno::NOSPC, rustix::io::Errno::IO, rustix::io::Errno::ACCESS] {
-            assert!(!io(code.into()));
         }
     }
 }
