@@ -16,6 +16,7 @@ use meridian_domain::revision::LogId;
 use meridian_storage::disk::{Disk, FaultyDisk};
 use meridian_storage::fault::Fault;
 use meridian_storage::seal::Plain;
+use meridian_storage::wal::quarantine::Quarantine;
 use meridian_storage::wal::{Entry, Recovered, Settings, Wal, repair};
 
 /// The minimum size of a segment.
@@ -128,11 +129,11 @@ pub fn repair(data: &[u8]) {
             );
         }
     }
-    let shared: Arc<dyn Disk> = Arc::new(disk.clone());
     let damaged_dir = Path::new("/data/wal.damaged");
     let set_aside = repair::inspect(&disk, &Plain, dir()).and_then(|old| {
-        let log = (dir(), &old);
-        repair::quarantine(&shared, &Plain, log, damaged_dir, SEGMENT_BYTES as u32)?;
+        let segment_bytes = SEGMENT_BYTES as u32;
+        Quarantine { disk: &disk, seal: &Plain, dir: dir(), damaged_dir, segment_bytes }
+            .keep_vote(&old)?;
         Ok(old)
     });
     match set_aside {

@@ -1,5 +1,5 @@
 //! Why this member cannot serve requests although the cluster works: it was removed, or it gets no entries because its disk
-//! is full.
+//! is full or its data directory is gone.
 //!
 //! Such a member would never learn the outcome of a write, and never reach the position of a read. Its clients would wait
 //! until their deadlines. Instead, requests fail at once with an error that makes clients use another member.
@@ -13,12 +13,13 @@ use crate::leadership::Leadership;
 use crate::pending::PendingWrites;
 use crate::pressure::DiskPressure;
 use crate::runtime::watch;
-use crate::status::Expelled;
+use crate::status::MemberState;
 use crate::unavailable::Unavailable;
 
 /// Everything that decides whether a member is cut off.
 pub struct CutOffWatch {
-    pub expelled: watch::Receiver<Option<Expelled>>,
+    /// A leader sees its own removal here, without asking the others.
+    pub member_state: watch::Receiver<MemberState>,
     pub leadership: watch::Receiver<Leadership>,
     pub pressure: Arc<DiskPressure>,
     pub waiters: Arc<PendingWrites>,
@@ -44,15 +45,18 @@ impl CutOffWatch {
             tokio::select! {
                 biased;
                 // The channel closes when the member stops. Then only the pause remains.
-                Ok(()) = self.expelled.changed() => {}
+                Ok(()) = self.member_state.changed() => {}
                 () = tokio::time::sleep(self.election_timeout / 8) => {}
             }
         }
     }
 
     fn find_reason(&self) -> Option<Unavailable> {
-        if self.expelled.borrow().is_some() {
+        if self.member_state.borrow().expelled.is_some() {
             return Some(Unavailable::Removed);
+        }
+        if self.pressure.is_displaced() {
+            return Some(Unavailable::DirectoryLost);
         }
         let now = *self.leadership.borrow();
         let follows = now.leader.is_some() && !now.is_local;

@@ -159,6 +159,7 @@ pub fn append(request: AppendEntriesRequest<TypeConfig>, reserve: bool) -> peer:
         content_from: 0,
         without_quorum: false,
         full_members: vec![],
+        durable_logs: vec![],
     }
 }
 
@@ -182,12 +183,12 @@ pub fn parse_append(
         // This is a slice of the frame; the log copies it.
         entries.push(entry_from_wal(wal::Entry { log_id, kind, payload: entry.payload })?);
     }
-    Ok(AppendEntriesRequest {
-        vote: parse_vote(request.vote.as_ref())?,
-        prev_log_id: type_config::to_raft(prev),
-        entries,
-        leader_commit: parse_raft_log_id(request.leader_commit.as_ref()),
-    })
+    let vote = parse_vote(request.vote.as_ref())?;
+    // A leader knows no entry of a later term. Released members could send one with an earlier vote: see `Sender::check`.
+    let commit = request.leader_commit.filter(|commit| commit.term <= vote.leader_id().term);
+    let (prev_log_id, leader_commit) =
+        (type_config::to_raft(prev), parse_raft_log_id(commit.as_ref()));
+    Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
 // ---- memberships ----------------------------------------------------------------------------
@@ -378,5 +379,17 @@ mod tests {
         let mut wire = membership(None, &some_membership());
         wire.peers.clear();
         assert!(parse_membership(&wire).is_err());
+    }
+
+    #[test]
+    fn a_commit_of_a_later_term_than_the_vote_is_ignored() {
+        for (term, is_kept) in [(1, true), (4, true), (5, false), (9, false)] {
+            let request = peer::AppendEntries {
+                vote: Some(vote(&Vote::new_committed(4, 7))),
+                leader_commit: Some(peer::LogId { term, index: 3 }),
+                ..peer::AppendEntries::default()
+            };
+            assert_eq!(parse_append(request).unwrap().leader_commit.is_some(), is_kept, "{term}");
+        }
     }
 }

@@ -145,7 +145,8 @@ pub async fn find_own(
     choose(&answers, own)
 }
 
-/// Asks all members at once whether they reject the new data directory of this member because it published another one before.
+/// Asks all members at once whether they reject the new data directory of this member because it published another one before,
+/// or because their data may not be stored in its region.
 /// Returns the reason of the first one that does. Others may accept it because they lost their data as well, and members that
 /// cannot be reached do not matter: they may start later.
 pub async fn rejects_new_directory(
@@ -154,16 +155,14 @@ pub async fn rejects_new_directory(
     peer_urls: &[String],
     tls: Option<&SharedTls>,
 ) -> Option<String> {
-    let hello = peer::Hello {
-        region: location.region.clone(),
-        zone: location.zone.clone(),
-        ..dial::hello(identity, 0, Lane::Requests, 0)
-    };
+    let hello = location.greet(dial::hello(identity, 0, Lane::Requests, 0));
     let deadline = Instant::now() + REQUEST_TIMEOUT;
     let dials = peer_urls.iter().map(|url| dial::dial(url, tls, &hello, deadline));
     let mut answers: FuturesUnordered<_> = dials.collect();
     while let Some(answer) = answers.next().await {
-        if let Err(DialError::Refused { refusal: HelloRefusal::ReusedId, reason, .. }) = answer {
+        if let Err(DialError::Refused { refusal, reason, .. }) = answer
+            && matches!(refusal, HelloRefusal::ReusedId | HelloRefusal::Residency)
+        {
             return Some(reason);
         }
     }

@@ -19,6 +19,7 @@
 pub mod identity;
 pub mod location;
 pub mod log_limit;
+mod lost_writes;
 pub mod metrics;
 pub mod settings;
 pub mod status;
@@ -34,6 +35,7 @@ pub mod state_machine;
 pub mod type_config;
 
 pub mod network;
+pub mod recency;
 pub mod replacement;
 pub mod roster;
 

@@ -6,9 +6,12 @@
 //! ```
 //!
 //! If they differ, the other members reject the member before it receives any data. So data cannot leave its regions
-//! because a member was started in the wrong place. Members that were added without a region may run anywhere.
+//! because a member was started in the wrong place. Members that were added without a region may run wherever the data
+//! residency of all tenants allows, which is checked in the same way.
 
 use std::fmt;
+
+use meridian_proto::peer::Hello;
 
 /// A region and a zone within it. Empty names are unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,6 +40,11 @@ pub struct LocationMismatch {
 }
 
 impl Location {
+    /// Adds this location to the first message of a connection.
+    pub fn greet(&self, hello: Hello) -> Hello {
+        Hello { region: self.region.clone(), zone: self.zone.clone(), ..hello }
+    }
+
     /// Checks whether a member that was added for this location may run in another one. Only names that are set count.
     pub fn check(&self, actual: &Self) -> Result<(), LocationMismatch> {
         let fits = |required: &str, actual: &str| required.is_empty() || required == actual;

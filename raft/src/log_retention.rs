@@ -57,11 +57,18 @@ impl LogRetention {
         last >= self.first_served.load(Ordering::Relaxed)
     }
 
+    /// The free space on the disk of the log, in bytes.
+    pub fn free_bytes(&self) -> u64 {
+        self.wal.free_bytes()
+    }
+
     /// The last entry that is not kept. `snapshot` is the last one that a snapshot covers.
     fn purged_up_to(&self, snapshot: u64) -> u64 {
         let last = self.wal.state().1.map_or(0, |last| last.index);
         let by_number = last.max(snapshot).saturating_sub(self.entries_max);
-        let bytes = self.bytes_max.min(self.wal.free_bytes() / FREE_SPACE_PART);
+        let is_full = self.wal.check_free_space().is_err();
+        let bytes =
+            if is_full { 0 } else { self.bytes_max.min(self.free_bytes() / FREE_SPACE_PART) };
         let by_size = self.wal.last_before_newest(bytes).unwrap_or_default();
         by_number.max(by_size).min(snapshot)
     }

@@ -8,7 +8,7 @@
 //! purge       log_hold            openraft calls it only after a snapshot that covers it is on disk
 //! ```
 //!
-//! The size of a read is limited, but a read of an existing range is never empty. Reads that may access the disk run on
+//! The size of a read is limited, but a read of a range that is not purged is never empty. Reads that may access the disk run on
 //! a blocking thread.
 //!
 //! The store also measures how long entries and votes wait for the disk: see [`FlushMonitor`].
@@ -71,6 +71,8 @@ struct FlushState {
     average: Duration,
     /// The last appended index that is on disk.
     flushed: u64,
+    /// The number of truncations. Entries from before the last one may not be in the log any more.
+    truncations: u64,
 }
 
 impl FlushMonitor {
@@ -102,8 +104,22 @@ impl FlushMonitor {
         }
     }
 
-    fn set_flushed(&self, index: u64) {
-        self.state.lock().flushed = index;
+    fn truncations(&self) -> u64 {
+        self.state.lock().truncations
+    }
+
+    /// Entries up to `index` are on disk. They were appended after so many truncations.
+    fn set_flushed(&self, index: u64, truncations: u64) {
+        let mut state = self.state.lock();
+        if state.truncations == truncations {
+            state.flushed = index;
+        }
+    }
+
+    fn truncate(&self, last: u64) {
+        let mut state = self.state.lock();
+        state.truncations += 1;
+        state.flushed = state.flushed.min(last);
     }
 
     /// The last index that is on disk.
@@ -134,7 +150,17 @@ impl LogStore {
         }
         let committed = committed.and_then(type_config::to_raft);
         let vote = Arc::new(Mutex::new(vote));
-        Ok(Self { wal, vote, committed, flushes: Arc::default(), snapshots, hold: Arc::default() })
+        let flushes = Arc::<FlushMonitor>::default();
+        let last = recovered.last.unwrap_or_default();
+        flushes.set_flushed(last.index, 0);
+        // Whole segments are counted, so a member that restarts often creates its snapshots a little earlier or later.
+        snapshots.log_grew(wal.bytes_between(snapshots.applied().index + 1, last.index));
+        Ok(Self { wal, vote, committed, flushes, snapshots, hold: Arc::default() })
+    }
+
+    /// The term of the last vote on disk.
+    pub fn term(&self) -> u64 {
+        self.vote.lock().map_or(0, |vote| vote.leader_id().term)
     }
 
     /// The measurements of the flushes.
@@ -210,7 +236,9 @@ impl LogStore {
                 .await
                 .map_err(io::Error::other)?
         };
-        read.map_err(io::Error::other)?
+        // openraft would stop, too, but the member must end as after every fault of its disk.
+        read.inspect_err(|fault| self.wal.fail(fault.clone()))
+            .map_err(io::Error::other)?
             .into_iter()
             .map(|entry| encoding::entry_from_wal(entry).map_err(io::Error::other))
             .collect()
@@ -291,7 +319,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
         let entries = self.read(start, end, READ_BYTES).await?;
-        if entries.is_empty() && start < end {
+        // A stream that was closed can still read entries while they are purged. openraft ends it after an empty result.
+        if entries.is_empty() && start < end && start + 1 >= self.first_index() {
             return Err(io::Error::other(format!("the log has no entry {start}")));
         }
         Ok(entries)
@@ -358,14 +387,14 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let bytes: usize = entries.iter().map(|e| e.payload.len() + RECORD_OVERHEAD_BYTES).sum();
         self.snapshots.log_grew(bytes as u64);
         let begun = self.flushes.begin();
-        let disk = self.flushes.clone();
+        let (disk, truncations) = (self.flushes.clone(), self.flushes.truncations());
         let last = entries.last().map_or(0, |entry| entry.log_id.index);
         if mutant::is_on("acknowledge-on-append") {
             self.wal.append(
                 entries,
                 Box::new(move |_| {
                     disk.end(begun);
-                    disk.set_flushed(last);
+                    disk.set_flushed(last, truncations);
                 }),
             );
             callback.io_completed(Ok(()));
@@ -376,7 +405,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             Box::new(move |result| {
                 disk.end(begun);
                 if result.is_ok() {
-                    disk.set_flushed(last);
+                    disk.set_flushed(last, truncations);
                 }
                 callback.io_completed(result.map_err(io::Error::other));
             }),
@@ -387,6 +416,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn truncate_after(&mut self, last: Option<RaftLogId>) -> Result<(), io::Error> {
         // Takes effect before later operations. A failure poisons the log and ends the process.
         let last = last.as_ref().map(type_config::to_domain);
+        self.flushes.truncate(last.unwrap_or_default().index);
         self.wal.truncate_after(last, Box::new(|_: Result<(), Fault>| ()));
         Ok(())
     }

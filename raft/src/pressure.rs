@@ -75,6 +75,11 @@ impl DiskPressure {
         self.wal.check_free_space().is_err() || self.history.is_disk_full()
     }
 
+    /// Whether the log of this member is not in its data directory any more. Then it accepts no entries and does not vote.
+    pub fn is_displaced(&self) -> bool {
+        self.wal.is_displaced()
+    }
+
     /// The members with a full disk, by id.
     pub fn full_members(&self) -> BTreeSet<u64> {
         let mut full = self.full.lock().clone();

@@ -222,7 +222,13 @@ impl ReadIndexSource for LeaderReadIndex {
         match now.leader {
             None => Err(Unavailable::NoLeader),
             Some(_) if now.is_local => ask_raft(&self.raft, deadline).await,
-            Some(leader) => self.ask_member(leader, round, deadline).await,
+            Some(leader) => {
+                let position = self.ask_member(leader, round, deadline).await?;
+                // An index that this member has reached says nothing if the entry there is another one.
+                let is_lost =
+                    crate::lost_writes::contradicts(self.peers.roster().applied(), position);
+                if is_lost { Err(Unavailable::LostWrites) } else { Ok(position) }
+            }
         }
     }
 }

@@ -26,6 +26,12 @@
 //! for their terms ([`survey`]) and starts with a vote for itself in the highest one, which prevents it from voting for
 //! another member up to that term ([`self_vote`]). If one of them does not answer, there is no certain bound and the
 //! member does not start.
+//!
+//! **If its disk was rolled back** ([`crate::recency`]), the member learns that while it runs, and abstains in the same way. Instead of a
+//! write of its own, it waits for the last entry of a leader that a majority confirms, which is not before `e` either.
+//!
+//! **If no leader can be elected without it,** because several members abstain, it asks all voters for the end of their logs. If every
+//! one answers, it votes for candidates whose log is as long as the longest one. These have every committed entry that still exists.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -38,6 +44,7 @@ use tokio::time::Instant;
 
 use crate::encoding;
 use crate::join::{self, JoinError};
+use crate::location::Location;
 use crate::network::connection::Connection;
 use crate::network::dial;
 use crate::network::tls::SharedTls;
@@ -60,7 +67,7 @@ pub struct Survey {
 /// Asks every other voter of the cluster for its term. The set of voters is taken from the members' own answers,
 /// beginning with the first one that answers at one of `peer_urls`. Changes nothing on any member.
 pub async fn survey(
-    identity: Identity,
+    (identity, location): (Identity, &Location),
     peer_urls: &[String],
     tls: Option<&SharedTls>,
 ) -> Result<Survey, JoinError> {
@@ -75,7 +82,7 @@ pub async fn survey(
         let Some(member) = members.get(&id).cloned() else {
             continue;
         };
-        match ask_member(identity, &member, tls).await {
+        match ask_member((identity, location), &member, tls).await {
             Ok((term, existing)) => {
                 survey.term = survey.term.max(term);
                 // Voters that were added in the meantime count, too.
@@ -92,7 +99,7 @@ pub async fn survey(
 
 /// Fetches log entries from the other members by their log ids. The result lacks entries that no member has.
 pub async fn fetch(
-    identity: Identity,
+    (identity, location): (Identity, &Location),
     peer_urls: &[String],
     wanted: &[LogId],
     tls: Option<&SharedTls>,
@@ -106,7 +113,7 @@ pub async fn fetch(
         let missing = wanted.iter().filter(|at| !found.contains_key(*at));
         let missing: Vec<LogId> = missing.copied().collect();
         let deadline = Instant::now() + REQUEST_TIMEOUT;
-        let Ok(connection) = connect(identity, &member, tls, deadline).await else {
+        let Ok(connection) = connect((identity, location), &member, tls, deadline).await else {
             continue;
         };
         for at in missing {
@@ -147,26 +154,35 @@ pub fn peer_urls_in(membership: &Bytes) -> Vec<String> {
     nodes.flat_map(|(_, address)| address.peer_urls.iter().cloned()).collect()
 }
 
+/// A pre-vote request that cannot succeed. The response contains the vote and the last entry of a member.
+pub(crate) fn question(asking_member: u64) -> Body {
+    Body::PreVote(peer::VoteRequest {
+        vote: Some(encoding::vote(&Vote::new(0, asking_member))),
+        last_log_id: None,
+        leadership_transfer: false,
+    })
+}
+
 /// Asks one member for its term and its list of members.
 async fn ask_member(
-    identity: Identity,
+    (identity, location): (Identity, &Location),
     member: &MemberAddress,
     tls: Option<&SharedTls>,
 ) -> Result<(u64, join::ExistingCluster), String> {
     let deadline = Instant::now() + REQUEST_TIMEOUT;
-    let connection = connect(identity, member, tls, deadline).await?;
+    let connection = connect((identity, location), member, tls, deadline).await?;
     let answer = request_term(&connection, identity, deadline).await;
     connection.end();
     answer
 }
 
 async fn connect(
-    identity: Identity,
+    (identity, location): (Identity, &Location),
     member: &MemberAddress,
     tls: Option<&SharedTls>,
     deadline: Instant,
 ) -> Result<Arc<Connection>, String> {
-    let hello = dial::hello(&identity, member.id, Lane::Requests, 0);
+    let hello = location.greet(dial::hello(&identity, member.id, Lane::Requests, 0));
     let mut last = "the member has no peer URL".to_owned();
     for url in &member.peer_urls {
         match dial::dial(url, tls, &hello, deadline).await {
@@ -188,13 +204,7 @@ async fn request_term(
     let list = Body::MemberList(peer::MemberListRequest {});
     let list = connection.call(list, deadline).await;
     let existing = join::parse_member_list(list.map_err(|error| error.to_string())?)?;
-    // A pre-vote request that cannot succeed. The response contains the member's vote.
-    let question = Body::PreVote(peer::VoteRequest {
-        vote: Some(encoding::vote(&Vote::new(0, identity.member_id))),
-        last_log_id: None,
-        leadership_transfer: false,
-    });
-    match connection.call(question, deadline).await {
+    match connection.call(question(identity.member_id), deadline).await {
         Ok(Body::PreVoteResponse(response)) => {
             let vote = response.vote.ok_or("a response without a vote")?;
             Ok((vote.term, existing))

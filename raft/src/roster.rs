@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use meridian_domain::revision::LogId;
 use meridian_domain::view::ClusterView;
-use meridian_proto::peer::{Hello, HelloRefusal, Replacement};
+use meridian_proto::peer::{Hello, HelloRefusal, Lane, Replacement};
 use meridian_storage::mutant;
 use meridian_storage::store::Store;
 
@@ -61,6 +62,18 @@ impl Roster {
     /// The level of the record formats that all members support.
     pub fn level(&self) -> u32 {
         self.store.cluster().level()
+    }
+
+    /// The last entry that this member has applied.
+    pub fn applied(&self) -> LogId {
+        self.store.applied()
+    }
+
+    /// The name of a member for the log; its id if it has none yet.
+    pub fn name_of(&self, member: u64) -> String {
+        let peers = self.peers();
+        let name = peers.iter().find(|peer| peer.id == member).map(Peer::any_name);
+        name.filter(|name| !name.is_empty()).map_or_else(|| format!("{member:x}"), Into::into)
     }
 
     /// Sets the newest membership.
@@ -133,6 +146,9 @@ impl Roster {
         }
         self.admits_instance(hello.member_id, hello.instance)?;
         self.admits_location(hello.member_id, &hello.region, &hello.zone)?;
+        if hello.lane() == Lane::Requests {
+            self.admits_region(hello.member_id, &hello.region)?;
+        }
         let membership = self.membership();
         let known = membership.membership().get_node(&hello.member_id).is_some();
         // Before the cluster is created there are no known members, and all are accepted.
@@ -186,6 +202,18 @@ impl Roster {
         })
     }
 
+    /// Checks that the data of all tenants may be sent to a member in a region. This is not for connections on which this member gets
+    /// entries or votes: its rules may be old.
+    pub fn admits_region(&self, member: u64, region: &str) -> Result<(), (HelloRefusal, String)> {
+        meridian_domain::plan::check_residency(&*self.store.cluster(), region).map_err(|rejection| {
+            let text = format!(
+                "member {} gets no data: {rejection}. Start it with --region in an allowed region, or remove it",
+                self.name_of(member)
+            );
+            (HelloRefusal::Residency, text)
+        })
+    }
+
     /// Checks that a member still has the data directory that it published.
     pub fn admits_instance(
         &self,
@@ -215,7 +243,6 @@ impl Roster {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use meridian_domain::revision::LogId;
     use meridian_storage::history::{self, History};
     use meridian_storage::machine::{Machine, Settings};
 

@@ -187,8 +187,8 @@ impl Settings {
             enable_leader_restore: Some(false),
             // Lets the other members elect a new leader while the old one can send but not receive (openraft #2080).
             quorum_loss_probe_interval: Some(self.election_timeout_ms * 2),
-            // A recovering member returns with fewer entries than it had acknowledged. A member that lost its disk
-            // without noticing is rejected in the handshake (`roster`).
+            // A member that abstains has fewer entries than it had acknowledged. One that has not noticed the loss learns of it in the
+            // handshake (`recency`), or is rejected there if it has another disk (`roster`).
             allow_log_reversion: Some(true),
             // Snapshots depend on the size of the log: see `Snapshots::create_when_due`.
             snapshot_policy: SnapshotPolicy::Never,

@@ -1,6 +1,6 @@
 //! Snapshots: when they are created, where they are stored, how they are sent and received.
 //!
-//! When the log has grown enough, a snapshot is created from a frozen view on a separate thread while writes continue.
+//! When the log has grown enough, or when that frees space on a full disk, a snapshot is created from a frozen view on a separate thread while writes continue.
 //! openraft learns of it when it is on disk, and only then purges the log up to it. If it cannot be created (for
 //! example because the disk is full), nothing is lost: the log remains, and the member tries again.
 //!
@@ -14,10 +14,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use meridian_domain::revision::LogId;
 use meridian_storage::disk::Disk;
+use meridian_storage::disk::paced::{Pace, PacedFile};
 use meridian_storage::fault::Fault;
-use meridian_storage::history::{History, Pin};
+use meridian_storage::history::Pin;
 use meridian_storage::machine::{Frozen, Machine};
 use meridian_storage::snapshot::{self, SnapshotFile};
+use meridian_storage::store::Store;
 use parking_lot::Mutex;
 
 use crate::encoding;
@@ -29,6 +31,9 @@ use crate::type_config::{self, Address, CommittedLeaderId, SnapshotMeta};
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a snapshot could not be created.
 const RETRY: Duration = Duration::from_secs(30);
+
+/// On a full disk, a snapshot must free at least this many bytes.
+const FREED_BYTES_MIN: u64 = 1 << 20;
 
 /// The machine, shared by applying, reclaiming and snapshots. The lock is held for one batch at most.
 pub type SharedMachine = Arc<Mutex<Machine>>;
@@ -57,7 +62,7 @@ struct Inner {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     cluster: u64,
-    history: History,
+    store: Store,
     current: Mutex<Option<StoredSnapshot>>,
     /// The growth of the log since the last snapshot, in bytes.
     log_growth: AtomicU64,
@@ -82,6 +87,14 @@ impl StoredSnapshot {
     }
 }
 
+/// When a snapshot is created.
+pub struct Due {
+    /// After the log has grown by this many bytes, or by half the size of the last snapshot if that is more.
+    pub log_bytes: u64,
+    /// The free disk space, in bytes, if the disk is full.
+    pub free_bytes_if_full: Box<dyn Fn() -> Option<u64> + Send + Sync>,
+}
+
 /// A snapshot file for a backup.
 #[derive(Clone, Debug)]
 pub struct BackupSource {
@@ -93,6 +106,18 @@ pub struct BackupSource {
 pub struct View {
     frozen: Frozen,
     pin: Pin,
+}
+
+impl Inner {
+    /// Requests a new snapshot if reading one has failed because it is damaged or missing.
+    fn replace_if_lost(&self, file: &SnapshotFile, fault: &Fault) -> Result<(), Fault> {
+        if fault.is_damage() {
+            // First, because the new one can get the same name.
+            snapshot::move_aside(&*self.disk, &self.dir, file, fault)?;
+        }
+        self.needed.fetch_or(fault.is_damage() || fault.is_not_found(), Ordering::Relaxed);
+        Ok(())
+    }
 }
 
 impl Snapshots {
@@ -109,12 +134,11 @@ impl Snapshots {
         if let Some(file) = snapshot::latest(&*disk, &dir)? {
             current = Self::load_newest(&disk, &dir, machine, file)?;
         }
-        let history = machine.store().history().clone();
+        let store = machine.store();
         let current = Mutex::new(current);
         let grown = AtomicU64::new(0);
         let wanted = AtomicBool::new(false);
-        let inner =
-            Inner { disk, dir, cluster, history, current, log_growth: grown, needed: wanted };
+        let inner = Inner { disk, dir, cluster, store, current, log_growth: grown, needed: wanted };
         Ok(Self { inner: Arc::new(inner) })
     }
 
@@ -175,7 +199,7 @@ impl Snapshots {
         let (inner, machine) = (self.inner.clone(), machine.clone());
         run_blocking(move || {
             // The pin must come first, so that history keeps everything that the view needs.
-            let pin = inner.history.pin();
+            let pin = inner.store.history().pin();
             Ok(View { pin, frozen: machine.lock().freeze() })
         })
         .await
@@ -217,7 +241,7 @@ impl Snapshots {
             }
             // No entry may be applied in between: history and machine must change together.
             let mut machine = machine.lock();
-            inner.history.reset(&mut rows)?;
+            inner.store.history().reset(&mut rows)?;
             machine.install(&mut rows)?;
             drop(machine);
             snapshot::remove_old(&**disk, dir)?;
@@ -258,35 +282,58 @@ impl Snapshots {
             // Opened first, because a newer snapshot may replace it during the verification.
             let opened = snapshot::Outgoing::open(&*inner.disk, &file)
                 .and_then(|outgoing| snapshot::verify(&*inner.disk, &file.path).map(|_| outgoing));
-            match &opened {
-                Err(fault) if fault.is_damage() => {
-                    inner.needed.store(true, Ordering::Relaxed);
-                    snapshot::move_aside(&*inner.disk, &inner.dir, &file, fault)?;
-                }
-                Err(fault) if fault.is_not_found() => inner.needed.store(true, Ordering::Relaxed),
-                _ => {}
-            }
-            opened
+            opened.or_else(|fault| inner.replace_if_lost(&file, &fault).and(Err(fault)))
         })
         .await
+    }
+
+    /// Verifies the newest snapshot. A damaged one is moved aside, and a new one is created. Blocks.
+    pub fn verify_newest(&self, pace: &Pace) -> Result<(), Fault> {
+        let newest = || self.inner.current.lock().as_ref().map(|snapshot| snapshot.file.clone());
+        let Some(file) = newest() else {
+            return Ok(());
+        };
+        let paced = |file| PacedFile { file, pace: Arc::clone(pace) };
+        let opened = self.inner.disk.open(&file.path).map(paced);
+        match opened.and_then(|opened| snapshot::verify_file(&opened)) {
+            Err(fault) if newest().as_ref() == Some(&file) => {
+                self.inner.replace_if_lost(&file, &fault).and(Err(fault))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Starts to receive a snapshot of this size from the leader.
     pub async fn receive(&self, bytes: u64) -> Result<Incoming, Fault> {
         let inner = self.inner.clone();
         run_blocking(move || {
-            snapshot::check_space(&*inner.disk, &inner.dir, bytes)?;
+            snapshot::check_space(
+                &*inner.disk,
+                &inner.dir,
+                bytes,
+                inner.store.history().reserve_bytes(),
+            )?;
             let file = snapshot::Incoming::begin(inner.disk.clone(), &inner.dir)?;
             Ok(Incoming { file, expected: bytes })
         })
         .await
     }
 
-    /// Whether the log has grown enough for a new snapshot.
-    fn is_due(&self, log_bytes: u64) -> bool {
-        let half = self.inner.current.lock().as_ref().map_or(0, |snapshot| snapshot.file.bytes / 2);
-        self.inner.needed.load(Ordering::Relaxed)
-            || self.inner.log_growth.load(Ordering::Relaxed) >= log_bytes.max(half)
+    fn is_due(&self, due: &Due) -> bool {
+        let Inner { store, current, needed, log_growth, .. } = &*self.inner;
+        let last_bytes = current.lock().as_ref().map_or(0, |snapshot| snapshot.file.bytes);
+        let growth = log_growth.load(Ordering::Relaxed);
+        if needed.load(Ordering::Relaxed) {
+            return true;
+        }
+        let Some(free_bytes) = (due.free_bytes_if_full)() else {
+            return growth >= due.log_bytes.max(last_bytes / 2);
+        };
+        // It must fit, and replace more than it needs. After a compaction, that takes a moment.
+        let bytes = store.history().size_of_rows();
+        let needed = bytes + bytes / 4;
+        let has_changed = store.applied() > self.applied() && !store.is_reclaiming();
+        has_changed && needed < free_bytes && needed + FREED_BYTES_MIN < growth + last_bytes
     }
 
     /// Creates snapshots whenever they are due, until the state turns out to be inconsistent. `made` is called after
@@ -294,7 +341,7 @@ impl Snapshots {
     pub async fn create_when_due<F, G>(
         self,
         machine: SharedMachine,
-        log_bytes: u64,
+        due: Due,
         made: impl Fn() -> F,
         broken: impl Fn() -> G,
     ) where
@@ -303,7 +350,7 @@ impl Snapshots {
     {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            if !self.is_due(log_bytes) {
+            if !self.is_due(&due) {
                 continue;
             }
             let result = match self.view(&machine).await {

@@ -29,6 +29,8 @@ pub struct Status {
     pub is_learner: bool,
     /// Whether this member is fenced: its state differs from that of a majority, so it serves no requests.
     pub fenced: bool,
+    /// Whether it is fenced because it has applied writes that the cluster has lost.
+    pub has_lost_writes: bool,
     /// Whether this member is recovering entries that its damaged log lost. It does not vote until then.
     pub recovering: bool,
     /// Why the other members reject this member permanently, if they do.
@@ -79,6 +81,8 @@ pub enum Expelled {
     Removed,
     /// It returned with the same id but another data directory.
     ReusedId,
+    /// It has a copy of the data directory of a member that is running.
+    Copy,
     /// Its whole cluster was lost and replaced by another one: see [`crate::replacement`].
     Replaced {
         /// The new cluster.

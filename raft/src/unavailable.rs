@@ -49,6 +49,12 @@ pub enum Unavailable {
     /// This member was removed from the cluster. Nothing was written.
     #[error("{USE_ANOTHER_MEMBER}")]
     Removed,
+    /// The data directory of this member was deleted, moved or replaced while it runs. Nothing was written.
+    #[error("{USE_ANOTHER_MEMBER}")]
+    DirectoryLost,
+    /// This member has applied writes that the cluster has lost. It serves no requests, and keeps its files.
+    #[error("etcdserver: corrupt cluster")]
+    LostWrites,
 }
 
 /// What a request was waiting for when its deadline passed.
@@ -95,6 +101,8 @@ impl Unavailable {
             Self::NotCapable => "not_capable",
             Self::LeftBehind => "member_disk_full",
             Self::Removed => "member_removed",
+            Self::DirectoryLost => "directory_lost",
+            Self::LostWrites => "lost_writes",
         }
     }
 
@@ -132,6 +140,14 @@ impl Unavailable {
                 "the disk of this member is full: use another member, and free space on this one"
             }
             Self::Removed => "this member was removed from the cluster: use another member",
+            Self::DirectoryLost => {
+                "the data directory of this member is gone: use another member. If all have lost theirs, do not stop them before \
+                 `meridian snapshot save` has saved their data"
+            }
+            Self::LostWrites => {
+                "this member has writes that the cluster has lost, probably because other members were started from older copies of \
+                 their disks. Keep its data directory, which may be the only copy: `meridian recover apply` makes a cluster of it"
+            }
             Self::Fenced => "replace this member: its state differs from that of the majority",
             Self::NotCapable => "upgrade every member to the same version",
         }
@@ -143,11 +159,11 @@ impl Unavailable {
             Self::NoLeader | Self::NotLeader | Self::LeaderChanged => RefusalCode::NotLeader,
             Self::TimedOut(_) => RefusalCode::TimedOut,
             Self::Overloaded => RefusalCode::Overloaded,
-            Self::Stopped | Self::LeftBehind => RefusalCode::Stopped,
+            Self::Stopped | Self::LeftBehind | Self::DirectoryLost => RefusalCode::Stopped,
             Self::Removed => RefusalCode::Removed,
             Self::OutcomeUnknown => RefusalCode::OutcomeUnknown,
             Self::DiskFull => RefusalCode::DiskFull,
-            Self::Fenced => RefusalCode::Fault,
+            Self::Fenced | Self::LostWrites => RefusalCode::Fault,
             Self::NotCapable => RefusalCode::UnknownQuestion,
         }
     }

@@ -38,4 +38,5 @@ pub mod export;
 pub mod history;
 pub mod import;
 pub mod snapshot;
+pub mod stored_state;
 pub mod watch;

@@ -415,6 +415,7 @@ fn new_member(
         id: 0,
         instance: rng.any().max(1),
         disk,
+        machine: number as u64 + 1,
         authority: format!("m{number}.simulated:2380"),
         incarnation: 0,
         host: None,

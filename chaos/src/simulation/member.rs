@@ -15,12 +15,13 @@ use meridian_raft::{MemberAddress, MemberStorage, PeerSockets, Replica, Settings
 use meridian_simulated::Host;
 use meridian_storage::disk::{Disk, EncryptedDisk};
 use meridian_storage::fault::Fault;
-use meridian_storage::history::{self, History};
-use meridian_storage::machine::{self, Machine};
-use meridian_storage::row::Rows;
+use meridian_storage::history;
+use meridian_storage::machine::Machine;
 use meridian_storage::seal::{Plain, Scrambled, Seal};
-use meridian_storage::snapshot;
 use meridian_storage::store::Store;
+use meridian_storage::stored_state::{self, SnapshotDirectory};
+use meridian_storage::wal::offline::OfflineLog;
+use meridian_storage::wal::quarantine::Quarantine;
 use meridian_storage::wal::{self, Wal};
 use tokio::sync::mpsc;
 
@@ -71,6 +72,7 @@ impl ServingMember {
 pub type MemberFailure = (usize, u64, String);
 
 /// The persistent state and the settings of a member, whether it is running or not.
+#[derive(Clone)]
 pub struct Member {
     /// The number of the member in the simulation.
     pub number: usize,
@@ -79,6 +81,8 @@ pub struct Member {
     /// The random number that identifies the data directory.
     pub instance: u64,
     pub disk: SlowDisk,
+    /// The number of its simulated machine.
+    pub machine: u64,
     /// The host name and port of its peer URL.
     pub authority: String,
     /// The number of starts so far.
@@ -185,7 +189,7 @@ impl Member {
         cluster: &ClusterSettings,
     ) -> tokio::task::JoinHandle<Result<ServingMember, StartError>> {
         self.incarnation += 1;
-        let host = Host::with_drift(self.number as u64 + 1, self.drift_ppm);
+        let host = Host::with_drift(self.machine, self.drift_ppm);
         self.host = Some(Arc::clone(&host));
         let is_initial_member = cluster.initial_members.iter().any(|member| member.id == self.id);
         let start = if is_initial_member {
@@ -272,7 +276,21 @@ fn open(
     on_fault: &wal::OnFault,
 ) -> Result<MemberStorage, StartError> {
     let log = log_settings(sizes, on_fault);
-    let (wal, recovered) = Wal::open(Arc::clone(disk), Arc::clone(seal), &dir.join("wal"), log)?;
+    let open_log = || Wal::open(Arc::clone(disk), Arc::clone(seal), &dir.join("wal"), log.clone());
+    let (wal, recovered) = match open_log() {
+        Err(damage) if damage.is_damage() => {
+            let machine = load(dir, disk, seal, sizes, on_fault, LogId::default())?;
+            let state = machine.map(|machine| machine.store().history().flush()).transpose()?;
+            let (dir, damaged_dir) = (&dir.join("wal"), &dir.join("wal.damaged"));
+            let log = OfflineLog::open(&**disk, Arc::clone(seal), dir, state.unwrap_or_default())?;
+            let log = log.filter(OfflineLog::can_continue).ok_or(damage)?;
+            let segment_bytes = sizes.segment_bytes;
+            Quarantine { disk: &**disk, seal: &**seal, dir, damaged_dir, segment_bytes }
+                .keep_entries(&log)?;
+            open_log()?
+        }
+        opened => opened?,
+    };
     let snapshots = dir.join("snapshots");
     disk.create_dir_all(&snapshots)?;
     let purged = recovered.purged.unwrap_or_default();
@@ -305,35 +323,7 @@ fn load(
         on_fault: Arc::clone(on_fault),
         ..history::Settings::default()
     };
-    let (history, rows) = History::open(&dir.join("versions"), settings, Arc::clone(seal))?;
-    let snapshots = dir.join("snapshots");
-    let newest = snapshot::latest(disk.as_ref(), &snapshots)?;
-    let covered = newest.map(|file| file.applied).unwrap_or_default();
-    let mut rows = rows.filter(|rows| rows.applied() >= purged);
-    if let Some(mut rows) = rows.take_if(|rows| rows.applied() >= covered)
-        && let Ok(machine) = load_from(rows.as_mut(), &history)
-    {
-        return Ok(Some(machine));
-    }
-    let file = snapshot::open_latest(encrypted(disk, seal).as_ref(), &snapshots)?;
-    let file = file.filter(|(file, _)| file.applied >= purged);
-    let reached = file.as_ref().map(|(file, _)| file.applied);
-    if let Some(mut rows) = rows.filter(|rows| Some(rows.applied()) > reached)
-        && let Ok(machine) = load_from(rows.as_mut(), &history)
-    {
-        return Ok(Some(machine));
-    }
-    if let Some((_, mut rows)) = file {
-        history.reset(&mut rows)?;
-        return load_from(&mut rows, &history).map(Some);
-    }
-    if purged != LogId::default() {
-        return Ok(None);
-    }
-    history.clear()?;
-    Ok(Some(Machine::new(history, machine::Settings::default())))
-}
-
-fn load_from(rows: &mut dyn Rows, history: &History) -> Result<Machine, Fault> {
-    Machine::load(rows, history.clone(), machine::Settings::default())
+    let (disk, path) = (encrypted(disk, seal), dir.join("snapshots"));
+    let snapshots = SnapshotDirectory { disk: &*disk, path: &path };
+    stored_state::load(&dir.join("versions"), settings, Arc::clone(seal), snapshots, purged)
 }

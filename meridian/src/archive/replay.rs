@@ -247,10 +247,11 @@ fn load(
 fn check_space(disk: &dyn Disk, full: &Full, scratch: &Path) -> Result<(), Failure> {
     let parts = full.manifest.parts.iter().map(|part| part.content_bytes);
     let content = parts.fold(0, u64::saturating_add);
-    let (available, needed) = match snapshot::check_space(disk, scratch, content) {
-        Err(Fault::DiskFull { available, reserve, .. }) => (available, reserve),
-        checked => return checked.map_err(fault),
-    };
+    let (available, needed) =
+        match snapshot::check_space(disk, scratch, content, history::RESERVE_BYTES) {
+            Err(Fault::DiskFull { available, reserve, .. }) => (available, reserve),
+            checked => return checked.map_err(fault),
+        };
     let text = format!(
         "the disk of {} has {} of free space, but the restore needs {}",
         scratch.display(),

@@ -44,6 +44,7 @@ pub(super) fn open(location: &str, access: &ArchiveAccess) -> Result<ClusterCopy
             Some(_) => None,
             None => source.catalog.unreadable.first().map(ToString::to_string),
         },
+        damage: vec![],
         data: Data::Archive(Box::new(source)),
         directory: None,
     })

@@ -1,15 +1,16 @@
-//! A copy of the data of a cluster: a snapshot, and the log entries after it. Reading it changes nothing.
+//! A copy of the data of a cluster: a state, and the log entries after it. Reading it changes nothing.
 //!
 //! ```text
-//!   data directory   the newest intact snapshot, and all entries that the member has flushed, also uncommitted ones
+//!   data directory   the newest intact state, of the version store or a snapshot, and all entries that the member has flushed, also uncommitted ones
 //!   backup           a snapshot without entries
 //!   archive          a full backup, and all committed entries after it: see [`super::archived`]
 //! ```
 //!
-//! Everything is verified. A part that a member would not load at its start is not used either, and [`ClusterCopy::problem`]
+//! Everything is verified, by the same code as at the start of a member, and [`ClusterCopy::problem`]
 //! says what is missing.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use meridian_cli::failure::Failure;
@@ -19,13 +20,14 @@ use meridian_node::directory::{Directory, Identity};
 use meridian_node::keyring::stopped::unlock;
 use meridian_node::run::recovery::missing_data;
 use meridian_raft::offline::{self, Summary};
-use meridian_storage::disk::{Disk, ReadOnlyDisk};
+use meridian_storage::disk::ReadOnlyDisk;
 use meridian_storage::fault::Fault;
 use meridian_storage::history::{self, History};
 use meridian_storage::import;
-use meridian_storage::machine::{self, Machine, epoch_of};
+use meridian_storage::machine::{self, Machine, epoch_of, membership_of};
 use meridian_storage::row::Rows;
 use meridian_storage::snapshot::{self, SnapshotRows};
+use meridian_storage::stored_state::{self, Newest, SnapshotDirectory};
 use meridian_storage::wal::offline::OfflineLog;
 use zeroize::Zeroizing;
 
@@ -48,6 +50,8 @@ pub(super) struct ClusterCopy {
     pub membership: Bytes,
     /// Why writes may be missing that the member had acknowledged.
     pub problem: Option<String>,
+    /// The damaged files that were not needed.
+    pub damage: Vec<String>,
     pub data: Data,
     #[expect(dead_code, reason = "held for its lock")]
     pub directory: Option<Directory>,
@@ -56,11 +60,37 @@ pub(super) struct ClusterCopy {
 /// Where the data of a copy is.
 pub(super) enum Data {
     Files {
-        snapshot: Option<SnapshotRows>,
-        /// The log, if it continues the snapshot.
+        state: Option<Box<dyn Rows>>,
+        /// The log, if it has entries after the state.
         log: Option<Box<OfflineLog>>,
     },
     Archive(Box<Source>),
+}
+
+/// A state that was verified.
+struct State {
+    rows: Box<dyn Rows>,
+    membership: Option<Bytes>,
+    last_write_ms: u64,
+}
+
+impl State {
+    fn of_snapshot(rows: SnapshotRows) -> Self {
+        Self {
+            membership: rows.membership(),
+            last_write_ms: rows.last_write_ms(),
+            rows: Box::new(rows),
+        }
+    }
+
+    fn of_history(mut rows: Box<dyn Rows>) -> Result<Self, Fault> {
+        let mut last_write_ms = 0;
+        rows.versions(&mut |_, version| {
+            last_write_ms = version.stamp_ms.max(last_write_ms);
+            Ok(())
+        })?;
+        Ok(Self { membership: membership_of(&rows.facts()?)?, last_write_ms, rows })
+    }
 }
 
 /// Opens the data directory of a stopped member. If it is encrypted, `key_file` opens it (empty: the file beside it), or a
@@ -114,59 +144,72 @@ pub(super) fn open_backup(path: &Path) -> Result<ClusterCopy, Failure> {
     }
     let rows = snapshot::open(&disk, path).map_err(failed)?;
     let cluster = rows.cluster();
-    assemble(path, cluster, Some(rows), None).map_err(failed)
+    assemble(path, cluster, Some(State::of_snapshot(rows)), None).map_err(failed)
 }
 
 fn read_data_dir(directory: &Directory, cluster: u64) -> Result<ClusterCopy, Fault> {
     let disk = ReadOnlyDisk::new();
-    let snapshots = directory.disk(disk.clone());
-    let (rows, damage) = newest_snapshot(snapshots.as_ref(), &directory.snapshots())?;
-    let state = rows.as_ref().map(Rows::applied).unwrap_or_default();
-    let log = match OfflineLog::open(&disk, directory.seal(), &directory.wal()) {
+    let mut damage = vec![];
+    let history =
+        History::read_stopped(Arc::new(disk.clone()), &directory.history(), directory.seal());
+    let history = history.unwrap_or_else(|fault| {
+        damage.push(fault.to_string());
+        None
+    });
+    let (decrypting, path) = (directory.disk(disk.clone()), directory.snapshots());
+    let snapshots = SnapshotDirectory { disk: &*decrypting, path: &path };
+    let Newest { source, damaged } =
+        stored_state::newest(history, snapshots, LogId::default(), State::of_history)?;
+    damage.extend(damaged.iter().map(|(_, fault)| fault.to_string()));
+    let state = source.map(|source| match source {
+        stored_state::Source::History(state) => state,
+        stored_state::Source::Snapshot(rows) => State::of_snapshot(rows),
+    });
+    let applied = state.as_ref().map(|state| state.rows.applied()).unwrap_or_default();
+    let log = match OfflineLog::open(&disk, directory.seal(), &directory.wal(), applied) {
         Err(fault) if fault.is_not_found() => None,
         log => log?,
     };
-    let problem = match &log {
+    let mut problem = match &log {
         None => Some("the log is missing".to_owned()),
-        Some(log) if log.purged().index > state.index => Some(match damage {
-            Some(damage) => damage.to_string(),
-            None => format!("the snapshot at {} is missing", log.purged()),
-        }),
-        Some(log) => log.damage().map(ToString::to_string),
+        Some(log) => log.loss().map(|loss| loss.to_string()),
     };
-    // Entries that do not continue the snapshot are older than it, or their predecessors are missing.
-    let log = log.filter(|log| log.last().index > state.index && log.continues(state));
-    let copy = assemble(directory.path(), cluster, rows, log)?;
-    Ok(ClusterCopy { problem, ..copy })
-}
-
-/// The newest intact snapshot, and the first damage that was found in a newer one.
-fn newest_snapshot(
-    disk: &dyn Disk,
-    dir: &Path,
-) -> Result<(Option<SnapshotRows>, Option<Fault>), Fault> {
-    let mut first_damage = None;
-    for file in snapshot::list(disk, dir)? {
-        match snapshot::open(disk, &file.path) {
-            Ok(rows) => return Ok((Some(rows), first_damage)),
-            Err(damage) if damage.is_damage() => {
-                first_damage.get_or_insert(damage);
-            }
-            Err(fault) => return Err(fault),
-        }
+    if let Some(problem) = &mut problem {
+        // With an intact state, less of the log would be needed.
+        damage.drain(..).for_each(|damage| *problem = format!("{problem}; {damage}"));
+    } else if let Some(first) = log.as_ref().and_then(|log| log.report().damage.first()) {
+        damage.push(format!(
+            "{} is damaged at byte {}: {}",
+            first.path.display(),
+            first.offset,
+            first.what
+        ));
     }
-    Ok((None, first_damage))
+    let log = log.filter(|log| log.last() != applied);
+    let copy = assemble(directory.path(), cluster, state, log).map_err(|fault| {
+        match (fault, &problem) {
+            (Fault::Inconsistent { what }, Some(problem)) => {
+                Fault::Inconsistent { what: format!("{what}: {problem}") }
+            }
+            (fault, _) => fault,
+        }
+    })?;
+    Ok(ClusterCopy { problem, damage, ..copy })
 }
 
-/// Makes a copy of a snapshot and a log that continues it, or begins with the first entry.
+/// Makes a copy of a state and a log that continues it, or begins with the first entry.
 fn assemble(
     path: &Path,
     cluster: u64,
-    mut snapshot: Option<SnapshotRows>,
+    state: Option<State>,
     log: Option<OfflineLog>,
 ) -> Result<ClusterCopy, Fault> {
-    let state = snapshot.as_ref().map(Rows::applied).unwrap_or_default();
-    let epoch = match &mut snapshot {
+    let (mut rows, before, written_ms) = match state {
+        Some(State { rows, membership, last_write_ms }) => (Some(rows), membership, last_write_ms),
+        None => (None, None, 0),
+    };
+    let state = rows.as_ref().map(|rows| rows.applied()).unwrap_or_default();
+    let epoch = match &mut rows {
         Some(rows) => epoch_of(&rows.facts()?)?,
         None => Epoch::default(),
     };
@@ -174,12 +217,10 @@ fn assemble(
         Some(log) => offline::summarize(log, state)?,
         None => Summary::default(),
     };
-    let before = snapshot.as_ref().and_then(SnapshotRows::membership);
     let Some(membership) = entries.membership.or(before) else {
-        let what = format!("{} contains no data of a cluster", path.display());
+        let what = format!("{} contains no intact data of a cluster", path.display());
         return Err(Fault::Inconsistent { what });
     };
-    let written_ms = snapshot.as_ref().map_or(0, SnapshotRows::last_write_ms);
     Ok(ClusterCopy {
         path: path.to_owned(),
         member: None,
@@ -189,7 +230,8 @@ fn assemble(
         last_write_ms: written_ms.max(entries.last_write_ms),
         membership,
         problem: None,
-        data: Data::Files { snapshot, log: log.map(Box::new) },
+        damage: vec![],
+        data: Data::Files { state: rows, log: log.map(Box::new) },
         directory: None,
     })
 }
@@ -200,12 +242,8 @@ impl ClusterCopy {
         if self.last.index < committed.index {
             return true;
         }
-        let Data::Files { snapshot, log: Some(log) } = &self.data else {
-            return false;
-        };
-        // A snapshot contains committed entries only.
-        let state = snapshot.as_ref().map(Rows::applied).unwrap_or_default();
-        state.index < committed.index && !log.continues(committed)
+        // A state contains committed entries only.
+        matches!(&self.data, Data::Files { log: Some(log), .. } if log.state().index < committed.index && !log.contains(committed))
     }
 
     /// Writes the state of the new cluster into `snapshots`. Returns what its members need besides. Entries are applied with the help of a version store in
@@ -217,8 +255,8 @@ impl ClusterCopy {
         scratch: &Path,
     ) -> Result<SourceSettings, Failure> {
         match &mut self.data {
-            Data::Files { snapshot, log } => {
-                write_files(snapshot.as_mut(), log.as_deref(), new, snapshots, scratch)
+            Data::Files { state, log } => {
+                write_files(state.as_mut(), log.as_deref(), new, snapshots, scratch)
             }
             Data::Archive(source) => {
                 let replayed = replay(source, scratch)?;
@@ -231,25 +269,25 @@ impl ClusterCopy {
 }
 
 fn write_files(
-    snapshot: Option<&mut SnapshotRows>,
+    state: Option<&mut Box<dyn Rows>>,
     log: Option<&OfflineLog>,
     new: &NewCluster,
     snapshots: &Path,
     scratch: &Path,
 ) -> Result<SourceSettings, Fault> {
     let Some(log) = log else {
-        let Some(rows) = snapshot else {
-            let what = "a copy has neither a snapshot nor a log".into();
+        let Some(rows) = state else {
+            let what = "a copy has neither a state nor a log".into();
             return Err(Fault::Inconsistent { what });
         };
-        return new.write_rows(rows, snapshots);
+        return new.write_rows(&mut **rows, snapshots);
     };
     let (history, _) = History::open(scratch, history::Settings::temporary(), seal())?;
     let settings = machine::Settings::default();
-    let mut machine = match snapshot {
+    let mut machine = match state {
         Some(rows) => {
-            history.reset(rows)?;
-            Machine::load(rows, history.clone(), settings)?
+            history.reset(&mut **rows)?;
+            Machine::load(&mut **rows, history.clone(), settings)?
         }
         None => Machine::new(history.clone(), settings),
     };

@@ -110,6 +110,9 @@ pub(super) fn run(
     for SilentEndpoint { endpoint, reason } in silent {
         out.line(format!("No majority answers at {endpoint}: {reason}"))?;
     }
+    for damage in usable.iter().flat_map(|copy| &copy.damage) {
+        out.line(format!("Not needed: {damage}"))?;
+    }
     out.line(format!("Most recent: {}", best.path.display()))?;
     out.line(loss(best, may_lose))?;
     if usable.len() < opened.len() {
@@ -165,6 +168,7 @@ fn to_json((path, copy): &Opened<'_>) -> Value {
             "last_write": time(copy.last_write_ms),
             "complete": copy.problem.is_none(),
             "problem": copy.problem,
+            "damage": copy.damage,
         }),
         Err(error) => json!({"path": path, "error": error.message()}),
     }

@@ -144,15 +144,29 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} fenced itself: its state differs from the majority's"
-          description: "Keep its data directory for analysis, remove the member, and add it again with an empty directory."
+          description: "Keep its data directory: its log says whether it has writes that the cluster has lost. Then remove the member, and add it again with an empty directory."
       - alert: MeridianReplicaRecovering
         expr: meridian_raft_recovering == 1
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} takes back what its damaged log forgot and does not vote"
-          description: "It votes again by itself once it has everything; that needs a leader. The damaged log lies in wal.damaged-1 of its data directory. Check the disk for errors."
+          summary: "{{ $labels.instance }} has lost log entries and does not vote"
+          description: "It votes again by itself once it has everything; that needs a leader. Its disk was damaged, or replaced with an older copy. A damaged log is in wal.damaged-1 of its data directory."
+      - alert: MeridianDataDirectoryLost
+        expr: meridian_storage_directory_lost == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The data directory of {{ $labels.instance }} is gone"
+          description: "The member accepts no writes. If this is true of all members, save their data with `meridian snapshot save` before you stop them."
+      - alert: MeridianDamageFound
+        expr: increase(meridian_storage_damage_found_total[2h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has found a damaged file"
+          description: "It replaces the file by itself; its log names it. Check the disk for errors."
       - alert: MeridianVersionStoreRebuilt
         expr: increase(meridian_storage_backend_rebuilds_total[1h]) > 0
         labels:

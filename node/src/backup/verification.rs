@@ -43,7 +43,7 @@ pub(super) async fn verify(
     let directory = Scratch::create(scratch)?;
     let expected = full.contents(archive.keys())?.state_hash;
     let disk = EncryptedDisk::new(Arc::new(OsDisk::new()), Arc::clone(&seal));
-    snapshot::check_space(&disk, scratch, content_bytes(full))?;
+    snapshot::check_space(&disk, scratch, content_bytes(full), history::RESERVE_BYTES)?;
     let disk: Arc<dyn Disk> = Arc::new(disk);
     let snapshots = scratch.join("snapshots");
     let file = download(archive, full, Arc::clone(&disk), snapshots).await?;

@@ -34,6 +34,7 @@ use crate::keyring::{self, KeyringHandle};
 use crate::pipeline::{Phase, Pipeline, assurance, joining};
 use crate::rollout;
 use crate::run::identity::StartIdentity;
+use crate::run::own_files::OwnFiles;
 use crate::run::recovery::{OpenedData, RecoveryPeers};
 use crate::run::sockets::{ListeningSocket, Sockets, close_connections};
 use crate::run::{Failure, administrator, identity, recovery, replaced};
@@ -220,6 +221,14 @@ impl Member {
         }
         self.spawn(assurance::run(pipeline()));
         self.spawn(background::encryption::run(pipeline(), self.wal.clone()));
+        self.spawn(self.own_files().watch_place());
+        self.spawn(self.own_files().verify_regularly());
+    }
+
+    /// The checks of its files.
+    pub fn own_files(&self) -> OwnFiles {
+        let (pipeline, data_dir) = (Arc::clone(&self.pipeline), self.data_dir().to_owned());
+        OwnFiles { pipeline, wal: self.wal.clone(), data_dir, stop: self.stop.clone() }
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
@@ -273,6 +282,14 @@ impl Member {
                          from the cluster, and add it again with an empty data directory"
                             .into(),
                     );
+                }
+                Some(Expelled::Copy) => {
+                    return Failure::Expelled(format!(
+                        "the data directory {} is a copy of that of a member that is running, and two processes with one id can lose \
+                         writes. For another member, use an empty directory and `meridian member add`; for a cluster of its own with \
+                         this data, `meridian recover apply`",
+                        self.data_dir().display()
+                    ));
                 }
                 Some(Expelled::Replaced { cluster, epoch }) => {
                     return replaced::remember(self.directory.path(), cluster, epoch);
@@ -385,6 +402,7 @@ async fn start_replica(
     let known_urls = other_peer_urls.iter().cloned().collect();
     let peers = RecoveryPeers {
         ids,
+        location: settings.location(),
         peer_urls: other_peer_urls,
         own_urls: settings.advertised_peer_urls(),
         tls: sockets.tls.as_ref(),
@@ -502,7 +520,7 @@ async fn publish(
     let Ok(tenant) = TenantName::new(TenantName::DEFAULT) else {
         return;
     };
-    let mut logged = false;
+    let (mut logged, mut is_unchanged) = (false, false);
     loop {
         let ctx = pipeline.system_context(tenant.clone());
         // The record may be in an old local state, so a read barrier comes first.
@@ -510,6 +528,7 @@ async fn publish(
         let known = pipeline.barrier(&ctx).await.is_ok()
             && pipeline.store.cluster().members().contains(&record);
         if known && !recovering {
+            is_unchanged = true;
             break;
         }
         match pipeline.write(&ctx, Intent::Admin(AdminCommand::MemberPublish(record.clone()))).await
@@ -538,6 +557,13 @@ async fn publish(
         tracing::warn!(%error, "could not remove the mark that this member is joining from the data directory");
     }
     done.send_replace(true);
+    if is_unchanged && pipeline.replica.status().members.len() > 1 {
+        // An entry after each start lets the others detect an older copy of this disk: see `meridian_raft::recency`.
+        let publish = Intent::Admin(AdminCommand::MemberPublish(record));
+        if let Err(refusal) = pipeline.write(&pipeline.system_context(tenant), publish).await {
+            tracing::debug!(%refusal, "could not record the start of this member");
+        }
+    }
 }
 
 /// Ends the recovery. The caller has applied a write of its own since the start, so the member has again everything

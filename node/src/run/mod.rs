@@ -23,6 +23,7 @@ pub mod administrator;
 pub mod boot;
 pub mod identity;
 pub mod member;
+pub mod own_files;
 pub mod recovery;
 mod replaced;
 pub mod sockets;

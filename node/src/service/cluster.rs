@@ -93,11 +93,10 @@ impl LocalStatus {
             .await
             .map_err(|_| RequestError::from(Unavailable::Stopped))?;
         let mut errors = etcd::maintenance::errors(&self.pipeline, status.leader.is_some());
-        if status.fenced {
+        if status.has_lost_writes {
+            errors.push(Unavailable::LostWrites.hint().into());
+        } else if status.fenced {
             errors.push(Unavailable::Fenced.to_string());
-        }
-        if status.recovering {
-            errors.push("recovering lost log entries from other members; does not vote yet".into());
         }
         let cluster = self.pipeline.store.cluster();
         let applied = Position { term: status.applied.term, index: status.applied.index };
@@ -172,13 +171,7 @@ fn check_location(cluster: &dyn ClusterView, location: &Location) -> Result<(), 
     if level < needed && *location != Location::default() {
         return Err(Rejection::LevelTooLow { level, needed });
     }
-    for (tenant, regions) in cluster.residencies() {
-        if !regions.iter().any(|allowed| **allowed == *location.region) {
-            let region = location.region.as_str().into();
-            return Err(Rejection::ResidencyTenant { tenant, region });
-        }
-    }
-    Ok(())
+    meridian_domain::plan::check_residency(cluster, &location.region)
 }
 
 fn digest(digest: &store::Digest) -> StateDigest {

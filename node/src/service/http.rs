@@ -26,6 +26,7 @@ use meridian_domain::level;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::query;
 use meridian_domain::view::ClusterView;
+use meridian_raft::Unavailable;
 use meridian_storage::wal::Wal;
 use tokio::time::Instant;
 
@@ -121,6 +122,9 @@ impl HttpState {
             Check::NonLearner => {
                 self.pipeline.reject_on_learner().map_err(|_| "member is learner".into())
             }
+            Check::DiskSpace if self.wal.is_displaced() => {
+                Err(Unavailable::DirectoryLost.hint().into())
+            }
             Check::DiskSpace if self.pipeline.replica.is_short_of_space() => {
                 let name = &self.pipeline.settings.name;
                 Err(format!("the disk of the member {name} is full; other members have space"))
@@ -164,6 +168,9 @@ impl HttpState {
             if !excluded.iter().any(|excluded| excluded == name) {
                 return Some(format!("ALARM {name}"));
             }
+        }
+        if !serializable && self.wal.is_displaced() {
+            return Some("DATA DIRECTORY LOST".into());
         }
         if !serializable && self.pipeline.leadership.borrow().leader.is_none() {
             return Some("RAFT NO LEADER".into());

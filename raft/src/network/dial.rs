@@ -10,7 +10,8 @@
 //! Both members check each other: the cluster, the member id, and the data directory that the member published. Members
 //! of another cluster are rejected, even if they have the same peer URLs, and exchange nothing but the handshake. A
 //! member that lost its disk and returns with its old id is rejected by all others, because it has lost its votes and
-//! could help to elect two leaders.
+//! could help to elect two leaders. They also compare where they run ([`crate::location`]), how recent their disks are
+//! ([`crate::recency`]), and whether a member runs twice ([`super::lanes::Peers::is_copy`]).
 
 use std::io;
 use std::sync::Arc;
@@ -286,8 +287,7 @@ pub fn hello(
         to_member_id: to,
         lane: lane.into(),
         membership_index,
-        region: String::new(),
-        zone: String::new(),
+        ..peer::Hello::default()
     }
 }
 

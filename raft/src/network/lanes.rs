@@ -30,6 +30,7 @@ use crate::network::connection::{CallError, Connection};
 use crate::network::dial::{self, DialError, Dialled, OnPush};
 use crate::network::tls::SharedTls;
 use crate::network::traffic;
+use crate::recency::Recency;
 use crate::roster::Roster;
 use crate::runtime::{self, HashMap, watch};
 use crate::status::Expelled;
@@ -40,6 +41,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The timeout for dialling and the handshake.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a new process of a member waits while its peer URL is asked for another one.
+const COPY_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The interval for checking whether a silent connection has recovered before it is replaced.
 const RENEWAL_CHECK: Duration = Duration::from_millis(10);
@@ -55,6 +59,9 @@ const CLOSE_DELAY: Duration = Duration::from_secs(2);
 /// this time.
 const REJECTION_LOG_INTERVAL: Duration = Duration::from_mins(5);
 
+/// So many attempts in a row take about two seconds.
+const QUIET_FAILURES: u32 = 12;
+
 /// The number of lanes.
 const LANES: usize = 4;
 /// From this round-trip time on, a member is distant.
@@ -63,6 +70,9 @@ const DISTANT: Duration = Duration::from_millis(10);
 /// The connections to all other members.
 pub struct Peers {
     roster: Roster,
+    recency: Arc<Recency>,
+    /// The random number of this process.
+    process: u64,
     tls: Option<SharedTls>,
     pushed: OnPush,
     /// Peer URLs of members from the operator's settings.
@@ -89,7 +99,9 @@ pub struct Link {
     calls: AtomicU64,
     /// Notified after each of them.
     called: Notify,
-    /// The last rejection that [`Peers::probe_rejection`] logged, and when.
+    /// The random number of the process that is known to be this member; zero if there is none.
+    process: AtomicU64,
+    /// The last failure that was logged since the member was reached, and when.
     logged: Mutex<Option<(String, Instant)>>,
 }
 
@@ -124,6 +136,7 @@ impl Peers {
     /// Creates an empty set. `pushed` receives the messages that are not responses.
     pub fn new(
         roster: Roster,
+        recency: Arc<Recency>,
         tls: Option<SharedTls>,
         pushed: OnPush,
         known_urls: Vec<String>,
@@ -131,6 +144,8 @@ impl Peers {
         let (expelled, _) = watch::channel(None);
         Self {
             roster,
+            recency,
+            process: runtime::random_range(1..=u64::MAX),
             tls,
             pushed,
             known_urls,
@@ -146,6 +161,16 @@ impl Peers {
     /// The members of the cluster.
     pub fn roster(&self) -> &Roster {
         &self.roster
+    }
+
+    /// How recent the disks of the members are.
+    pub fn recency(&self) -> &Arc<Recency> {
+        &self.recency
+    }
+
+    /// The random number of this process.
+    pub fn process(&self) -> u64 {
+        self.process
     }
 
     /// Why the other members reject this member permanently, if they do.
@@ -287,12 +312,21 @@ impl Peers {
                 self.rejected_by.lock().remove(&link.id);
                 *retry = Retry::default();
                 self.has_reached(link.id);
+                if link.logged.lock().take().is_some() {
+                    tracing::info!(member = self.roster.name_of(link.id), "reached a member");
+                }
                 Ok(connection)
             }
             Err(error) => {
                 let text = error.to_string();
                 let expelled = self.handle_rejection(link.id, &error);
-                if retry.last_error != text || expelled {
+                // Members that start together, and a member that was just added, are not known to all at once.
+                let is_starting = retry.failures < QUIET_FAILURES
+                    && matches!(
+                        error,
+                        DialError::Refused { refusal: HelloRefusal::UnknownMember, .. }
+                    );
+                if expelled || (!is_starting && link.is_log_due(text.clone())) {
                     self.report(link.id, &error);
                 }
                 retry.is_answered =
@@ -386,12 +420,58 @@ impl Peers {
 
     fn hello(&self, to: u64, lane: Lane) -> peer::Hello {
         let index = self.roster.membership_index();
-        let location = self.roster.location();
-        peer::Hello {
-            region: location.region.clone(),
-            zone: location.zone.clone(),
-            ..dial::hello(&self.roster.identity(), to, lane, index)
+        let hello =
+            self.roster.location().greet(dial::hello(&self.roster.identity(), to, lane, index));
+        peer::Hello { process: self.process, known_index: self.recency.index_of(to), ..hello }
+    }
+
+    /// Whether a process that connects has a copy of the data directory of a member: another one answers at its peer URL. Both
+    /// would acknowledge entries and vote with one id.
+    pub async fn is_copy(&self, hello: &peer::Hello) -> bool {
+        let link = self.link_of(hello.member_id).filter(|_| hello.process != 0);
+        let Some(link) = link.filter(|link| link.process.load(Ordering::Relaxed) != hello.process)
+        else {
+            return false;
+        };
+        let (question, deadline) =
+            (self.hello(link.id, Lane::Join), Instant::now() + COPY_CHECK_TIMEOUT);
+        let urls = link.addresses.lock().listed.clone();
+        for url in urls {
+            if let Ok(Dialled { reply, .. }) =
+                dial::dial(&url, self.tls.as_ref(), &question, deadline).await
+                && (reply.member_id, reply.instance) == (hello.member_id, hello.instance)
+            {
+                link.process.store(reply.process, Ordering::Relaxed);
+                if mutant::is_on("copy-of-member-admitted") {
+                    return false;
+                }
+                return ![0, hello.process].contains(&reply.process);
+            }
         }
+        false
+    }
+
+    /// Checks the member that has accepted a connection.
+    fn admit(
+        &self,
+        link: &Link,
+        lane: Lane,
+        reply: &peer::HelloReply,
+    ) -> Result<(), (HelloRefusal, String)> {
+        self.roster.admits_instance(link.id, reply.instance)?;
+        self.roster.admits_location(link.id, &reply.region, &reply.zone)?;
+        if matches!(lane, Lane::Entries | Lane::Snapshot) {
+            self.roster.admits_region(link.id, &reply.region)?;
+        }
+        self.recency.check_own(reply.known_index, link.id);
+        link.process.store(reply.process, Ordering::Relaxed);
+        if reply.is_rolled_back && lane == Lane::Heartbeat {
+            tracing::warn!(
+                member = self.roster.name_of(link.id),
+                "a member has returned with fewer entries than it had on its disk; it does not vote until it has them again"
+            );
+        }
+        Ok(())
     }
 
     /// The URLs to dial for a member, in this order: those in the membership, its former ones, and URLs from the
@@ -431,13 +511,7 @@ impl Peers {
             let until = Instant::now() + share;
             let dialled = self.dial_url(link, url, &hello, until).await;
             let admitted = dialled.and_then(|dialled| {
-                let reply = &dialled.reply;
-                self.roster
-                    .admits_instance(link.id, reply.instance)
-                    .and_then(|()| {
-                        let (region, zone) = (&reply.region, &reply.zone);
-                        self.roster.admits_location(link.id, region, zone)
-                    })
+                self.admit(link, lane, &dialled.reply)
                     .map_err(|(refusal, reason)| DialError::WrongPeer { refusal, reason })?;
                 Ok(dialled)
             });
@@ -528,6 +602,7 @@ impl Peers {
         };
         let expelled = match (refusal, replacement) {
             (HelloRefusal::Removed, _) => Expelled::Removed,
+            (HelloRefusal::Copy, _) => Expelled::Copy,
             (HelloRefusal::ReusedId, _) if self.is_rejected_by_quorum(by) => Expelled::ReusedId,
             (HelloRefusal::WrongCluster, Some(replacement))
                 if self.roster.is_replaced_by(*cluster, replacement) =>
@@ -558,7 +633,7 @@ impl Peers {
 
     /// Logs why a member cannot be reached.
     fn report(&self, member: u64, error: &DialError) {
-        let member = format_args!("{member:x}");
+        let member = self.roster.name_of(member);
         let (DialError::Refused { refusal, .. } | DialError::WrongPeer { refusal, .. }) = error
         else {
             tracing::warn!(member, %error, "cannot reach a member");
@@ -578,6 +653,8 @@ impl Peers {
                 "a member runs in another place than it was added for, and gets no data. Start it with the right --region \
                  and --zone, or remove it and add it again"
             );
+        } else if *refusal == HelloRefusal::Residency {
+            tracing::error!(member, %error, "data residency does not allow a member");
         } else if matches!(error, DialError::WrongPeer { .. }) {
             tracing::error!(member, %error, "another member answers at this peer URL");
         } else if self.expelled.borrow().is_some() {
@@ -597,11 +674,12 @@ impl Link {
             round_trip_us: AtomicU64::new(0),
             calls: AtomicU64::new(0),
             called: Notify::new(),
+            process: AtomicU64::new(0),
             logged: Mutex::default(),
         }
     }
 
-    /// Whether to log a rejection now: it is a new one, or the last line is [`REJECTION_LOG_INTERVAL`] old.
+    /// Whether to log a failure now: it is a new one, or the last line is [`REJECTION_LOG_INTERVAL`] old.
     fn is_log_due(&self, rejection: String) -> bool {
         let mut logged = self.logged.lock();
         let is_known = logged

@@ -36,8 +36,8 @@ const DIRECT_TIME: Duration = Duration::from_secs(10);
 const FETCH_TIMEOUT: Duration = Duration::from_millis(500);
 /// The interval for checking whether the source has the entries itself.
 const CHECK_INTERVAL: Duration = Duration::from_millis(1);
-/// Requests with less content are sent as they are.
-const CONTENT_BYTES_MIN: usize = if cfg!(feature = "simulation") { 64 } else { 1024 };
+/// Requests with less content are sent as they are: their positions need almost as much.
+const CONTENT_BYTES_MIN: usize = 64;
 
 /// The sources of the learners, on the leader, and the order of the requests, on a learner.
 #[derive(Default)]

@@ -269,13 +269,14 @@ impl RaftNetworkV2<TypeConfig> for Sender {
 }
 
 impl Sender {
-    async fn append(
-        &self,
-        request: AppendEntriesRequest<TypeConfig>,
-        option: &RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        let heartbeat = self.lane == Lane::Heartbeat;
-        let time = if heartbeat { option.hard_ttl() } else { self.shared.append_time };
+    /// Rejects requests of openraft that would damage the log or the state of the other member.
+    fn check(&self, request: &AppendEntriesRequest<TypeConfig>) -> Result<(), RpcError> {
+        // openraft checks its leadership before it reads the commit position, not after (openraft #2245). If this member has led again
+        // in between, a follower with the old vote would apply an entry that was overwritten.
+        if self.shared.log.term() > request.vote.leader_id().term {
+            let reason = "the request is of an earlier term";
+            return Err(RPCError::Unreachable(Unreachable::from_string(reason)));
+        }
         let prev_fits = match (&request.prev_log_id, request.entries.first()) {
             (_, None) => true,
             (None, Some(first)) => first.log_id.index() == 0,
@@ -286,6 +287,17 @@ impl Sender {
             tracing::error!("the log returned entries that are not consecutive; they are not sent");
             return Err(malformed(&Malformed("order of entries")));
         }
+        Ok(())
+    }
+
+    async fn append(
+        &self,
+        request: AppendEntriesRequest<TypeConfig>,
+        option: &RPCOption,
+    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+        let heartbeat = self.lane == Lane::Heartbeat;
+        let time = if heartbeat { option.hard_ttl() } else { self.shared.append_time };
+        self.check(&request)?;
         let last = type_config::to_domain_or_zero(request.prev_log_id.as_ref());
         let has_entries = !heartbeat && !request.entries.is_empty();
         if has_entries && !self.shared.retention.serves(last.index) {
@@ -303,6 +315,7 @@ impl Sender {
         let mut message = encoding::append(request, pressure.accepts_urgent_only());
         if heartbeat {
             message.full_members = pressure.full_members().into_iter().collect();
+            message.durable_logs = self.shared.peers.recency().of_voters();
         }
         message.without_quorum = self.shared.quorum_loss.is_known();
         let (peers, relays) = (&self.shared.peers, &self.shared.relays);
@@ -322,6 +335,7 @@ impl Sender {
         };
         if heartbeat {
             traffic::round_trip(self.link.id, started.elapsed().as_secs_f64());
+            peers.recency().record(self.link.id, response.durable_index);
         }
         self.shared.pressure.record(self.link.id, response.full);
         Ok(match response.outcome {

@@ -39,7 +39,7 @@ use crate::staleness::Staleness;
 use crate::state_machine::Raft;
 use crate::status::{MemberState, Status};
 use crate::unavailable::{Delay, Unavailable};
-use crate::{cut_off, type_config};
+use crate::{cut_off, lost_writes, type_config};
 
 /// The interval for checking whether entries are on disk.
 const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(5);
@@ -71,7 +71,12 @@ pub struct Core {
     pub(super) proposer: Proposer,
     pub(super) member_state: watch::Receiver<MemberState>,
     pub(super) fenced: Arc<AtomicBool>,
+    /// Whether it is fenced because of [`crate::lost_writes`].
+    pub(super) has_lost_writes: AtomicBool,
+    /// Whether its log was set aside, and it has not finished its recovery.
     pub(super) recovering: AtomicBool,
+    /// While it abstains: the longest log of all voters, if they have no leader.
+    pub(super) longest_log: Mutex<Option<LogId>>,
     pub(crate) log: LogStore,
     pub(crate) relays: Arc<Relays>,
     pub(super) delegate: ArcSwapOption<Box<dyn Delegate>>,
@@ -96,19 +101,53 @@ impl Core {
 
     /// Whether this member may become a candidate.
     pub(crate) fn may_campaign(&self) -> bool {
-        !self.is_fenced() && !self.is_recovering()
+        !self.is_fenced() && self.may_vote_for(self.last_log_id())
     }
 
-    /// Whether this member does not vote because it may have lost entries it acknowledged.
+    /// Whether this member may vote for a candidate with this last entry, as far as its own disk is concerned.
+    pub(super) fn may_vote_for(&self, last: LogId) -> bool {
+        let is_longest = || self.longest_log.lock().is_some_and(|longest| last >= longest);
+        !self.pressure.is_displaced() && (!self.is_recovering() || is_longest())
+    }
+
+    /// Whether this member abstains because it may have lost entries it acknowledged.
     pub(crate) fn is_recovering(&self) -> bool {
-        self.recovering.load(Ordering::Acquire)
+        self.recovering.load(Ordering::Acquire) || self.peers.recency().is_rolled_back()
     }
 
     /// Ends the recovery: this member votes and campaigns from now on.
     pub(super) fn finish_recovery(&self) {
         self.recovering.store(false, Ordering::Release);
-        crate::metrics::RECOVERING.set(0);
+        self.peers.recency().set_complete();
+        self.update_abstention();
+    }
+
+    /// Tells openraft and the metric whether this member abstains.
+    pub(super) fn update_abstention(&self) {
+        crate::metrics::RECOVERING.set(self.is_recovering().into());
         self.raft.runtime_config().elect(self.may_campaign());
+    }
+
+    /// Checks entries of a leader of this term against those that this member has applied. Fences it for good if the leader lacks some.
+    pub(super) fn check_leader(
+        &self,
+        term: u64,
+        mut entries: impl Iterator<Item = LogId>,
+    ) -> Result<(), Unavailable> {
+        // In this order: the term is on disk before an entry of its leader is applied. A former leader may have any entries.
+        let applied = self.store.applied();
+        if term >= self.log.term().max(applied.term)
+            && let Some(other) = entries.find(|other| lost_writes::contradicts(applied, *other))
+            && !self.has_lost_writes.swap(true, Ordering::AcqRel)
+        {
+            self.set_fenced();
+            tracing::error!(%applied, of_leader = %other, "{}", Unavailable::LostWrites.hint());
+        }
+        if self.has_lost_writes.load(Ordering::Acquire) {
+            Err(Unavailable::LostWrites)
+        } else {
+            Ok(())
+        }
     }
 
     /// Waits until all entries up to the current applied position are on this member's disk.
@@ -125,6 +164,9 @@ impl Core {
     }
 
     pub(super) fn check_serving(&self) -> Result<(), Unavailable> {
+        if self.has_lost_writes.load(Ordering::Acquire) {
+            return Err(Unavailable::LostWrites);
+        }
         if self.is_fenced() {
             return Err(Unavailable::Fenced);
         }
@@ -167,11 +209,15 @@ impl Core {
         type_config::to_domain_or_zero(metrics.last_log.as_ref())
     }
 
-    /// Fences this member: it serves no requests and gives up leadership.
-    pub(crate) async fn fence(&self) {
+    fn set_fenced(&self) {
         self.fenced.store(true, Ordering::Release);
         crate::metrics::FENCED.set(1);
         self.raft.runtime_config().elect(false);
+    }
+
+    /// Fences this member: it serves no requests and gives up leadership.
+    pub(crate) async fn fence(&self) {
+        self.set_fenced();
         let deadline = Instant::now() + Duration::from_secs(5);
         if let Err(error) = self.step_down(deadline).await {
             tracing::warn!(%error, "a fenced leader could not transfer leadership");
@@ -180,7 +226,7 @@ impl Core {
     }
 
     pub(super) async fn step_down(&self, deadline: Instant) -> Result<(), MembershipError> {
-        if !self.raft.is_leader() {
+        if !self.raft.is_leader() || self.member_state.borrow().expelled.is_some() {
             return Ok(());
         }
         match self.changes.successor() {
@@ -210,6 +256,7 @@ impl Core {
             is_leader: member_state.is_leader,
             is_learner: members.iter().any(|peer| peer.id == id && peer.learner),
             fenced: self.is_fenced(),
+            has_lost_writes: self.has_lost_writes.load(Ordering::Acquire),
             recovering: self.is_recovering(),
             expelled: member_state.expelled,
             members,

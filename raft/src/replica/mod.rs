@@ -15,6 +15,7 @@
 //!
 //! The futures of the public functions are boxed. Otherwise every crate that awaits them would compile Raft again.
 
+mod abstention;
 mod core;
 mod forwarded;
 mod member_hosts;
@@ -32,6 +33,7 @@ use meridian_domain::command::Receipt;
 use meridian_domain::name::TenantId;
 use meridian_domain::revision::LogId;
 use meridian_domain::stamp::RequestId;
+use meridian_storage::disk::paced::Pace;
 use meridian_storage::fault::Fault;
 use meridian_storage::wal::Entry;
 use tokio::time::Instant;
@@ -331,6 +333,11 @@ impl Replica {
         Box::pin(async move { Ok(self.backup_snapshot().await?.file.applied) })
     }
 
+    /// Verifies the newest snapshot. A damaged one is moved aside, and replaced in the background. Blocks.
+    pub fn verify_snapshot(&self, pace: &Pace) -> Result<(), Fault> {
+        self.core.snapshots.verify_newest(pace)
+    }
+
     /// Removes entries up to this index from the log of this member, as far as a snapshot covers them. This happens in the
     /// background, and not while another member receives these entries.
     pub fn purge_log(&self, index: u64) -> BoxFuture<'_, ()> {
@@ -393,7 +400,9 @@ impl Replica {
         let at = self.core.change(change, deadline).await?;
         // The caller can then see the new member list on this member.
         let mut member_state = self.watch_state();
-        let seen = member_state.wait_for(|member_state| member_state.membership_index >= at.index);
+        // A member that was removed may never get that entry.
+        let seen = member_state
+            .wait_for(|state| state.membership_index >= at.index || state.expelled.is_some());
         match tokio::time::timeout_at(deadline, seen).await {
             Ok(_) => Ok(()),
             Err(_) => Err(Unavailable::TimedOut(Delay::Apply).into()),

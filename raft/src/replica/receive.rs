@@ -225,6 +225,21 @@ async fn handshake(
     };
     // This comes last, because a member that was removed or replaced must learn that.
     let rejection = rejection.or_else(|| check_certificate(core, &hello, certificate.as_ref()));
+    let is_member = hello.lane() != Lane::Join;
+    let rejection = match rejection {
+        None if is_member && core.peers.is_copy(&hello).await => {
+            let name = roster.name_of(hello.member_id);
+            let text = format!(
+                "member {name} is running at its peer URL, and this process has a copy of its data directory"
+            );
+            Some((HelloRefusal::Copy, text))
+        }
+        rejection => rejection,
+    };
+    let recency = core.peers.recency();
+    if is_member && rejection.is_none() {
+        recency.check_own(hello.known_index, hello.member_id);
+    }
     let (refusal, reason) = rejection.clone().unwrap_or((HelloRefusal::Unspecified, String::new()));
     let reply = peer::HelloReply {
         ok: rejection.is_none(),
@@ -241,13 +256,18 @@ async fn handshake(
             HelloRefusal::WrongCluster => roster.replacement_of(hello.cluster_id),
             _ => None,
         },
+        process: core.peers.process(),
+        known_index: recency.index_of(hello.member_id),
+        is_rolled_back: recency.is_rolled_back(),
     };
     writer.write_all(&frame::encode(&reply)?).await?;
     writer.flush().await?;
     if let Some((refusal, reason)) = rejection {
-        if core.rejections.is_due(hello.member_id, refusal) {
+        // A member that starts for the first time is often a moment ahead of this one. If that lasts, it logs it itself.
+        let is_starting = refusal == HelloRefusal::UnknownMember && roster.admits(&hello).is_err();
+        if !is_starting && core.rejections.is_due(hello.member_id, refusal) {
             tracing::warn!(
-                member = format_args!("{:x}", hello.member_id),
+                member = roster.name_of(hello.member_id),
                 cluster = format_args!("{:x}", hello.cluster_id),
                 %from,
                 reason,

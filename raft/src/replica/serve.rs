@@ -111,9 +111,17 @@ async fn append(core: &Core, lane: Lane, mut request: peer::AppendEntries) -> An
     }
     let (reserve, has_quorum) = (request.reserve, !request.without_quorum);
     let full_members = (lane == Lane::Heartbeat).then(|| std::mem::take(&mut request.full_members));
+    let durable_logs = std::mem::take(&mut request.durable_logs);
     let mut request = encoding::parse_append(request)?;
     let leader = *request.vote.leader_id();
-    let no_space = !request.entries.is_empty() && !reserve && core.pressure.rejects_entries();
+    let entries = request.entries.iter().map(|entry| &entry.log_id);
+    let entries = entries.chain(&request.prev_log_id).chain(&request.leader_commit);
+    core.check_leader(leader.term, entries.map(type_config::to_domain))?;
+    let has_entries = !request.entries.is_empty();
+    if has_entries && core.pressure.is_displaced() {
+        return Err(Unavailable::DirectoryLost.into());
+    }
+    let no_space = has_entries && !reserve && core.pressure.rejects_entries();
     if no_space {
         // Without its entries, the request is a heartbeat: openraft still checks the vote, so that a former leader
         // learns that it has been replaced.
@@ -135,15 +143,20 @@ async fn append(core: &Core, lane: Lane, mut request: peer::AppendEntries) -> An
         AppendEntriesResponse::Conflict => Outcome::Conflict(peer::Empty {}),
         AppendEntriesResponse::HigherVote(vote) => Outcome::HigherVote(encoding::vote(&vote)),
     };
+    let recency = core.peers.recency();
     if !matches!(outcome, Outcome::HigherVote(_)) {
         core.contact.record(leader.term, has_quorum);
         if let Some(full_members) = full_members {
             core.pressure.follow_leader(&full_members, reserve);
         }
+        for log in durable_logs {
+            recency.record(log.member, log.index);
+        }
     }
     Ok(Body::AppendResponse(peer::AppendResponse {
         outcome: Some(outcome),
         full: no_space || core.pressure.is_full_here(),
+        durable_index: if lane == Lane::Heartbeat { recency.own_index() } else { 0 },
     }))
 }
 
@@ -190,11 +203,12 @@ async fn heartbeat(
 
 async fn vote(core: &Core, request: &peer::VoteRequest, pre: bool) -> Answer {
     let request = encoding::parse_vote_request(request)?;
-    if pre || core.is_recovering() {
-        // A pre-vote does not change the state of this member. A recovering member handles every vote request as a
+    let may_vote = core.may_vote_for(type_config::to_domain_or_zero(request.last_log_id.as_ref()));
+    if pre || !may_vote {
+        // A pre-vote does not change the state of this member. A member that abstains handles every vote request as a
         // pre-vote and never grants it.
         let mut response = core.raft.pre_vote(request).await?;
-        response.vote_granted &= !core.is_recovering();
+        response.vote_granted &= may_vote;
         let response = encoding::vote_response(&response);
         return Ok(if pre {
             Body::PreVoteResponse(response)
@@ -465,6 +479,9 @@ async fn install(core: &Core, transfer: Transfer) -> Result<peer::Vote, String> 
         last_log_id: encoding::parse_raft_log_id(transfer.header.last_log_id.as_ref()),
         last_membership: StoredMembership::new(at, membership),
     };
+    // A snapshot with a name would be loaded at the next start.
+    let last = meta.last_log_id.iter().map(type_config::to_domain);
+    core.check_leader(vote.leader_id().term, last).map_err(Unavailable::hint)?;
     let data = transfer.incoming.finish().await.map_err(|fault| fault.to_string())?;
     if type_config::to_raft(data.applied()) != meta.last_log_id {
         return Err("the snapshot does not match its header".into());

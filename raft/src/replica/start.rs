@@ -41,6 +41,7 @@ use crate::pending::PendingWrites;
 use crate::pressure::DiskPressure;
 use crate::propose::{self, Proposer};
 use crate::read_index::ReadIndex;
+use crate::recency::Recency;
 use crate::replica::member_hosts::MemberHosts;
 use crate::replica::receive::{AcceptedConnections, Rejections};
 use crate::replica::tasks::StatusSenders;
@@ -134,6 +135,7 @@ impl Replica {
         let published = Published { leadership, member_state, cut_off };
         let core = parts.into_core(raft, &settings, sockets.tls, published);
         let core = Arc::new(core);
+        core.update_abstention();
         let status = StatusSenders {
             leadership: leadership_sender,
             member_state: member_state_sender,
@@ -193,13 +195,14 @@ impl Parts {
         })
         .await?;
         let is_new = check_log(settings, &recovered, machine.applied())?;
-        metrics::RECOVERING.set(i64::from(settings.recovering));
         let log = LogStore::new(wal.clone(), &recovered, snapshots.clone())?;
         let roster = create_roster(settings, store.clone(), &machine)?;
         let election_timeout = settings.election_timeout();
         let history = store.history().clone();
         let pressure = DiskPressure::new(wal.clone(), history, roster.clone(), election_timeout);
         let clocks = Clocks::new(settings.wall_clock.clone(), roster.clone());
+        let recency = Arc::new(Recency::open(roster.clone(), wal.clone(), log.flushes()).await?);
+        metrics::RECOVERING.set(i64::from(settings.recovering || recency.is_rolled_back()));
         let retention = Arc::new(LogRetention::new(wal, settings));
         let waiters = Arc::new(PendingWrites::new(settings.member_id));
         let wake = Arc::new(Notify::new());
@@ -209,7 +212,7 @@ impl Parts {
                 propose::handle_rejection(&pending, &resend, &refusal);
             }
         });
-        let peers = Peers::new(roster, tls, pushed, settings.known_urls.clone());
+        let peers = Peers::new(roster, recency, tls, pushed, settings.known_urls.clone());
         peers.follow_membership();
         let (applied_sender, applied) = watch::channel(machine.applied());
         let machine: SharedMachine = Arc::new(Mutex::new(machine));
@@ -308,7 +311,9 @@ impl Parts {
             proposer,
             member_state,
             fenced: Arc::default(),
+            has_lost_writes: AtomicBool::new(false),
             recovering: AtomicBool::new(settings.recovering),
+            longest_log: Mutex::default(),
             log: self.log,
             relays: self.relays,
             delegate: ArcSwapOption::empty(),

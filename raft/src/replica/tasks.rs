@@ -8,9 +8,10 @@ use crate::leadership::{Leadership, QuorumLoss, StatusPublisher};
 use crate::network::{renewal, round_trip, standby};
 use crate::propose::ProposalSender;
 use crate::read_index::LeaderReadIndex;
-use crate::replica::{Core, receive};
+use crate::replica::{Core, abstention, receive};
 use crate::runtime::{TcpListener, watch};
 use crate::settings::Settings;
+use crate::snapshot::Due;
 use crate::status::MemberState;
 use crate::suitability::Suitability;
 use crate::unavailable::Unavailable;
@@ -54,7 +55,7 @@ impl Core {
         let peers = self.peers.clone();
         self.spawn(publisher.run(move || peers.follow_membership()));
         let cut_off = CutOffWatch {
-            expelled: self.peers.expelled(),
+            member_state: self.member_state.clone(),
             leadership: self.leadership.clone(),
             pressure: self.pressure.clone(),
             waiters: self.proposer.waiters.clone(),
@@ -128,6 +129,8 @@ impl Core {
             settings.digest_interval,
             async move { core.fence().await },
         ));
+        self.spawn(Arc::clone(self.peers.recency()).save_regularly());
+        self.spawn(abstention::watch(Arc::clone(self)));
         let member_state = self.member_state.clone();
         self.spawn(removal::watch(self.peers.clone(), member_state, election_timeout));
         let changes = self.changes.clone();
@@ -164,6 +167,9 @@ impl Core {
             async move { core.fence().await }
         };
         let (snapshots, machine) = (self.snapshots.clone(), self.machine.clone());
-        self.spawn(snapshots.create_when_due(machine, log_bytes, on_created, on_inconsistent));
+        let (pressure, retention) = (self.pressure.clone(), self.retention.clone());
+        let free_bytes_if_full = move || pressure.is_full_here().then(|| retention.free_bytes());
+        let due = Due { log_bytes, free_bytes_if_full: Box::new(free_bytes_if_full) };
+        self.spawn(snapshots.create_when_due(machine, due, on_created, on_inconsistent));
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use meridian_raft::Unavailable;
 use meridian_raft::{Expelled, MembershipError, join};
 use tokio::time::Instant;
 
@@ -256,5 +257,25 @@ async fn eventually_promoted(cluster: &Cluster, leader: usize, id: u64) {
     while let Err(error) = cluster.replica(leader).promote(id, soon()).await {
         assert!(Instant::now() < deadline, "{error}");
         tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_request_waits_for_its_deadline_on_a_member_that_removes_itself() {
+    for is_leader in [true, false] {
+        let cluster = Cluster::start(3).await;
+        let at = if is_leader { cluster.leader().await } else { cluster.follower().await };
+        let writes = async {
+            loop {
+                if let Err(error) = cluster.member(at).put("a", "1").await {
+                    return error;
+                }
+            }
+        };
+        let (removed, error) =
+            tokio::join!(cluster.replica(at).remove(cluster.homes[at].id, soon()), writes);
+        removed.unwrap();
+        assert!(matches!(error, Unavailable::Removed | Unavailable::OutcomeUnknown), "{error:?}");
+        cluster.stop().await;
     }
 }

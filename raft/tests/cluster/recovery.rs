@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meridian_domain::revision::LogId;
+use meridian_raft::Location;
 use meridian_raft::roster::Identity;
 use meridian_raft::{Expelled, identity, recovery};
 use meridian_storage::disk::{Disk, OsDisk};
 use meridian_storage::seal::Plain;
 use meridian_storage::snapshot;
+use meridian_storage::wal::quarantine::Quarantine;
 use meridian_storage::wal::repair;
 
 use crate::harness::{Cluster, eventually, soon, url};
@@ -220,7 +222,9 @@ fn move_log_aside(cluster: &Cluster, at: usize) {
     let (wal, aside) = (dir.join("wal"), dir.join("aside"));
     let report = repair::inspect(&*disk, &Plain, &wal).unwrap();
     assert!(report.vote_certain);
-    repair::quarantine(&disk, &Plain, (&wal, &report), &aside, 1024 * 1024).unwrap();
+    let (dir, damaged_dir) = (&wal, &aside);
+    let log = Quarantine { disk: &*disk, seal: &Plain, dir, damaged_dir, segment_bytes: 1 << 20 };
+    log.keep_vote(&report).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -278,11 +282,11 @@ async fn every_other_voter_is_asked_for_its_term_and_unreachable_ones_are_return
     let home = &cluster.homes[lossy];
     let identity = Identity { cluster_id: cluster.id, member_id: home.id, instance: home.instance };
     let urls: Vec<String> = cluster.homes.iter().map(|home| url(home.addr)).collect();
-    let survey = recovery::survey(identity, &urls, None).await.unwrap();
+    let survey = recovery::survey((identity, &Location::default()), &urls, None).await.unwrap();
     assert_eq!((survey.term, survey.unreachable), (term, vec![]));
     let other = (0..3).find(|at| ![lossy, leader].contains(at)).unwrap();
     cluster.kill(other).await;
-    let survey = recovery::survey(identity, &urls, None).await.unwrap();
+    let survey = recovery::survey((identity, &Location::default()), &urls, None).await.unwrap();
     let silent: Vec<u64> = survey.unreachable.iter().map(|(member, _)| member.id).collect();
     assert_eq!(silent, [cluster.homes[other].id]);
     cluster.stop().await;
@@ -333,4 +337,24 @@ fn flip_in_log(wal: &std::path::Path, value: &str) {
         }
     }
     assert!(found, "the value is not in the log");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_restarts_often_creates_snapshots() {
+    let mut cluster = Cluster::unstarted(1).await;
+    cluster.tune = Box::new(|settings| settings.snapshot_log_bytes = 3 << 20);
+    let value = "x".repeat(500_000);
+    for round in 0..5 {
+        if round > 0 {
+            cluster.kill(0).await;
+        }
+        cluster.start_member(0).await;
+        cluster.leader().await;
+        for _ in 0..3 {
+            cluster.member(0).put("k", &value).await.unwrap();
+        }
+    }
+    eventually("a snapshot", || (cluster.replica(0).status().snapshot.index > 0).then_some(()))
+        .await;
+    cluster.stop().await;
 }

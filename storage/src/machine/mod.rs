@@ -72,7 +72,9 @@ pub use crate::store::Digest;
 use crate::store::{self, ClusterFacts, Store, Tenants};
 use crate::watch;
 pub use frozen::{Facts, Frozen};
-pub use restore::{Raise, epoch_of, for_new_cluster, with_epoch, with_raised_revisions};
+pub use restore::{
+    Raise, epoch_of, for_new_cluster, membership_of, with_epoch, with_raised_revisions,
+};
 
 use cluster::Cluster;
 use key_writer::KeyWriter;

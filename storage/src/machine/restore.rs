@@ -50,6 +50,15 @@ pub fn epoch_of(facts: &[(Bytes, Bytes)]) -> Result<Epoch, Fault> {
     }
 }
 
+/// The membership in the facts of a state, as Raft encodes it.
+pub fn membership_of(facts: &[(Bytes, Bytes)]) -> Result<Option<Bytes>, Fault> {
+    let found = facts.iter().find(|(key, _)| *key == facts::membership_key());
+    Ok(match found.map(|(key, value)| facts::decode(key, value)).transpose()? {
+        Some(Fact::Membership(membership)) => Some(membership),
+        _ => None,
+    })
+}
+
 /// Replaces the epoch in the facts of a state.
 pub fn with_epoch(mut facts: Vec<(Bytes, Bytes)>, epoch: Epoch) -> Vec<(Bytes, Bytes)> {
     facts.retain(|(key, _)| *key != facts::epoch_key());

@@ -59,12 +59,11 @@ use meridian_domain::revision::LogId;
 use crate::disk::encrypted::is_encrypted;
 use crate::disk::{Disk, if_present};
 use crate::fault::Fault;
-use crate::history;
 use crate::seal::Progress;
 
 pub use read::{SnapshotRows, open};
 pub use stream::{Incoming, Outgoing};
-pub use verify::{Inspection, inspect, verify};
+pub use verify::{Inspection, inspect, verify, verify_file};
 pub use write::{SnapshotState, write};
 
 /// The number of snapshots to keep.
@@ -118,8 +117,7 @@ pub fn list(disk: &dyn Disk, dir: &Path) -> Result<Vec<SnapshotFile>, Fault> {
 
 /// Returns [`Fault::DiskFull`] if the disk of `dir` has no space for a snapshot file of this size and for a history with its rows.
 /// Without this check, the history would fail when the snapshot is complete.
-pub fn check_space(disk: &dyn Disk, dir: &Path, bytes: u64) -> Result<(), Fault> {
-    let reserve = history::Settings::default().reserve_bytes;
+pub fn check_space(disk: &dyn Disk, dir: &Path, bytes: u64, reserve: u64) -> Result<(), Fault> {
     let needed = bytes.saturating_mul(2).saturating_add(reserve);
     let available = disk.available_space(dir)?;
     if available >= needed {

@@ -52,8 +52,12 @@ pub struct TenantInspection {
 
 /// Verifies a snapshot: all checksums, the hash of the complete content, and the encoding. Returns the hash.
 pub fn verify(disk: &dyn Disk, path: &Path) -> Result<[u8; 32], Fault> {
-    let file = disk.open(path)?;
-    let (_, trailer) = check(file.as_ref(), &mut |_| Ok(()))?;
+    verify_file(disk.open(path)?.as_ref())
+}
+
+/// As [`verify`], for an open file.
+pub fn verify_file(file: &dyn File) -> Result<[u8; 32], Fault> {
+    let (_, trailer) = check(file, &mut |_| Ok(()))?;
     Ok(trailer.hash)
 }
 

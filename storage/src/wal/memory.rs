@@ -276,6 +276,18 @@ impl Memory {
         sizes.map(|(_, segment)| u64::from(segment.header.capacity)).sum()
     }
 
+    /// The segments with entries, each with the end of its last one and with the index of that.
+    pub fn written_segments(&self) -> Vec<(Segment, u64, u64)> {
+        let written = |(number, segment): (&u64, &Segment)| {
+            let count = self.locations.partition_point(|at| (1..=*number).contains(&at.segment));
+            let last =
+                self.locations.get(count.checked_sub(1)?).filter(|at| at.segment == *number)?;
+            let end = u64::from(last.offset) + u64::from(last.len);
+            Some((segment.clone(), end, self.first + count as u64 - 1))
+        };
+        self.segments.iter().filter_map(written).collect()
+    }
+
     /// The last entry before the newest `bytes` of the log, or a few more, because it counts whole segments. `None` if the log
     /// is not larger.
     pub fn last_before_newest(&self, bytes: u64) -> Option<u64> {

@@ -22,6 +22,7 @@
 //! ```text
 //!   0000000000000001.wal          segments, numbered without gaps; the oldest are removed when they are purged
 //!   manifest                      the number of the newest segment (see `manifest`)
+//!   note                          what this member knows about the logs of the others (see `note`)
 //!   spare-0000000000000003.spare  zeros, flushed: the next segment
 //!   spare-*.zeroing               an unfinished spare; removed at the next start
 //!   lock                          held by the process that uses the log
@@ -75,10 +76,13 @@
 //! no body.
 
 mod log_state;
+mod lost_header;
 mod manifest;
 mod memory;
 mod metrics;
+pub mod note;
 pub mod offline;
+pub mod quarantine;
 mod queue;
 mod read;
 pub(crate) mod record;
@@ -87,11 +91,13 @@ pub mod repair;
 pub(crate) mod segment;
 mod settings;
 mod spares;
+pub mod verify;
 mod writer;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use meridian_domain::revision::LogId;
@@ -99,6 +105,7 @@ use parking_lot::Mutex;
 
 use self::log_state::StateChange;
 use self::memory::Source;
+use self::note::Note;
 use self::queue::{Job, Shared, State};
 use self::spares::Spares;
 use self::writer::{Batch, Writer};
@@ -179,8 +186,12 @@ pub struct Wal {
 struct Owner {
     shared: Arc<Shared>,
     spares: Arc<Spares>,
+    disk: Arc<dyn Disk>,
     seal: Arc<dyn Seal>,
     dir: PathBuf,
+    /// `None` until it is used.
+    note: Mutex<Option<Note>>,
+    is_displaced: AtomicBool,
     running: Mutex<Option<Running>>,
 }
 
@@ -239,7 +250,7 @@ impl Wal {
         let writer = Writer {
             shared: Arc::clone(&shared),
             spares: Arc::clone(&spares),
-            disk,
+            disk: Arc::clone(&disk),
             seal: Arc::clone(&seal),
             dir: dir.to_path_buf(),
             segment_bytes,
@@ -252,7 +263,9 @@ impl Wal {
         };
         let writer = start("wal-writer", dir, move || writer.run())?;
         let running = Mutex::new(Some(Running { writer, zeroer, _lock: lock }));
-        let owner = Owner { shared, spares, seal, dir: dir.to_path_buf(), running };
+        let (dir, note, is_displaced) =
+            (dir.to_path_buf(), Mutex::default(), AtomicBool::new(false));
+        let owner = Owner { shared, spares, disk, seal, dir, note, is_displaced, running };
         let log_state::LogState { vote, committed, purged, last } = log_state;
         Ok((Self { owner: Arc::new(owner) }, Recovered { vote, committed, purged, last }))
     }
@@ -382,6 +395,30 @@ impl Wal {
     /// The free space on the disk of the log, in bytes. At most about 250 ms old.
     pub fn free_bytes(&self) -> u64 {
         self.owner.spares.free_bytes()
+    }
+
+    /// The content of the note beside the log; empty if there is none. Blocks.
+    pub fn read_note(&self) -> Result<Bytes, Fault> {
+        self.with_note(|note| Ok(note.content()))
+    }
+
+    /// Replaces the content of the note durably. Blocks. A failure stops the log, unless the disk has no space for a first note.
+    pub fn write_note(&self, content: Bytes) -> Result<(), Fault> {
+        self.with_note(|note| note.write(content).inspect_err(|fault| self.fail(fault.clone())))
+    }
+
+    fn with_note<T>(&self, access: impl FnOnce(&mut Note) -> Result<T, Fault>) -> Result<T, Fault> {
+        // No lock is held while the disk works. One task uses the note.
+        let taken = self.owner.note.lock().take();
+        let mut note = taken.map_or_else(|| Note::open(&*self.owner.disk, &self.owner.dir), Ok)?;
+        let result = access(&mut note);
+        *self.owner.note.lock() = Some(note);
+        result
+    }
+
+    /// Stops the log, and with it the member, because of a fault that a caller has met.
+    pub fn fail(&self, fault: Fault) {
+        self.owner.shared.poison(fault);
     }
 
     /// The fault that stopped the log, as [`Fault::Poisoned`].

@@ -12,8 +12,8 @@
 //!
 //! - P < S: the invalid record was flushed, so it is damaged. Nothing is changed; [`Fault::Damaged`].
 //! - P >= S: the last write was not completed. The valid records before P are kept, the rest is zeroed.
-//! - Invalid data in an older segment, a segment header or a checkpoint is always damage, because those were flushed
-//!   before the file was renamed or the next segment was created.
+//! - Invalid data in an older segment or a checkpoint is always damage, because those were flushed before the file was renamed
+//!   or the next segment was created. The header of a segment is rebuilt if all records are valid: see [`super::lost_header`].
 //!
 //! The data between S and P may be in the kernel's cache but not on the device, or be marked clean there after a failed
 //! flush. It is written and flushed again before recovery returns.
@@ -27,13 +27,14 @@ use std::path::Path;
 use bytes::Bytes;
 
 use super::log_state::{LogState, StateChange};
+use super::lost_header::{self, OpenSegment};
 use super::manifest::{self, Manifest};
 use super::memory::{Location, Memory};
 use super::record::{Binding, Header, Kind};
 use super::segment::{self, Scanned, Scanner, Segment, SegmentHeader};
 use super::spares::Spares;
 use super::writer::{LogEnd, OlderSegment};
-use super::{metrics, read};
+use super::{Entry, metrics, read};
 use crate::disk::Disk;
 use crate::fault::Fault;
 use crate::seal::Seal;
@@ -50,7 +51,9 @@ pub struct RecoveredLog {
 }
 
 /// The files of a log that was read and verified.
-pub struct VerifiedLog {
+struct VerifiedLog {
+    /// The segments whose headers were rebuilt, with their damage.
+    rebuilt: Vec<(Segment, Fault)>,
     newest: Segment,
     end: SegmentEnd,
     older_segments: VecDeque<OlderSegment>,
@@ -71,7 +74,10 @@ pub fn open(
     let Some(log) = read_log(disk, seal, dir, &mut memory)? else {
         return create(disk, seal, dir, spares, segment_bytes, tail_bytes_max);
     };
-    let VerifiedLog { newest: segment, end, older_segments, manifest } = log;
+    let VerifiedLog { rebuilt, newest: segment, end, older_segments, manifest } = log;
+    for (segment, damage) in &rebuilt {
+        lost_header::write(segment, damage)?;
+    }
     let number = segment.header.binding.segment;
     let manifest = match manifest {
         Some((manifest, newest)) => {
@@ -98,8 +104,8 @@ pub fn open(
 }
 
 /// Reads and verifies every record of the log in `dir` into `memory`, without changing a file. Returns `None` if there
-/// is no log. If the log is damaged, `memory` contains the records before the first damage.
-pub fn read_log(
+/// is no log.
+fn read_log(
     disk: &dyn Disk,
     seal: &dyn Seal,
     dir: &Path,
@@ -111,20 +117,19 @@ pub fn read_log(
         return Ok(None);
     }
     check_numbers(dir, &numbers, manifest.as_ref().map(|(_, newest)| *newest))?;
-    let mut segments = Vec::with_capacity(numbers.len());
+    let mut segments: Vec<OpenSegment> = Vec::with_capacity(numbers.len());
     for number in &numbers {
         let file = disk.open(&segment::path(dir, *number))?;
-        let (head, chain) = SegmentHeader::read(&*file, *number)?;
-        let segment = Segment { header: head, file };
-        memory.segments.insert(*number, segment.clone());
-        segments.push((segment, chain));
+        let opened = lost_header::open(file, *number, segments.last(), seal)?;
+        memory.segments.insert(*number, opened.segment.clone());
+        segments.push(opened);
     }
     let mut replay = Replay { seal, memory };
     let mut older = VecDeque::new();
     let mut walked = None;
-    for (i, (segment, chain)) in segments.iter().enumerate() {
-        let next = segments.get(i + 1).map(|(next, _)| &next.header);
-        walked = Some((segment, replay.segment(segment, *chain, i == 0, next)?));
+    for (i, OpenSegment { segment, chain, .. }) in segments.iter().enumerate() {
+        let next = segments.get(i + 1).map(|next| &next.segment.header);
+        walked = Some((segment.clone(), replay.segment(segment, *chain, i == 0, next)?));
         if next.is_some() {
             let number = segment.header.binding.segment;
             older.push_back(OlderSegment { number, last: replay.memory.log_state().last });
@@ -139,7 +144,8 @@ pub fn read_log(
     if manifest.is_none() && end.position != end.begin {
         return Err(damaged(&dir.join(manifest::NAME), 0, "the manifest is missing"));
     }
-    Ok(Some(VerifiedLog { newest: segment.clone(), end, older_segments: older, manifest }))
+    let rebuilt = segments.into_iter().filter_map(|of| Some((of.segment, of.rebuilt?))).collect();
+    Ok(Some(VerifiedLog { rebuilt, newest: segment, end, older_segments: older, manifest }))
 }
 
 /// The numbers of the segments in a directory, ascending.
@@ -166,7 +172,7 @@ fn create(
     let head =
         SegmentHeader { binding, capacity: segment_bytes, previous_end: 0, previous_chain: 0 };
     let log_state = LogState::default();
-    let begun = segment::create(disk, dir, spare, head, &log_state, seal)?;
+    let begun = segment::create(disk, dir, &spare, head, &log_state, seal)?;
     let manifest = Manifest::create(disk, dir, 1)?;
     let mut memory = Memory::new(log_state, tail_bytes_max);
     memory.segments.insert(1, begun.segment.clone());
@@ -322,17 +328,22 @@ impl Replay<'_> {
             None if header.kind == Kind::Entry => {
                 let mut entry = read::open(header, body, segment, self.seal)?;
                 super::memory::copy_payloads(std::slice::from_mut(&mut entry));
-                let place = Location {
-                    term: entry.log_id.term,
-                    segment: segment.header.binding.segment,
-                    offset: header.offset,
-                    len: header.record_len() as u32,
-                };
+                let place = location(&entry, header, segment);
                 self.memory.append(entry, Some(place)).map(drop)
             }
             None => Err("the type of the record is not allowed here".into()),
         };
         applied.map_err(|what| damaged(path, at, &what))
+    }
+}
+
+/// Where the record of an entry is.
+pub fn location(entry: &Entry, header: &Header, segment: &Segment) -> Location {
+    Location {
+        term: entry.log_id.term,
+        segment: segment.header.binding.segment,
+        offset: header.offset,
+        len: header.record_len() as u32,
     }
 }
 

@@ -7,6 +7,8 @@
 //!      |
 //!      |-- all damaged entries are identified --> restore their payloads from a peer       the log is complete again
 //!      |
+//!      |-- the state of the member covers the damage --> quarantine, with the later entries     nothing is lost
+//!      |
 //!      '-- otherwise --> quarantine: move the segments away, create a new log              the log is empty,
 //!                        with the vote                                                     a snapshot is needed
 //! ```
@@ -14,13 +16,13 @@
 //! Restoring an entry is exact: the header of the damaged record contains the length and the checksum of the body, so
 //! only the bytes that were acknowledged are accepted. In encrypted segments only the length can be compared.
 //!
-//! After a [`quarantine`] the member has lost entries that it had acknowledged. It must neither vote nor lead until a
+//! After a [quarantine](super::quarantine) without entries, the member has lost entries that it had acknowledged. It must neither vote nor lead until a
 //! snapshot and entries from the leader have restored everything that it may have acknowledged; alternatively, the
 //! operator removes the member and adds it under a new id. [`Report::highest`] is only a lower bound for these entries,
 //! because damage may hide later ones. If [`Report::vote_certain`] is false, the member may also have lost a vote, and
 //! must not vote in any term in which it may have voted. The caller must enforce these rules; the log cannot.
 //!
-//! Both functions take the lock of the log, so they cannot run while another process uses it.
+//! A repair takes the lock of the log, so it cannot run while another process uses it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -30,11 +32,11 @@ use bytes::Bytes;
 use meridian_domain::revision::LogId;
 
 use super::log_state::LogState;
+use super::lost_header::{self, OpenSegment};
 use super::manifest::{self, Manifest};
-use super::record::{self, BODY_CHECKSUM_AT, Binding, HEADER_BYTES, Header, Kind, Parsed};
+use super::record::{self, BODY_CHECKSUM_AT, HEADER_BYTES, Header, Kind, Parsed};
 use super::recover;
 use super::segment::{self, Scanned, Scanner, Segment, SegmentHeader};
-use super::spares::Spares;
 use crate::disk::Disk;
 use crate::disk::readable::ReadableFile;
 use crate::fault::Fault;
@@ -87,26 +89,46 @@ impl Report {
     }
 }
 
-/// A segment that is inspected.
-struct OpenSegment {
-    segment: Segment,
-    /// The chain at its first record.
-    chain: u32,
-    /// The same file, with its unreadable blocks.
-    file: Arc<ReadableFile>,
+/// What an inspection finds, in the order of the log.
+#[derive(Clone, Copy)]
+pub(super) enum Found<'a> {
+    /// A valid record with its stored body.
+    Record(&'a Segment, &'a Header, &'a Bytes),
+    /// One entry whose body is damaged.
+    DamagedEntry(LogId),
+    /// Any number of records that cannot be read.
+    Gap,
 }
 
-impl OpenSegment {
-    fn open(disk: &dyn Disk, path: &Path, number: u64) -> Result<Self, Fault> {
-        let file = Arc::new(ReadableFile::new(disk.open(path)?));
-        let (header, chain) = SegmentHeader::read(&*file, number)?;
-        let segment = Segment { header, file: Arc::<ReadableFile>::clone(&file) };
-        Ok(Self { segment, chain, file })
-    }
+type Visitor<'a> = &'a mut dyn FnMut(Found<'_>) -> Result<(), Fault>;
+
+/// A segment that is inspected, and the same file with its unreadable blocks.
+type Inspected = (OpenSegment, Arc<ReadableFile>);
+
+fn open_segment(
+    disk: &dyn Disk,
+    seal: &dyn Seal,
+    (path, number): (&Path, u64),
+    previous: Option<&Inspected>,
+) -> Result<Inspected, Fault> {
+    let file = Arc::new(ReadableFile::new(disk.open(path)?));
+    let previous = previous.map(|(previous, _)| previous);
+    Ok((lost_header::open(Arc::<ReadableFile>::clone(&file), number, previous, seal)?, file))
 }
 
-/// Reads the whole log without changing it. Unreadable blocks count as damage. Fails only on other I/O errors or a newer format.
+/// Reads the whole log without changing it. Unreadable blocks count as damage, headers that can be rebuilt do not. Fails only on other
+/// I/O errors or a newer format.
 pub fn inspect(disk: &dyn Disk, seal: &dyn Seal, dir: &Path) -> Result<Report, Fault> {
+    inspect_with(disk, seal, dir, &mut |_| Ok(()))
+}
+
+/// As [`inspect`], and passes everything that it finds to `each`.
+pub(super) fn inspect_with(
+    disk: &dyn Disk,
+    seal: &dyn Seal,
+    dir: &Path,
+    each: Visitor<'_>,
+) -> Result<Report, Fault> {
     let mut inspector = Inspector {
         seal,
         report: Report { vote_certain: true, ..Report::default() },
@@ -115,26 +137,7 @@ pub fn inspect(disk: &dyn Disk, seal: &dyn Seal, dir: &Path) -> Result<Report, F
         needs_next_entry: false,
     };
     let numbers = recover::segment_numbers(disk, dir)?;
-    let newest = match Manifest::open(disk, dir) {
-        Ok(manifest) => manifest.map(|(_, newest)| newest),
-        Err(Fault::Damaged { path, offset, what }) => {
-            inspector.add_missing_file(path, 0, offset, what);
-            None
-        }
-        Err(fault) if fault.is_unreadable() => {
-            inspector.add_missing_file(dir.join(manifest::NAME), 0, 0, fault.to_string());
-            None
-        }
-        Err(fault) => return Err(fault),
-    };
-    if newest.is_none() && inspector.report.damage.is_empty() && numbers.iter().any(|n| *n != 1) {
-        inspector.add_missing_file(
-            dir.join(manifest::NAME),
-            0,
-            0,
-            "the manifest is missing".into(),
-        );
-    }
+    let newest = inspector.manifest(disk, dir, &numbers)?;
     // Without the manifest, a newer segment with a later vote may have existed.
     let newest_is_known = newest.is_some();
     let mut expected_numbers: BTreeSet<u64> = numbers.iter().copied().collect();
@@ -143,10 +146,11 @@ pub fn inspect(disk: &dyn Disk, seal: &dyn Seal, dir: &Path) -> Result<Report, F
         expected_numbers.extend((*first..=*last).take(DAMAGE_MAX));
     }
     expected_numbers.extend(newest);
-    let mut segments: Vec<Option<OpenSegment>> = Vec::with_capacity(expected_numbers.len());
+    let mut segments: Vec<Option<Inspected>> = Vec::with_capacity(expected_numbers.len());
     for number in expected_numbers {
         let path = segment::path(dir, number);
-        let opened = match OpenSegment::open(disk, &path, number) {
+        let previous = segments.last().and_then(Option::as_ref);
+        let opened = match open_segment(disk, seal, (&path, number), previous) {
             Ok(opened) => Some(opened),
             Err(Fault::Damaged { path, offset, what }) => {
                 inspector.add_missing_file(path, number, offset, what);
@@ -162,11 +166,14 @@ pub fn inspect(disk: &dyn Disk, seal: &dyn Seal, dir: &Path) -> Result<Report, F
     }
     for (i, opened) in segments.iter().enumerate() {
         let next = segments.get(i + 1);
-        let next_head = next.and_then(Option::as_ref).map(|next| next.segment.header);
+        let next_head = next.and_then(Option::as_ref).map(|(next, _)| next.segment.header);
         match opened {
-            Some(opened) => inspector.segment(opened, next.is_some(), next_head)?,
+            Some(opened) => inspector.segment(opened, next.is_some(), next_head, each)?,
             // The damage is already in the report. The segment may have contained a vote.
-            None => inspector.report.vote_certain = false,
+            None => {
+                inspector.report.vote_certain = false;
+                each(Found::Gap)?;
+            }
         }
     }
     let covered = inspector.report.purged.map_or(0, |purged| purged.index.saturating_add(1));
@@ -177,6 +184,9 @@ pub fn inspect(disk: &dyn Disk, seal: &dyn Seal, dir: &Path) -> Result<Report, F
         inspector.add_missing_file(segment::path(dir, oldest - 1), oldest - 1, 0, what);
     }
     inspector.report.vote_certain &= newest_is_known;
+    if !newest_is_known {
+        each(Found::Gap)?;
+    }
     Ok(inspector.report)
 }
 
@@ -191,11 +201,37 @@ struct Inspector<'a> {
 }
 
 impl Inspector<'_> {
+    /// The number of the newest segment according to the manifest.
+    fn manifest(
+        &mut self,
+        disk: &dyn Disk,
+        dir: &Path,
+        numbers: &[u64],
+    ) -> Result<Option<u64>, Fault> {
+        let newest = match Manifest::open(disk, dir) {
+            Ok(manifest) => manifest.map(|(_, newest)| newest),
+            Err(Fault::Damaged { path, offset, what }) => {
+                self.add_missing_file(path, 0, offset, what);
+                None
+            }
+            Err(fault) if fault.is_unreadable() => {
+                self.add_missing_file(dir.join(manifest::NAME), 0, 0, fault.to_string());
+                None
+            }
+            Err(fault) => return Err(fault),
+        };
+        if newest.is_none() && self.report.damage.is_empty() && numbers.iter().any(|n| *n != 1) {
+            self.add_missing_file(dir.join(manifest::NAME), 0, 0, "the manifest is missing".into());
+        }
+        Ok(newest)
+    }
+
     fn segment(
         &mut self,
-        OpenSegment { segment, chain, file }: &OpenSegment,
+        (OpenSegment { segment, chain, .. }, file): &Inspected,
         has_next: bool,
         next: Option<SegmentHeader>,
+        each: Visitor<'_>,
     ) -> Result<(), Fault> {
         let mut walk = Scanner::new(segment, *chain)?;
         let limit = next.map(|next| u64::from(next.previous_end));
@@ -208,6 +244,7 @@ impl Inspector<'_> {
             let (header, why) = match walk.read_next()? {
                 Scanned::Record(header, body) => {
                     flushed = flushed.max(u64::from(header.flushed));
+                    each(Found::Record(segment, &header, &body))?;
                     self.record(segment, &header, body)?;
                     continue;
                 }
@@ -223,6 +260,8 @@ impl Inspector<'_> {
                 }
             }
             self.damaged(segment, at, why, header.as_ref());
+            let entry = header.filter(|of| of.kind == Kind::Entry && of.chain == walk.chain());
+            each(entry.and_then(|entry| entry.log_id).map_or(Found::Gap, Found::DamagedEntry))?;
             // After a valid header, continue behind its record; otherwise at the next valid header.
             let resume = at + record::ALIGNMENT as u64;
             match header {
@@ -353,56 +392,4 @@ pub fn restore_entry(
     };
     file.write_at(&bytes, damage.offset + BODY_CHECKSUM_AT as u64)?;
     file.sync_data()
-}
-
-/// Moves every segment to the directory `damaged_dir` and creates an empty log, which keeps the vote if
-/// [`Report::vote_certain`] is true. The report must be the one by which the caller decides whether the member may vote: a block that
-/// is readable now may not be readable again. After a crash during this function the log does not open; inspect it and call the
-/// function again to complete it. The module documentation lists what the member must not do afterwards.
-pub fn quarantine(
-    disk: &Arc<dyn Disk>,
-    seal: &dyn Seal,
-    (dir, report): (&Path, &Report),
-    damaged_dir: &Path,
-    segment_bytes: u32,
-) -> Result<(), Fault> {
-    let segment_bytes = segment_bytes.clamp(super::SEGMENT_BYTES_MIN, super::SEGMENT_BYTES_MAX);
-    let _lock = disk.lock(&dir.join("lock"))?;
-    let numbers = recover::segment_numbers(&**disk, dir)?;
-    let newest = numbers.last().copied().unwrap_or(0);
-    let manifest = match Manifest::open(&**disk, dir) {
-        Ok(manifest) => manifest.map_or(0, |(_, newest)| newest),
-        Err(fault) if fault.is_damage() => 0,
-        Err(fault) => return Err(fault),
-    };
-    let Some(number) = newest.max(manifest).checked_add(1) else {
-        let what = "no segment numbers are left".into();
-        return Err(Fault::Inconsistent { what });
-    };
-    let spares = Spares::open(Arc::clone(disk), dir, u64::from(segment_bytes), 0)?;
-    let spare = std::thread::scope(|scope| {
-        scope.spawn(|| spares.run());
-        let spare = spares.take(false);
-        spares.stop();
-        spare
-    })?;
-    let Some(spare) = spare else {
-        let what = "cannot create a segment".into();
-        return Err(Fault::Inconsistent { what });
-    };
-    let binding =
-        Binding { segment: number, salt: segment::salt(), is_encrypted: seal.is_encrypting() };
-    let head =
-        SegmentHeader { binding, capacity: segment_bytes, previous_end: 0, previous_chain: 0 };
-    let vote = report.vote.clone().filter(|_| report.vote_certain);
-    let log_state = LogState { vote, ..LogState::default() };
-    segment::create(&**disk, dir, spare, head, &log_state, seal)?;
-    Manifest::create(&**disk, dir, number)?;
-    disk.create_dir_all(damaged_dir)?;
-    for number in numbers {
-        disk.rename(&segment::path(dir, number), &segment::path(damaged_dir, number))?;
-        disk.sync_dir(damaged_dir)?;
-        disk.sync_dir(dir)?;
-    }
-    Ok(())
 }

@@ -160,25 +160,33 @@ pub struct CreatedSegment {
 pub fn create(
     disk: &dyn Disk,
     dir: &Path,
-    spare: Spare,
+    spare: &Spare,
     head: SegmentHeader,
     log_state: &LogState,
     seal: &dyn Seal,
 ) -> Result<CreatedSegment, Fault> {
-    let path = path(dir, head.binding.segment);
     let beginning = encode_beginning(&head, log_state, seal);
-    let (bytes, chain) = beginning.map_err(|error| error.at(&path, 0))?;
+    let (bytes, chain) = beginning.map_err(|error| error.at(&spare.path, 0))?;
     spare.file.write_at(&bytes, 0)?;
+    let segment = give_name(disk, dir, spare, head)?;
+    Ok(CreatedSegment { segment, end: bytes.len() as u32, chain })
+}
+
+/// Flushes what was written to a spare, and renames it to its segment.
+pub fn give_name(
+    disk: &dyn Disk,
+    dir: &Path,
+    spare: &Spare,
+    header: SegmentHeader,
+) -> Result<Segment, Fault> {
+    let path = path(dir, header.binding.segment);
     spare.file.sync_data()?;
     disk.rename(&spare.path, &path)?;
     if !mutant::is_on("skip-directory-flush") {
         disk.sync_dir(dir)?;
     }
-    Ok(CreatedSegment {
-        segment: Segment { header: head, file: spare.file },
-        end: bytes.len() as u32,
-        chain,
-    })
+    // An open file keeps its first name, which errors would show.
+    Ok(Segment { header, file: disk.open(&path)? })
 }
 
 /// Returns an unpredictable number, so that no value written by a client can look like a record.

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::disk::{Disk, File};
+use crate::disk::{Disk, File, if_present};
 use crate::fault::Fault;
 use crate::thread::{Condvar, Instant};
 
@@ -51,6 +51,19 @@ pub struct Spare {
     pub path: PathBuf,
     /// The open file.
     pub file: Arc<dyn File>,
+}
+
+impl Spare {
+    /// Creates a spare while no log is open. The next start removes it, unless it has become a segment.
+    pub fn create(disk: &dyn Disk, dir: &Path, bytes: u64) -> Result<Self, Fault> {
+        let path = dir.join(format!("spare-{:016x}{UNFINISHED_SUFFIX}", 0));
+        if_present(disk.remove(&path))?;
+        let file = disk.create(&path)?;
+        for at in (0..bytes).step_by(ZERO_BYTES) {
+            zero(&*file, at, (bytes - at).min(ZERO_BYTES as u64))?;
+        }
+        Ok(Self { path, file })
+    }
 }
 
 /// The spares of one log.
@@ -218,7 +231,9 @@ impl Spares {
             return Ok(false);
         }
         if let Some((path, file)) = state.retired.pop_front() {
-            let keep = state.ready.len() < SPARES_MAX;
+            // A second spare only saves work, and its space may be what lets the member accept writes again.
+            let is_short = self.free_bytes() < self.reserve_bytes + self.segment_bytes;
+            let keep = state.ready.len() < if is_short { 1 } else { SPARES_MAX };
             let name = state.take_name();
             drop(state);
             return self.recycle(&path, file, keep, name).map(|()| true);

@@ -303,7 +303,7 @@ impl Writer {
             previous_chain: self.tip.chain,
         };
         let (disk, seal) = (&*self.disk, &*self.seal);
-        let begun = segment::create(disk, &self.dir, spare, head, &self.log_state, seal)?;
+        let begun = segment::create(disk, &self.dir, &spare, head, &self.log_state, seal)?;
         self.manifest.set_newest(number)?;
         self.older_segments
             .push_back(OlderSegment { number: number - 1, last: self.log_state.last });

@@ -59,7 +59,8 @@ fn every_flipped_bit_of_flushed_data_is_detected() {
     let content = all(&wal);
     drop(wal);
     assert!(last > 500);
-    for bit in 0..last * 8 {
+    // The header is repaired: see `headers`.
+    for bit in 64 * 8..last * 8 {
         let bad = disk.fork();
         bad.flip(&path, bit / 8, (bit % 8) as u8);
         assert_rejected(&bad, &format!("byte {}, bit {}", bit / 8, bit % 8));
@@ -243,7 +244,7 @@ fn damage_to_an_encrypted_log_is_seen_and_entries_are_put_back() {
     // The last record was written on close and contains no information.
     let last = content.windows(4).rposition(|at| at == b"MREC").unwrap();
     let mut repaired = 0;
-    for at in 0..last {
+    for at in 64..last {
         let bad = disk.fork();
         bad.flip(&path, at, (at % 8) as u8);
         let opened = open(&bad);
@@ -281,7 +282,7 @@ fn a_damaged_header_gets_the_position_between_its_neighbours_and_makes_the_vote_
 
 fn set_aside(disk: &Arc<dyn Disk>, damaged_dir: &Path) -> Result<repair::Report, Fault> {
     let report = repair::inspect(&**disk, &Plain, dir())?;
-    repair::quarantine(disk, &Plain, (dir(), &report), damaged_dir, SEGMENT_BYTES)?;
+    quarantine(&**disk, &Plain, damaged_dir).keep_vote(&report)?;
     Ok(report)
 }
 

@@ -7,8 +7,10 @@ mod append;
 mod crash;
 mod damage;
 mod frozen;
+mod headers;
 mod model;
 mod offline;
+mod open_files;
 mod space;
 
 use std::path::{Path, PathBuf};
@@ -22,6 +24,7 @@ use meridian_domain::revision::LogId;
 use meridian_storage::disk::{Disk, FaultyDisk};
 use meridian_storage::fault::Fault;
 use meridian_storage::seal::{EncryptionContext, Plain, Scrambled, Seal, SealError};
+use meridian_storage::wal::quarantine::Quarantine;
 use meridian_storage::wal::{Callback, Entry, Kind, Recovered, Settings, Wal};
 
 /// The minimum size of a segment.
@@ -73,6 +76,37 @@ impl Seal for LateSeal {
     fn open(&self, context: EncryptionContext<'_>, sealed: &[u8]) -> Result<Bytes, SealError> {
         Scrambled.open(context, sealed)
     }
+}
+
+fn quarantine<'a>(disk: &'a dyn Disk, seal: &'a dyn Seal, damaged_dir: &'a Path) -> Quarantine<'a> {
+    Quarantine { disk, seal, dir: dir(), damaged_dir, segment_bytes: SEGMENT_BYTES }
+}
+
+/// A closed log with several segments, elections, a truncation and a purge. Entries up to 30 are known to be committed.
+fn eventful_log(seal: &Arc<dyn Seal>) -> (FaultyDisk, Recovered, Vec<Entry>) {
+    let disk = FaultyDisk::new();
+    let (wal, _) = open_sealed(&disk, seal).unwrap();
+    vote(&wal, "first").unwrap();
+    for index in 1..=22 {
+        append(&wal, vec![entry(1, index, 900)]).unwrap();
+    }
+    wal.save_committed(id(1, 18));
+    vote(&wal, "second").unwrap();
+    truncate(&wal, Some(id(1, 20))).unwrap();
+    for index in 21..=40 {
+        append(&wal, vec![entry(2, index, 900)]).unwrap();
+    }
+    wal.save_committed(id(2, 30));
+    wal.purge(id(1, 2));
+    append(&wal, entries(2, 41..43, 900)).unwrap();
+    drop(wal);
+    disk.restart();
+    let (wal, recovered) = open_sealed(&disk.fork(), seal).unwrap();
+    (disk, recovered, all(&wal))
+}
+
+fn open_sealed(disk: &FaultyDisk, seal: &Arc<dyn Seal>) -> Result<(Wal, Recovered), Fault> {
+    Wal::open(Arc::new(disk.clone()), Arc::clone(seal), dir(), settings())
 }
 
 fn id(term: u64, index: u64) -> LogId {

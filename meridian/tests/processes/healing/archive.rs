@@ -8,6 +8,7 @@ use meridian_archive::full::{Source, upload};
 use meridian_archive::log::{CommitTimes, LogWriter, Writer};
 use meridian_archive::{Access, Archive, Keys, Lineage, Location};
 use meridian_cli::recover::time;
+use meridian_domain::revision::LogId;
 use meridian_node::directory::Directory;
 use meridian_raft::offline;
 use meridian_storage::disk::{Disk, OsDisk, ReadOnlyDisk};
@@ -43,7 +44,12 @@ impl FolderArchive {
     pub async fn create(cluster: &Processes, at: usize, fulls: &[u64], last: Option<u64>) -> Self {
         let directory = Directory::open_stopped(&cluster.members[at].data).unwrap();
         let ids = directory.identity().unwrap().unwrap().ids().unwrap();
-        let log = OfflineLog::open(&ReadOnlyDisk::new(), Arc::new(Plain), &directory.wal());
+        let log = OfflineLog::open(
+            &ReadOnlyDisk::new(),
+            Arc::new(Plain),
+            &directory.wal(),
+            LogId::default(),
+        );
         let mut entries = log.unwrap().unwrap().entries_after(0, usize::MAX).unwrap();
         entries.truncate(last.map_or(usize::MAX, |last| last as usize));
 

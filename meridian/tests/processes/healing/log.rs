@@ -153,10 +153,12 @@ async fn a_member_without_its_log_continues_after_its_stored_state() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_member_with_a_damaged_log_stops_and_says_what_to_do() {
     let mut cluster = Processes::start(1);
-    cluster.fill(0, "early", 10).await;
     let file = cluster.dir.path().join("backup");
     cluster.meridian(0, &["snapshot", "save", &file.display().to_string()]);
+    cluster.fill(0, "early", 10).await;
     cluster.kill(0);
+    // No state covers the entry then.
+    std::fs::remove_dir_all(cluster.members[0].data.join("history")).unwrap();
     damage_body(&cluster, 0, "value of early007");
     let segment = segment(&cluster.members[0].data);
     let before = std::fs::read(&segment).unwrap();
@@ -168,4 +170,40 @@ async fn a_single_member_with_a_damaged_log_stops_and_says_what_to_do() {
     }
     assert!(before == std::fs::read(&segment).unwrap(), "the damaged log was changed");
     assert!(!recovering(&cluster, 0).exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_member_starts_if_its_state_covers_the_damage() {
+    let mut cluster = Processes::start(1);
+    for round in ["first", "second"] {
+        cluster.fill(0, round, 10).await;
+        cluster.meridian(0, &["defrag"]);
+        cluster.put(0, "last", round).await;
+        cluster.kill(0);
+        damage_body(&cluster, 0, &format!("value of {round}007"));
+        cluster.start_member(0);
+        assert!(cluster.log_text(0).contains("nothing was lost"), "{}", cluster.log_text(0));
+        cluster.check(0, "first", 10).await;
+        assert_eq!(cluster.get(0, "last", 0).await.unwrap().as_deref(), Some(round));
+    }
+    // The version store is not the only copy.
+    cluster.kill(0);
+    std::fs::remove_dir_all(cluster.members[0].data.join("history")).unwrap();
+    cluster.start_member(0);
+    cluster.check(0, "second", 10).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_header_of_a_file_needs_no_other_member() {
+    let mut cluster = Processes::start(3);
+    cluster.kill(2);
+    cluster.fill(0, "early", 10).await;
+    for byte in [3, 20, 27] {
+        cluster.kill(1);
+        flip(&segment(&cluster.members[1].data), byte);
+        cluster.start_member(1);
+        assert!(cluster.log_text(1).contains("repaired the header"), "{}", cluster.log_text(1));
+        cluster.put(0, "late", "1").await;
+    }
+    cluster.check(1, "early", 10).await;
 }

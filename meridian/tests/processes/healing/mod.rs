@@ -4,6 +4,8 @@ mod archive;
 mod archived;
 mod backups;
 mod certificates;
+mod copies;
+mod disks;
 mod log;
 pub mod processes;
 mod random_damage;

@@ -35,6 +35,10 @@ pub struct Member {
     pub peer_url: String,
     /// The client address: `host:port`.
     pub client: String,
+    /// Where it listens for other members, if not at its peer URL.
+    pub listen_peer_url: Option<String>,
+    /// The size of a disk in memory that only its process sees at its data directory, in MiB.
+    pub disk_mib: Option<u64>,
     flags: Vec<String>,
     child: Option<Child>,
 }
@@ -64,6 +68,8 @@ impl Processes {
                 peer_url: format!("{scheme}://127.0.0.1:{}", port(2 * at)),
                 client: format!("127.0.0.1:{}", port(2 * at + 1)),
                 flags: vec![],
+                listen_peer_url: None,
+                disk_mib: None,
                 child: None,
             })
             .collect();
@@ -103,6 +109,24 @@ impl Processes {
         }
     }
 
+    /// Gives the first member the peer URL and the initial cluster of a member of another cluster.
+    pub fn share_flags_of(&mut self, other: &Self, at: usize) {
+        self.initial.clone_from(&other.initial);
+        self.members[0].peer_url.clone_from(&other.members[at].peer_url);
+    }
+
+    /// Makes one member the only initial one.
+    pub fn found_alone(&mut self, at: usize) {
+        self.initial = format!("{}={}", self.members[at].name, self.members[at].peer_url);
+    }
+
+    /// Lists all members as the initial cluster.
+    pub fn list_all(&mut self) {
+        let listed =
+            self.members.iter().map(|member| format!("{}={}", member.name, member.peer_url));
+        self.initial = listed.collect::<Vec<_>>().join(",");
+    }
+
     /// Changes the data directory of a member; the old one stays.
     pub fn move_data(&mut self, at: usize, name: &str) {
         let member = &mut self.members[at];
@@ -140,10 +164,24 @@ impl Processes {
         let identity = self.identity(at);
         let member = &mut self.members[at];
         assert!(member.child.is_none(), "{} runs", member.name);
-        let child = Command::new(env!("CARGO_BIN_EXE_meridian"))
+        let mut command = Command::new(env!("CARGO_BIN_EXE_meridian"));
+        if let Some(mib) = member.disk_mib {
+            let mount = format!(
+                r#"mkdir -p "$0" && mount -t tmpfs -o size={mib}m,mode=700 tmpfs "$0" && exec "$@""#
+            );
+            command = Command::new("unshare");
+            command
+                .args(["-rm", "sh", "-c", &mount])
+                .arg(&member.data)
+                .arg(env!("CARGO_BIN_EXE_meridian"));
+        }
+        let child = command
             .arg("server")
             .args(identity)
-            .args(["--listen-peer-urls", &member.peer_url])
+            .args([
+                "--listen-peer-urls",
+                member.listen_peer_url.as_ref().unwrap_or(&member.peer_url),
+            ])
             .args(["--listen-client-urls", &format!("http://{}", member.client)])
             .args(&member.flags)
             .envs([crate::SMALL_LOG])
@@ -153,6 +191,15 @@ impl Processes {
             .spawn()
             .unwrap();
         member.child = Some(child);
+    }
+
+    /// Waits until the log of a member contains a text.
+    pub async fn logs(&self, at: usize, text: &str) {
+        let deadline = std::time::Instant::now() + TIMEOUT;
+        while !self.log_text(at).contains(text) {
+            assert!(std::time::Instant::now() < deadline, "no {text:?} in {}", self.log_text(at));
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
     }
 
     /// Whether a member has logged that it is ready.
@@ -322,14 +369,23 @@ impl Processes {
 
     /// Runs the command line against a member.
     pub fn meridian(&self, at: usize, arguments: &[&str]) -> String {
+        self.try_meridian(at, arguments).unwrap_or_else(|error| panic!("{arguments:?}: {error}"))
+    }
+
+    /// As [`Processes::meridian`]. The error is all output of a command that fails.
+    pub fn try_meridian(&self, at: usize, arguments: &[&str]) -> Result<String, String> {
         let done = Command::new(env!("CARGO_BIN_EXE_meridian"))
             .args(arguments)
             .env("MERIDIAN_ENDPOINTS", &self.members[at].client)
             .stdin(Stdio::null())
             .output()
             .unwrap();
-        assert!(done.status.success(), "{arguments:?}: {done:?}");
-        String::from_utf8(done.stdout).unwrap()
+        let printed = String::from_utf8(done.stdout).unwrap();
+        if done.status.success() {
+            Ok(printed)
+        } else {
+            Err(printed + &String::from_utf8_lossy(&done.stderr))
+        }
     }
 }
 

@@ -361,7 +361,10 @@ async fn copies_that_cannot_be_used_are_named() {
     let (done, text) = apply(&["--backup", &file, "--epoch", "0"], &in_dir("unused"));
     assert!(!done && text.contains("must be higher"), "{text}");
 
-    // A damaged log is not used beyond the entries that are known to be committed.
+    // Without a state that covers the damage, a log is not used beyond the entries that are known to be committed.
+    for state in ["history", "snapshots"] {
+        std::fs::remove_dir_all(path.join(state)).unwrap();
+    }
     let log = segment(&path);
     flip(&log, find(&log, b"early001").unwrap());
     let damaged = plan(&cluster, &["--data-dir", &old, "--backup", &file]);

@@ -18,6 +18,8 @@ pub(super) fn unavailable_codes(unavailable: Unavailable) -> (Code, &'static str
         Unavailable::Fenced => (Code::DataLoss, "FENCED"),
         Unavailable::NotCapable => (Code::FailedPrecondition, "NOT_CAPABLE"),
         Unavailable::LeftBehind => (Code::Unavailable, "MEMBER_DISK_FULL"),
+        Unavailable::DirectoryLost => (Code::Unavailable, "DIRECTORY_LOST"),
+        Unavailable::LostWrites => (Code::DataLoss, "LOST_WRITES"),
         Unavailable::Removed => (Code::Unavailable, "MEMBER_REMOVED"),
         _ => (Code::Unavailable, "UNAVAILABLE"),
     }

@@ -3,8 +3,9 @@
 //!
 //! ```text
 //!   the log is damaged or missing, or begins after every available state
-//!     does another voter answer?             no: the start fails, and the error names what is missing
 //!     are only payloads of entries damaged?  yes: they are repaired from another member, and recovery is done
+//!     does its state cover the damage?       yes: the log is set aside, a new one has the later entries, and recovery is done
+//!     does another voter answer?             no: the start fails, and the error names what is missing
 //!     do the others have a leader?           no: the start fails, because they may need entries of this log
 //!     -> write the file `recovering`         from now on the member does not vote, also after a restart
 //!     -> set the log aside                   as wal.damaged-1; the previous one becomes wal.damaged-2
@@ -22,10 +23,14 @@ mod state;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use meridian_domain::revision::LogId;
 use meridian_raft::{MemberStorage, Start, recovery};
 use meridian_storage::fault::Fault;
+use meridian_storage::wal::offline::OfflineLog;
+use meridian_storage::wal::quarantine::Quarantine;
 use meridian_storage::wal::{Wal, repair};
 use tokio::sync::oneshot;
 
@@ -60,16 +65,28 @@ pub async fn open(
     let (mut directory, mut opened) = open_once(directory, &on_fault).await?;
     if let Opened::Damaged(damage) = &opened {
         tracing::error!(fault = %damage, "the log of this member is damaged");
-        let (returned, urls) = blocking(move || {
-            let urls = boot::known_peer_urls(&directory);
-            Ok((directory, urls))
+        let (returned, (applied, urls)) = blocking(move || {
+            let state = durable_state(&directory).unwrap_or_default();
+            Ok((directory, state))
         })
         .await?;
         directory = returned;
         let others = urls.into_iter().filter(|url| !peers.own_urls.contains(url));
         peers.peer_urls.extend(others);
-        peers.wait_for(&directory, damage, Condition::OtherVoter).await?;
-        if peers.repair_entries(&directory).await? {
+        // A repair keeps all entries, so that other members and the archive can still get them.
+        let mut is_intact = peers.repair_entries(&directory).await?;
+        if !is_intact {
+            (directory, is_intact) = blocking(move || {
+                let is_intact = continue_after(&directory, applied)?;
+                Ok((directory, is_intact))
+            })
+            .await?;
+        }
+        if !is_intact {
+            peers.wait_for(&directory, damage, Condition::OtherVoter).await?;
+            is_intact = peers.repair_entries(&directory).await?;
+        }
+        if is_intact {
             (directory, opened) = open_once(directory, &on_fault).await?;
         }
     }
@@ -160,14 +177,28 @@ async fn blocking<T: Send + 'static>(
         .map_err(|error| Failure::Start(format!("could not load the state: {error}")))?
 }
 
-/// Writes the file `recovering`, then sets the log aside and creates an empty one. Can be repeated after a crash.
-fn set_aside(
-    directory: &Directory,
-    before: Option<RecoveryState>,
-) -> Result<RecoveryState, Failure> {
-    let failed = |what: &'static str| io_failure(what, directory.path().to_owned());
-    let (disk, seal) = (boot::disk(), directory.seal());
-    let report = repair::inspect(&*disk, &*seal, &directory.wal())?;
+/// The position of the newest intact state, which is durable then, and the peer URLs of the members in it.
+fn durable_state(directory: &Directory) -> Option<(LogId, Vec<String>)> {
+    let ignored: OnFault = Arc::new(|_| {});
+    let machine = boot::load(directory, LogId::default(), &ignored).ok()??;
+    let urls = machine.membership().map_or_else(Vec::new, |of| recovery::peer_urls_in(&of));
+    Some((machine.store().history().flush().unwrap_or_default(), urls))
+}
+
+/// Replaces the log with its entries after a durable state, if nothing that the member needs is damaged. Returns whether it did.
+fn continue_after(directory: &Directory, state: LogId) -> Result<bool, Failure> {
+    let log = OfflineLog::open(&*boot::disk(), directory.seal(), &directory.wal(), state)?;
+    let Some(log) = log.filter(OfflineLog::can_continue) else {
+        return Ok(false);
+    };
+    log_damage(log.report());
+    make_room_for_damaged_log(directory)?;
+    with_quarantine(directory, |quarantine| quarantine.keep_entries(&log))?;
+    tracing::warn!(%state, last = %log.last(), "the state of this member covers the damage in its log; nothing was lost");
+    Ok(true)
+}
+
+fn log_damage(report: &repair::Report) {
     for damage in &report.damage {
         tracing::error!(
             path = %damage.path.display(),
@@ -177,6 +208,44 @@ fn set_aside(
             "damage in the log"
         );
     }
+}
+
+/// Keeps the last damaged log as the one before the last.
+fn make_room_for_damaged_log(directory: &Directory) -> Result<(), Failure> {
+    let (last, before) = (directory.damaged_wal(1), directory.damaged_wal(2));
+    if last.exists() {
+        boot::disk().remove_dir_all(&before)?;
+        let failed = io_failure("renaming the damaged log in", directory.path().to_owned());
+        fs::rename(last, before).map_err(failed)?;
+    }
+    Ok(())
+}
+
+fn with_quarantine(
+    directory: &Directory,
+    replace: impl FnOnce(Quarantine<'_>) -> Result<(), Fault>,
+) -> Result<(), Failure> {
+    let damaged_dir = &directory.damaged_wal(1);
+    replace(Quarantine {
+        disk: &*boot::disk(),
+        seal: &*directory.seal(),
+        dir: &directory.wal(),
+        damaged_dir,
+        segment_bytes: directory.wal_segment_bytes(),
+    })?;
+    tracing::warn!(damaged_wal = %damaged_dir.display(), "set the damaged log aside");
+    Ok(())
+}
+
+/// Writes the file `recovering`, then sets the log aside and creates an empty one. Can be repeated after a crash.
+fn set_aside(
+    directory: &Directory,
+    before: Option<RecoveryState>,
+) -> Result<RecoveryState, Failure> {
+    let failed = |what: &'static str| io_failure(what, directory.path().to_owned());
+    let (disk, seal) = (boot::disk(), directory.seal());
+    let report = repair::inspect(&*disk, &*seal, &directory.wal())?;
+    log_damage(&report);
     let term = report.vote.as_ref().and_then(recovery::term_of);
     let note = match before {
         // The vote that an earlier attempt lost is not in the current log either.
@@ -187,15 +256,10 @@ fn set_aside(
         _ => RecoveryState::VoteLost(term.unwrap_or_default()),
     };
     note.write(directory.path()).map_err(failed("writing"))?;
-    let damaged_wal = |times: u8| directory.damaged_wal(times);
-    if before.is_none() && damaged_wal(1).exists() {
-        disk.remove_dir_all(&damaged_wal(2))?;
-        fs::rename(damaged_wal(1), damaged_wal(2))
-            .map_err(failed("renaming the damaged log in"))?;
+    if before.is_none() {
+        make_room_for_damaged_log(directory)?;
     }
-    let bytes = directory.wal_segment_bytes();
-    repair::quarantine(&disk, &*seal, (&directory.wal(), &report), &damaged_wal(1), bytes)?;
-    tracing::warn!(damaged_wal = %damaged_wal(1).display(), "set the damaged log aside");
+    with_quarantine(directory, |quarantine| quarantine.keep_vote(&report))?;
     Ok(note)
 }
 

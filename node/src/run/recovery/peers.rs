@@ -6,7 +6,7 @@ use std::time::Duration;
 use meridian_domain::revision::LogId;
 use meridian_raft::network::tls::SharedTls;
 use meridian_raft::roster::Identity;
-use meridian_raft::{join, recovery};
+use meridian_raft::{Location, join, recovery};
 use meridian_storage::fault::Fault;
 use meridian_storage::wal::repair;
 use tokio::time::Instant;
@@ -26,6 +26,7 @@ const REPAIRS_MAX: usize = 256;
 /// The identity of this member and how it reaches the others.
 pub struct RecoveryPeers<'a> {
     pub ids: Ids,
+    pub location: Location,
     /// The last known peer URLs of the members.
     pub peer_urls: BTreeSet<String>,
     /// The peer URLs of this member.
@@ -56,7 +57,7 @@ impl RecoveryPeers<'_> {
         damage: &Fault,
         wanted: Condition,
     ) -> Result<(), Failure> {
-        let deadline = Instant::now() + TIMEOUT;
+        let (deadline, mut logged) = (Instant::now() + TIMEOUT, None);
         loop {
             let why = match self.count_other_voters().await {
                 Ok((0, _)) => return Err(no_other_voter(directory, damage)),
@@ -74,7 +75,9 @@ impl RecoveryPeers<'_> {
                      the cluster (`meridian recover`)"
                 )));
             }
-            tracing::warn!(why, "waiting for the other members to recover lost data from them");
+            if logged.replace(why.clone()).as_ref() != Some(&why) {
+                tracing::warn!(why, "waiting for the other members to recover lost data from them");
+            }
             tokio::time::sleep(PAUSE).await;
         }
     }
@@ -132,17 +135,14 @@ impl RecoveryPeers<'_> {
         }
     }
 
-    fn identity(&self) -> Identity {
-        Identity {
-            cluster_id: self.ids.cluster,
-            member_id: self.ids.member,
-            instance: self.ids.instance,
-        }
+    fn identity(&self) -> (Identity, &Location) {
+        let Ids { cluster: cluster_id, member: member_id, instance } = self.ids;
+        (Identity { cluster_id, member_id, instance }, &self.location)
     }
 
     /// The highest term of all other voters. Every one of them must answer.
     pub async fn highest_term(&self, directory: &Directory) -> Result<u64, Failure> {
-        let deadline = Instant::now() + TIMEOUT;
+        let (deadline, mut logged) = (Instant::now() + TIMEOUT, None);
         loop {
             let why = match recovery::survey(self.identity(), &self.urls(), self.tls).await {
                 Ok(survey) if survey.unreachable.is_empty() => return Ok(survey.term),
@@ -159,13 +159,14 @@ impl RecoveryPeers<'_> {
                 return Err(Failure::Directory(format!(
                     "the damaged log of {} may have contained a later vote of this member, so every other voter must \
                      report its term before this member can participate again, and some do not answer: {why}. Start \
-                     them; remove a permanently lost member with `meridian member remove`; or replace this member: \
-                     `meridian member remove {:x}`, an empty data directory, `meridian member add`",
+                     them. If they are lost for good and the others have a leader, remove them (`meridian member remove`). \
+                     Without a majority, make a new cluster of what is left: `meridian recover plan --data-dir DIR`",
                     directory.path().display(),
-                    self.ids.member
                 )));
             }
-            tracing::warn!(why, "waiting for every other voter to report its term");
+            if logged.replace(why.clone()).as_ref() != Some(&why) {
+                tracing::warn!(why, "waiting for every other voter to report its term");
+            }
             tokio::time::sleep(PAUSE).await;
         }
     }

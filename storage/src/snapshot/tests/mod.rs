@@ -256,7 +256,7 @@ fn a_snapshot_needs_space_for_its_file_and_its_rows() {
     let reserve = Settings::default().reserve_bytes;
     for (left, is_sufficient) in [(2_000, true), (1_999, false), (0, false)] {
         disk.fill_up_to(reserve + left);
-        assert_eq!(check_space(&disk, &dir(), 1_000).is_ok(), is_sufficient);
+        assert_eq!(check_space(&disk, &dir(), 1_000, reserve).is_ok(), is_sufficient);
     }
 }
 

@@ -279,6 +279,12 @@ pub fn errors(pipeline: &Pipeline, has_leader: bool) -> Vec<String> {
     if status.full_disks.contains(&status.id) {
         errors.push("meridian: the disk of this member is full".into());
     }
+    if status.recovering {
+        errors.push("recovering lost log entries from other members; does not vote yet".into());
+    }
+    if let Some(lost @ Unavailable::DirectoryLost) = pipeline.replica.cut_off() {
+        errors.push(format!("meridian: {}", lost.hint()));
+    }
     if status.clock.is_suspicious() {
         errors.push(clock_error(status.clock));
     }
@@ -409,16 +415,16 @@ impl maintenance_server::Maintenance for Maintenance {
         request: Request<pb::DefragmentRequest>,
     ) -> Answer<pb::DefragmentResponse> {
         self.authorized_context(&request, Operation::Defragment).await?;
-        // Space is reclaimed continuously, so this only flushes the version store after a compaction. The flush
-        // continues after the response; concurrent requests share it.
-        if let Ok(turn) = Arc::clone(&self.flush).try_acquire_owned() {
-            let history = self.pipeline.store.history().clone();
-            tokio::task::spawn_blocking(move || {
-                if let Err(fault) = history.flush() {
-                    tracing::warn!(%fault, "could not flush the version store");
-                }
-                drop(turn);
-            });
+        // Space is reclaimed continuously, so this only flushes the version store after a compaction. One thread waits for the disk.
+        let stopped = || RequestError::from(Unavailable::Stopped);
+        let turn = Arc::clone(&self.flush).acquire_owned().await.map_err(|_| stopped())?;
+        let history = self.pipeline.store.history().clone();
+        let flushed = tokio::task::spawn_blocking(move || (history.flush(), turn).0);
+        if let Err(fault) = flushed.await.map_err(|_| stopped())? {
+            tracing::warn!(%fault, "could not flush the version store");
+            return Err(
+                if fault.is_full() { Unavailable::DiskFull.into() } else { stopped() }.into()
+            );
         }
         Ok(Response::new(pb::DefragmentResponse { header: None }))
     }
