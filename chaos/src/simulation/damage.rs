@@ -94,8 +94,9 @@ impl Nemesis {
             let dir = dir.join(folder);
             let mut names = member.disk.list(&dir).unwrap_or_default();
             names.retain(|name| {
-                ["wal", "snapshot", "manifest"].iter().any(|end| name.ends_with(end))
-                    || name == "journal"
+                ["wal", "snapshot", "manifest", "note", "rows"]
+                    .iter()
+                    .any(|end| name.ends_with(end))
             });
             if folder == "wal" {
                 // Exclude the newest segment: damage at the end of the log cannot be distinguished from a write that a
@@ -140,6 +141,15 @@ impl Nemesis {
         }
         self.cluster.record.count("corrupted files");
         self.schedule(500, Action::StartMember(number));
+        // Without another member, the cluster only continues if this one helps itself.
+        if self.rng.below(2) == 0
+            && let Some(other) = self.target().filter(|other| *other != number)
+        {
+            self.cluster.kill(other, false);
+            self.cluster.record.count("corrupted files while another member is down");
+            let after = self.rng.between(2_000, 8_000);
+            self.schedule(after, Action::StartMember(other));
+        }
     }
 
     /// Restarts a member with its old id and an empty disk. This is done only if all members know the instance id of

@@ -40,6 +40,7 @@ mod tenant_lifecycle;
 mod transaction_client;
 mod watcher;
 
+mod copies;
 mod damage;
 mod faults;
 mod nemesis;

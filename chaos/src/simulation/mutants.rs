@@ -34,6 +34,14 @@ pub const MUTANTS: &[Mutant] = &[
         "a failed flush is repeated, and the success of the second one is trusted (ATC'20)",
     ),
     mutant("skip-directory-flush", "the directory entry of a new segment is not flushed (ALICE)"),
+    mutant(
+        "rolled-back-disk-votes",
+        "a member that returns with an older copy of its disk votes at once",
+    ),
+    mutant(
+        "copy-of-member-admitted",
+        "a second process with the disk of a running member is admitted",
+    ),
     mutant("lose-truncation", "a truncation is not written to the log"),
     mutant("vote-not-flushed", "a vote is sent before it is flushed"),
     mutant("vote-forgotten", "a restarted member has lost its vote"),

@@ -24,6 +24,12 @@ pub(super) enum Action {
     AllowOperations,
     StartMember(usize),
     ResumeMember(usize),
+    /// Cuts the power of a member without starting it again.
+    StopMember(usize),
+    /// Begins a fault of [`super::copies`].
+    CopyDisk,
+    /// Continues [`Nemesis::roll_back_disk`].
+    RestoreOldDisk(usize),
     RestoreLinks,
     RestoreLinkQuality,
     RestoreFlushDuration(usize),
@@ -49,6 +55,9 @@ pub struct Nemesis {
     pub(super) is_changing_membership: bool,
     /// Whether a fault that loses or corrupts flushed data was injected. There is at most one in a run.
     pub(super) has_injected_data_loss: bool,
+    pub(super) old_disk: Option<super::copies::OldDisk>,
+    /// No random fault is injected before this time.
+    calm_until: u64,
     /// The number of injected faults.
     pub injected_faults: u64,
 }
@@ -65,6 +74,8 @@ impl Nemesis {
             fault_phase_start: 0,
             is_changing_membership: false,
             has_injected_data_loss: false,
+            old_disk: None,
+            calm_until: 0,
             injected_faults: 0,
         }
     }
@@ -73,6 +84,7 @@ impl Nemesis {
     pub async fn inject_faults(&mut self, time: Duration) {
         self.fault_phase_start = world::current().now();
         let end = self.fault_phase_start + time.as_nanos() as u64;
+        self.plan_copy();
         self.schedule_next_fault();
         // Every run creates snapshots at these times, because a run without snapshots tests too little.
         for after in [15_000, 35_000] {
@@ -251,6 +263,10 @@ impl Nemesis {
             Action::InjectFault => {}
             Action::AllowOperations => self.allow_operations(),
             Action::StartMember(number) => self.cluster.start(number),
+            Action::StopMember(number) => self.cluster.kill(number, true),
+            Action::CopyDisk if self.rng.below(3) == 0 => self.start_copy(),
+            Action::CopyDisk => self.roll_back_disk(),
+            Action::RestoreOldDisk(witness) => self.restore_old_disk(witness),
             Action::CreateSnapshot => self.create_snapshot(),
             Action::CreateAllSnapshots => {
                 for serving in self.cluster.record.serving_members() {
@@ -299,11 +315,19 @@ impl Nemesis {
         }
     }
 
+    /// Injects no random fault for so many milliseconds, while a fault with several steps is in progress.
+    pub(super) fn stay_calm(&mut self, ms: u64) {
+        self.calm_until = world::current().now() + ms * 1_000_000;
+    }
+
     fn restore_link_quality(&mut self) {
         world::current().network.set_default_quality(self.plan.link_quality);
     }
 
     fn inject_random_fault(&mut self) {
+        if world::current().now() < self.calm_until {
+            return;
+        }
         let weights = self.plan.fault_weights;
         let table: [(u64, fn(&mut Self)); 22] = [
             (weights.kill, |nemesis| nemesis.stop_member(false)),

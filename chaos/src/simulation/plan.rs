@@ -111,6 +111,8 @@ pub struct FaultWeights {
     pub corruption: u64,
     /// A member returns with its old id and an empty disk. The others must reject it, and it is replaced.
     pub wiped_disk: u64,
+    /// Whether a run may begin with the copy of a disk.
+    pub copies: bool,
     /// The leader transfers its leadership.
     pub leadership_transfer: u64,
     /// A member creates a snapshot.
@@ -185,6 +187,7 @@ impl FaultWeights {
             full_disk: weight(2),
             corruption: weight(2),
             wiped_disk: weight(2),
+            copies: true,
             leadership_transfer: weight(6),
             snapshot: weight(6),
             compaction: weight(8),
@@ -265,6 +268,7 @@ impl Plan {
             corruption: 0,
             misdirected_read: 0,
             wiped_disk: 0,
+            copies: false,
             ..self.fault_weights
         };
     }
