@@ -8,6 +8,7 @@ mod bypass;
 mod configuration;
 mod holders;
 mod identity;
+mod limits;
 mod operating;
 mod oracle;
 mod preview;
