@@ -47,8 +47,9 @@ const CONNECTION_WINDOW: u32 = 4 << 20;
 /// attack). The limit is high because a normal client cancels all its requests at once when a member was suspended for
 /// longer than their timeouts, and must not lose the watches and leases on the same connection.
 const PENDING_RESETS: usize = 4_096;
-/// Maximum number of streams that this member resets because of protocol errors. More of them close the connection.
-const LOCAL_RESETS_MAX: usize = 64;
+/// Maximum number of streams that this member resets because of protocol errors. More of them close the connection. This is the
+/// default of h2, which also counts data that arrives for a call long after it was rejected.
+const LOCAL_RESETS_MAX: usize = 1_024;
 /// Maximum number of buffered response bytes per stream.
 const SEND_BUFFER: usize = 256 << 10;
 

@@ -70,6 +70,12 @@ pub fn record(reason: Reason, from: SocketAddr, why: &dyn Display) {
     }
 }
 
+/// The texts of an error and its sources. That of hyper alone is `http2 error`; the reason is in the error of h2.
+pub fn with_causes(error: &(dyn Error + 'static)) -> String {
+    let chain = std::iter::successors(Some(error), |error| (*error).source());
+    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
 /// Whether the error means that the client closed the connection or the network failed.
 pub fn is_client_disconnect(error: &(dyn Error + 'static)) -> bool {
     let mut next = Some(error);

@@ -287,7 +287,7 @@ async fn serve_requests(opening: BoxFuture<'static, Option<OpenConnection>>, fro
         if closed::is_client_disconnect(&*error) {
             tracing::debug!(%from, %error, "a client disconnected");
         } else {
-            closed::record(Reason::Http, from, &error);
+            closed::record(Reason::Http, from, &closed::with_causes(&*error));
         }
     }
 }
