@@ -79,6 +79,81 @@ async fn a_thousand_reset_streams_do_not_close_the_connection() {
     member.stop().await;
 }
 
+/// The head of a gRPC call, without compression.
+fn call_head(stream: u32, path: &str) -> Vec<u8> {
+    let length = u8::try_from(path.len()).unwrap();
+    let fields = [&[0x83, 0x86, 0x04, length], path.as_bytes(), b"\x0f\x10\x10application/grpc"];
+    frame(1, 4, stream, &fields.concat())
+}
+
+/// Reads frames until so many responses have ended. Fails if the member closes the connection.
+async fn read_responses(connection: &mut TcpStream, mut count: usize) {
+    while count > 0 {
+        let mut head = [0; 9];
+        connection.read_exact(&mut head).await.unwrap();
+        let mut payload = vec![0; u32::from_be_bytes([0, head[0], head[1], head[2]]) as usize];
+        connection.read_exact(&mut payload).await.unwrap();
+        assert_ne!(head[3], 7, "GOAWAY: {}", String::from_utf8_lossy(&payload));
+        // Headers that end their stream.
+        count -= usize::from(head[3] == 1 && head[4] & 1 == 1);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bodies_of_rejected_calls_and_empty_frames_do_not_close_the_connection() {
+    const DATA: u8 = 0;
+    const CALLS: usize = 300;
+    let member = TestMember::start().await;
+    let mut connection = TcpStream::connect(member.authority()).await.unwrap();
+    connection.write_all(&[PREFACE, &frame(4, 0, 0, &[])].concat()).await.unwrap();
+    let mut streams = (1..).step_by(2);
+    for _ in 0..5 {
+        let rejected: Vec<u32> = streams.by_ref().take(CALLS).collect();
+        let heads = rejected.iter().flat_map(|id| call_head(*id, "/etcdserverpb.KV/Newer"));
+        connection.write_all(&heads.collect::<Vec<_>>()).await.unwrap();
+        read_responses(&mut connection, CALLS).await;
+        let bodies = rejected.iter().flat_map(|id| frame(DATA, 1, *id, &[0; 500]));
+        connection.write_all(&bodies.collect::<Vec<_>>()).await.unwrap();
+    }
+    // Some proxies send an empty frame between the message and the end.
+    for id in streams.take(CALLS) {
+        let head = call_head(id, "/etcdserverpb.KV/Range");
+        let message = frame(DATA, 0, id, b"\0\0\0\0\x03\n\x01a");
+        let call = [head, message, frame(DATA, 0, id, &[]), frame(DATA, 1, id, &[])];
+        connection.write_all(&call.concat()).await.unwrap();
+    }
+    read_responses(&mut connection, CALLS).await;
+    member.stop().await;
+}
+
+#[tokio::test]
+async fn grpc_web_and_malformed_or_expired_timeouts_are_rejected() {
+    let member = TestMember::start().await;
+    let range = async |headers: &str| {
+        let request = format!(
+            "POST /etcdserverpb.KV/Range HTTP/1.1\r\nHost: test\r\nConnection: close\r\n{headers}\r\nContent-Length: 8\r\n\r\n\
+             \0\0\0\0\x03\n\x01a"
+        );
+        let mut connection = TcpStream::connect(member.authority()).await.unwrap();
+        connection.write_all(request.as_bytes()).await.unwrap();
+        let mut response = vec![];
+        connection.read_to_end(&mut response).await.unwrap();
+        String::from_utf8_lossy(&response).into_owned()
+    };
+    for kind in ["grpc-web", "grpc-web+proto", "grpc-web-text"] {
+        let response = range(&format!("Content-Type: application/{kind}")).await;
+        assert!(response.starts_with("HTTP/1.1 415"), "{response}");
+    }
+    for (timeout, code) in [("5s", 3), ("123456789S", 3), ("1n", 4), ("0S", 4)] {
+        let headers = format!("Content-Type: application/grpc\r\nGrpc-Timeout: {timeout}");
+        let response = range(&headers).await;
+        assert!(response.contains(&format!("grpc-status: {code}\r\n")), "{timeout}: {response}");
+    }
+    let response = range("Content-Type: application/grpc+proto\r\nGrpc-Timeout: 1M").await;
+    assert!(response.starts_with("HTTP/1.1 200") && !response.contains("meridian-code"));
+    member.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_messages_are_rejected_with_a_reason() {
     let member = TestMember::start().await;

@@ -35,6 +35,7 @@ mod limits;
 mod live_values;
 mod local_reads;
 mod mistakes;
+mod overload;
 mod own_files;
 mod repeated_writes;
 mod requests;

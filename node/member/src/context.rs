@@ -10,6 +10,7 @@
 //!   hasleader: true        reject the request if there is no leader
 //!   client-api-version     must be text
 //!   grpc-timeout           the caller's timeout; limited by the request timeout of the member
+//!   meridian-urgent        the request goes before others of its tenant, for example a kill switch
 //!   token, authorization   credentials
 //!   meridian-as            claimed user: only used without authentication; an error if another user is authenticated
 //!   meridian-instance      name of the instance that watches a document and reports what it uses
@@ -118,6 +119,11 @@ pub fn is_filtered(headers: &HeaderMap) -> bool {
     find_header(headers, FILTER_KEY).is_some_and(|value| value.as_bytes() == b"true")
 }
 
+/// Whether a request must not wait for, or be refused because of, the other requests of its tenant.
+pub fn is_urgent(headers: &HeaderMap) -> bool {
+    find_header(headers, "meridian-urgent").is_some()
+}
+
 /// Whether a request with these headers requires a leader.
 pub fn needs_leader(headers: &HeaderMap) -> bool {
     find_header(headers, "hasleader").is_some_and(|value| value.as_bytes() == b"true")
@@ -182,8 +188,7 @@ impl Pipeline {
             .map_err(|_| EtcdError::InvalidClientApiVersion)?;
         let require_leader = needs_leader(headers);
         let own = self.settings.request_timeout();
-        let requested = find_header(headers, "grpc-timeout");
-        let requested = requested.and_then(|value| grpc_timeout(value.as_bytes()));
+        let requested = callers_timeout(headers)?;
         let now = Instant::now();
         Ok(RequestContext {
             tenant,
@@ -199,6 +204,7 @@ impl Pipeline {
             claimed_name: claimed_name.into(),
             propose: find_header(headers, PROPOSE_KEY).map(|_| text_header(headers, PROPOSE_KEY)),
             break_glass: find_header(headers, BREAK_GLASS_KEY).is_some_and(|value| value == "true"),
+            is_urgent: is_urgent(headers),
             fixed_ms: None,
         })
     }
@@ -257,6 +263,12 @@ fn text_header(headers: &HeaderMap, key: &str) -> Box<str> {
     let mut text: Box<str> = String::from_utf8_lossy(value.as_bytes()).into();
     truncate(&mut text, TEXT_BYTES_MAX);
     text
+}
+
+/// The timeout of the caller, if it has sent one.
+pub fn callers_timeout(headers: &HeaderMap) -> Result<Option<Duration>, EtcdError> {
+    let value = find_header(headers, "grpc-timeout");
+    value.map(|value| grpc_timeout(value.as_bytes()).ok_or(EtcdError::InvalidTimeout)).transpose()
 }
 
 /// Parses the value of `grpc-timeout`: one to eight digits and a unit. Returns `None` for anything else.

@@ -211,6 +211,13 @@ metric!(
     "Writes waiting in the queues of their tenants."
 );
 metric!(
+    REQUESTS_REFUSED: IntCounter = register_int_counter!(
+        "meridian_node_requests_refused_total",
+        "Requests refused on arrival because this member could not answer them in time."
+    ),
+    "Requests refused because of overload."
+);
+metric!(
     WRITES_REFUSED: IntCounter = register_int_counter!(
         "meridian_node_writes_refused_total",
         "Writes rejected because a queue was full."

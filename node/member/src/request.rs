@@ -49,6 +49,8 @@ pub struct RequestContext {
     pub propose: Option<Box<str>>,
     /// See [`GuardOptions::break_glass`] (metadata `meridian-break-glass`).
     pub break_glass: bool,
+    /// Whether a write goes before the other waiting writes of its tenant (metadata `meridian-urgent`).
+    pub is_urgent: bool,
     /// The time for plans and answers; `None`: the clock of this member. See [`RequestContext::at`].
     pub fixed_ms: Option<u64>,
 }
@@ -130,6 +132,14 @@ impl RequestContext {
     /// Whether the deadline is the caller's, and not the request timeout of this member.
     pub fn has_callers_deadline(&self) -> bool {
         self.callers_deadline.is_some_and(|callers| callers <= self.deadline)
+    }
+
+    /// Fails if the caller has stopped waiting, so that no work is done in vain.
+    pub fn check_callers_deadline(&self) -> Result<(), RequestError> {
+        if self.callers_deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+            return Err(EtcdError::DeadlineExceeded.into());
+        }
+        Ok(())
     }
 
     /// Gives the rest of a request the whole request timeout of this member, after a computation that may take long. The caller's

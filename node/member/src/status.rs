@@ -36,6 +36,10 @@ pub const CODE_KEY: &str = "meridian-code";
 pub const MISSING_KEY: &str = "meridian-missing";
 /// The trailing metadata with advice for the caller.
 pub const HINT_KEY: &str = "meridian-hint";
+/// The trailing metadata with the time to wait before a retry, in milliseconds. The name is that of gRPC's own retries.
+pub const RETRY_AFTER_KEY: &str = "grpc-retry-pushback-ms";
+/// The time that a caller should wait after a refusal because of overload. The queue has been emptied by then.
+const RETRY_AFTER_MS: u32 = 500;
 
 /// Why a request failed.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -64,6 +68,11 @@ pub enum EtcdError {
     /// The maximum staleness is not a number.
     #[error("meridian: meridian-max-staleness-ms must be a number of milliseconds")]
     InvalidStaleness,
+    /// The metadata `grpc-timeout` does not parse.
+    #[error(
+        "malformed grpc-timeout: it must be one to eight digits and one of the units H, M, S, m, u, n"
+    )]
+    InvalidTimeout,
     /// Only voting members serve this request.
     #[error("etcdserver: rpc not supported for learner")]
     NotSupportedForLearner,
@@ -122,7 +131,10 @@ pub enum EtcdError {
     /// The decompressed message exceeds the limit of the transport.
     #[error("grpc: received message after decompression larger than max {limit}")]
     CompressedMessageTooLarge { limit: u64 },
-    /// The member is overloaded.
+    /// The member cannot answer the request in time, and has done nothing for it.
+    #[error("etcdserver: too many requests")]
+    Overloaded,
+    /// A limit of the member is reached.
     #[error("etcdserver: too many requests")]
     TooManyRequests {
         /// The tenant or queue, with its limit.
@@ -260,6 +272,7 @@ impl EtcdError {
         match self {
             Self::InvalidClientApiVersion
             | Self::InvalidStaleness
+            | Self::InvalidTimeout
             | Self::MemberUrlsInvalid
             | Self::MemberNameInvalid
             | Self::DowngradeVersionFormat
@@ -270,6 +283,7 @@ impl EtcdError {
             | Self::PasswordLength { .. } => Code::InvalidArgument,
             Self::MessageTooLarge { .. }
             | Self::CompressedMessageTooLarge { .. }
+            | Self::Overloaded
             | Self::TooManyRequests { .. } => Code::ResourceExhausted,
             Self::NotSupportedForLearner
             | Self::Joining
@@ -317,6 +331,7 @@ impl EtcdError {
             Self::OldEpoch { .. } => "OLD_EPOCH",
             Self::TooStale { .. } => "TOO_STALE",
             Self::InvalidStaleness => "INVALID_STALENESS",
+            Self::InvalidTimeout => "INVALID_TIMEOUT",
             Self::NoLeader => "NO_LEADER",
             Self::DeadlineExceeded => "DEADLINE_EXCEEDED",
             Self::Canceled => "CANCELED",
@@ -324,7 +339,7 @@ impl EtcdError {
                 "MESSAGE_TOO_LARGE"
             }
             Self::MalformedMessage { .. } => "MALFORMED_MESSAGE",
-            Self::TooManyRequests { .. } => "TOO_MANY_REQUESTS",
+            Self::Overloaded | Self::TooManyRequests { .. } => "TOO_MANY_REQUESTS",
             Self::Contended { .. } => "CONTENDED",
             Self::WatchCanceled => "WATCH_CANCELED",
             Self::NotPrimaryLessor => "NOT_PRIMARY_LESSOR",
@@ -363,6 +378,7 @@ impl EtcdError {
 
     fn hint(&self) -> Option<String> {
         Some(match self {
+            Self::Overloaded => "this member is overloaded; wait and try again".into(),
             Self::TooManyRequests { what } => format!("{what}; slow down and try again"),
             Self::NotSupportedForLearner => {
                 "use a voting member, or read with `serializable`".into()
@@ -485,6 +501,9 @@ impl RequestError {
         }
         if let Some(hint) = self.hint().and_then(|hint| MetadataValue::try_from(hint).ok()) {
             metadata.insert(HINT_KEY, hint);
+        }
+        if matches!(self, Self::Etcd(EtcdError::Overloaded)) {
+            metadata.insert(RETRY_AFTER_KEY, MetadataValue::from(RETRY_AFTER_MS));
         }
         status
     }

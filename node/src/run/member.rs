@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use meridian_data_plane::connection::listen::{self, Encryption, Listener, Socket};
 use meridian_data_plane::service::dispatch::Dispatcher;
 use meridian_data_plane::service::flags::port::FlagsPort;
+use meridian_data_plane::service::gate::Gate;
 use meridian_data_plane::service::pages::PageRules;
 use meridian_domain::command::{AdminCommand, MemberRecord};
 use meridian_domain::intent::Intent;
@@ -170,7 +171,8 @@ impl Member {
         let metrics =
             Dispatcher::http_only(metrics.into(), Arc::clone(&pages), epoch.clone(), metering());
         let http = services.http(state, grpc.clone());
-        let clients = Dispatcher::new(grpc, http, pages, epoch, metering());
+        let gate = Gate::new(Arc::clone(&self.pipeline));
+        let clients = Dispatcher::new(grpc, gate, http, pages, epoch, metering());
         let flags = clients.clone().for_flags(Arc::new(flags_port));
         let limit = listen::connection_limit(settings.limits.connections);
         let metrics_limit = Arc::new(Semaphore::new(METRICS_CONNECTIONS));

@@ -1,8 +1,9 @@
 //! Dispatches requests on the client port to gRPC or HTTP, and counts gRPC calls.
 //!
 //! ```text
+//!   overloaded?                        -> gate: refused before anything else
 //!   from a web page?                   -> pages: checked here, and again with the permissions of the caller
-//!   content-type: application/grpc...  -> known method? -> open calls < limit? -> leader? -> fetch JWT keys -> tonic
+//!   content-type: application/grpc...  -> known method? -> in time? -> open calls < limit? -> leader? -> fetch JWT keys -> tonic
 //!   evaluation of a feature flag       -> directly to its service
 //!   anything else                      -> axum: /health /metrics /version ... and the JSON gateway
 //! ```
@@ -18,15 +19,16 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, header};
+use futures::future::BoxFuture;
+use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Uri, Version, header};
 use http_body::{Frame, SizeHint};
 use hyper::body::Incoming;
 use meridian_http::{Respond, find_header, move_to_own_task};
@@ -42,14 +44,15 @@ use tracing::Instrument;
 
 use crate::authn::Authn;
 use crate::authn::credentials::{Peer, PresentedToken, TOKEN_KEY};
-use crate::context::{TENANT_KEY, needs_leader};
+use crate::context::{TENANT_KEY, callers_timeout, needs_leader};
 use crate::epoch::EpochHeaders;
 use crate::metering::Metering;
 use crate::metering::call::{self, Received, Sent};
 use crate::metrics;
 use crate::service::etcd::kv::Kv;
-use crate::service::flags::Evaluations;
 use crate::service::flags::port::FlagsPort;
+use crate::service::flags::{Evaluations, ofrep_failure};
+use crate::service::gate::{Accepted, Gate, Refused};
 use crate::service::leader::Leader;
 use crate::service::pages::{self, PageRules, Sender};
 use crate::service::{gateway, rest};
@@ -64,12 +67,16 @@ pub const CALLS_MAX: usize = 262_144;
 const KV: &str = "/etcdserverpb.KV/";
 /// Services whose calls run in the task of their connection.
 const CONNECTION_TASK_SERVICES: [&str; 3] = [KV, "/etcdserverpb.Watch/", "/etcdserverpb.Lease/"];
+/// Up to this size, the body of a refused HTTP/1 request is read, so that its connection stays open.
+const REFUSED_BODY_BYTES_MAX: usize = 1 << 20;
 
 /// Dispatches the requests of a connection. Cheap to clone; one per connection.
 #[derive(Clone)]
 pub struct Dispatcher {
     /// `None` on ports that only serve metrics and health checks.
     grpc: Option<Grpc>,
+    /// `None` on the same ports.
+    gate: Option<Arc<Gate>>,
     http: Http,
     pages: Arc<PageRules>,
     epoch: EpochHeaders,
@@ -120,6 +127,8 @@ pub struct Grpc {
     metered: Option<Arc<call::Call>>,
     /// The address of the client, unless it is in the request.
     address: Option<IpAddr>,
+    /// When the call was read from its connection. `None` for calls within another request.
+    arrived: Option<Instant>,
 }
 
 /// All methods with their counters.
@@ -206,6 +215,7 @@ impl Grpc {
             message_bytes: settings.message_bytes(),
             metered: None,
             address: None,
+            arrived: None,
         }
     }
 
@@ -226,6 +236,10 @@ impl Grpc {
         };
         call.metered = self.metered.take();
         call.method.count_client(request.headers());
+        let waited = self.arrived.map_or(Duration::ZERO, |arrived| call.began - arrived);
+        if let Err(error) = check_timeout(request.headers(), waited) {
+            return call.count(refuse(RequestError::from(error).into_status()));
+        }
         if self.calls.open.load(Ordering::Relaxed) > CALLS_MAX {
             let what = format!("this member has {CALLS_MAX} calls open");
             return call.count(refuse(
@@ -280,12 +294,14 @@ impl Dispatcher {
     /// A dispatcher for gRPC and HTTP.
     pub fn new(
         grpc: Grpc,
+        gate: Gate,
         http: Http,
         pages: Arc<PageRules>,
         epoch: EpochHeaders,
         metering: Arc<Metering>,
     ) -> Self {
-        Self { grpc: Some(grpc), ..Self::http_only(http, pages, epoch, metering) }
+        let gate = Some(Arc::new(gate));
+        Self { grpc: Some(grpc), gate, ..Self::http_only(http, pages, epoch, metering) }
     }
 
     /// A dispatcher for HTTP only.
@@ -295,7 +311,17 @@ impl Dispatcher {
         epoch: EpochHeaders,
         metering: Arc<Metering>,
     ) -> Self {
-        Self { grpc: None, http, pages, epoch, flags: None, peer: None, encrypted: false, metering }
+        Self {
+            grpc: None,
+            gate: None,
+            http,
+            pages,
+            epoch,
+            flags: None,
+            peer: None,
+            encrypted: false,
+            metering,
+        }
     }
 
     /// The dispatcher of a port that serves only feature flags.
@@ -325,24 +351,62 @@ impl Dispatcher {
         let dispatcher = Arc::new(self);
         Respond::new(move |request| {
             let dispatcher = Arc::clone(&dispatcher);
+            let is_grpc = is_grpc(request.headers());
+            // Not in the future, which is only polled after the requests before it have run.
+            let entered = match &dispatcher.gate {
+                Some(gate) => gate.enter(&request, dispatcher.peer.as_ref(), is_grpc),
+                None => Ok(Accepted::unlimited()),
+            };
+            let origin = find_header(request.headers(), "origin").cloned();
+            let http = (!is_grpc).then(|| request.uri().clone());
+            // Boxed, so that refusals need little memory: thousands of them are read from a connection at once.
+            let work: Option<BoxFuture<'static, _>> = match entered {
+                Ok(accepted) => Some(Box::pin(Arc::clone(&dispatcher).run(request, accepted))),
+                Err(Refused) if request.version() >= Version::HTTP_2 => None,
+                Err(Refused) => Some(Box::pin(async move {
+                    let body = Body::new(request.into_body());
+                    // After an error, the connection is closed.
+                    let _ = rest::read_body_up_to(body, REFUSED_BODY_BYTES_MAX).await;
+                    Err(Refused)
+                })),
+            };
             async move {
-                let metered = dispatcher.metering.begin();
-                let answer = dispatcher.answer(request, &metered);
-                let mut response = metered.answer(answer).await;
+                let answered = match work {
+                    Some(work) => work.await,
+                    None => Err(Refused),
+                };
+                let mut response =
+                    answered.unwrap_or_else(|Refused| dispatcher.refusal(http, origin));
                 dispatcher.epoch.add(response.headers_mut());
                 response
             }
         })
     }
 
+    async fn run(
+        self: Arc<Self>,
+        request: Request<Incoming>,
+        accepted: Accepted,
+    ) -> Result<Response<Body>, Refused> {
+        let metered = self.metering.begin();
+        let answer = pin!(metered.answer(self.answer(request, &accepted, &metered)));
+        accepted.run(answer).await
+    }
+
     async fn answer(
         &self,
         mut request: Request<Incoming>,
+        accepted: &Accepted,
         metered: &Arc<call::Call>,
     ) -> Response<Body> {
         let grpc = self.grpc.as_ref();
         let grpc = grpc.filter(|_| is_grpc(request.headers()));
         let is_grpc = grpc.is_some();
+        if !is_grpc && is_grpc_web(request.headers()) {
+            let mut response = Response::new(Body::from("gRPC-Web is not supported\n"));
+            *response.status_mut() = StatusCode::UNSUPPORTED_MEDIA_TYPE;
+            return response;
+        }
         if is_grpc && let Err(old) = self.epoch.check(request.headers()) {
             return refuse(RequestError::from(old).into_status());
         }
@@ -373,14 +437,15 @@ impl Dispatcher {
         {
             move_to_own_task().await;
         }
+        let request = request.map(|body| Received::new(accepted.body(body), metered));
         match grpc {
             Some(grpc) => {
                 let address = self.peer.as_ref().map(|peer| peer.address);
-                let grpc = Grpc { metered: Some(Arc::clone(metered)), address, ..grpc.clone() };
-                grpc.serve(request.map(|body| Received::new(body, metered))).await
+                let (metered, arrived) = (Some(Arc::clone(metered)), Some(accepted.arrived));
+                Grpc { metered, address, arrived, ..grpc.clone() }.serve(request).await
             }
             None => {
-                let response = Box::pin(self.answer_http(request, sender, metered)).await;
+                let response = Box::pin(self.answer_http(request.map(Body::new), sender)).await;
                 match http_body::Body::size_hint(response.body()).exact() {
                     Some(bytes) => {
                         metered.add_sent(bytes as usize);
@@ -392,29 +457,55 @@ impl Dispatcher {
         }
     }
 
-    async fn answer_http(
-        &self,
-        request: Request<Incoming>,
-        sender: Sender,
-        metered: &Arc<call::Call>,
-    ) -> Response<Body> {
+    async fn answer_http(&self, request: Request<Body>, sender: Sender) -> Response<Body> {
         let is_etcds = gateway::is_gateway_path(request.uri().path());
         let origin = request.headers().get(header::ORIGIN).cloned();
         let mut response = match self.pages.preflight(&request) {
             Some(response) => response,
             None => match self.epoch.check_http(request.headers()) {
                 Err(old) => reject_http(is_etcds, old.into()),
-                Ok(()) => {
-                    let request = request.map(|body| Body::new(Received::new(body, metered)));
-                    self.http.answer(request).await
-                }
+                Ok(()) => self.http.answer(request).await,
             },
         };
         if sender == Sender::ForeignPage && response.status() == StatusCode::FORBIDDEN {
             log_foreign_page(origin.as_ref());
         }
+        add_retry_after(&mut response);
         self.pages.set_cors_headers(is_etcds, origin, response.headers_mut());
         response
+    }
+
+    /// The response to a request that the gate has refused. `http` is its address, unless it is a gRPC call.
+    fn refusal(&self, http: Option<Uri>, origin: Option<HeaderValue>) -> Response<Body> {
+        if let (None, Some(gate)) = (&http, &self.gate) {
+            return gate.grpc_refusal();
+        }
+        let uri = http.unwrap_or_default();
+        let is_etcds = gateway::is_gateway_path(uri.path());
+        let refusal = RequestError::from(EtcdError::Overloaded);
+        let mut response = if uri.path().contains("/ofrep/v1/") {
+            ofrep_failure(&refusal.into(), None)
+        } else {
+            reject_http(is_etcds, refusal)
+        };
+        add_retry_after(&mut response);
+        self.pages.set_cors_headers(is_etcds, origin, response.headers_mut());
+        response
+    }
+}
+
+/// Tells the caller of a refused request how long to wait. The header has whole seconds, and rate limits are per second.
+fn add_retry_after(response: &mut Response<Body>) {
+    if response.status() == StatusCode::TOO_MANY_REQUESTS {
+        response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+    }
+}
+
+/// Rejects a call whose timeout is malformed, or has passed while the call `waited`.
+fn check_timeout(headers: &HeaderMap, waited: Duration) -> Result<(), EtcdError> {
+    match callers_timeout(headers)? {
+        Some(timeout) if timeout <= waited => Err(EtcdError::DeadlineExceeded),
+        _ => Ok(()),
     }
 }
 
@@ -461,9 +552,16 @@ fn needs_peer(peer: &Peer, request: &Request<Incoming>) -> bool {
 }
 
 pub fn is_grpc(headers: &HeaderMap) -> bool {
-    headers
-        .get(header::CONTENT_TYPE)
-        .is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
+    grpc_subtype(headers).is_some_and(|subtype| !subtype.starts_with(b"-web"))
+}
+
+/// Clients of gRPC-Web cannot read the trailers of gRPC.
+fn is_grpc_web(headers: &HeaderMap) -> bool {
+    grpc_subtype(headers).is_some_and(|subtype| subtype.starts_with(b"-web"))
+}
+
+fn grpc_subtype(headers: &HeaderMap) -> Option<&[u8]> {
+    headers.get(header::CONTENT_TYPE)?.as_bytes().strip_prefix(b"application/grpc")
 }
 
 fn refuse(status: Status) -> Response<Body> {

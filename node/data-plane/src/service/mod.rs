@@ -1,6 +1,7 @@
 //! The services that programs use all the time, and the choice of the service for a request.
 //!
 //! [`dispatch`] sends a request to gRPC or HTTP, counts calls, and replaces error texts of the gRPC library by those of etcd.
+//! [`gate`] refuses requests under overload.
 //! [`pages`] decides which web pages may use this member. [`gateway`] and [`rest`] convert JSON requests for all gRPC services.
 //!
 //! A service converts messages to intents and reads, and results to messages: [`etcd`] for keys, leases and watches, [`config`] and
@@ -8,6 +9,7 @@
 
 pub mod caller;
 pub mod dispatch;
+pub mod gate;
 pub mod gateway;
 pub mod gzip;
 pub mod leader;

@@ -14,11 +14,18 @@
 //! concurrent writes sends them in batches with pauses ([`batch`]). A tenant without writes in flight may exceed a
 //! full window, up to [`RESERVE`].
 //!
-//! Every queue has a limit, per tenant and in total. Further writes are rejected immediately with `too many requests`.
+//! Small shares and pauses cost throughput. So they do not apply to a tenant that is overloaded, or whose many writes have waited for
+//! [`OVERDUE`]: it may have as many in flight as this member finishes in [`OVERDUE_FLIGHT`]. The writes of others then take about that
+//! long, but need not wait in its queue.
+//!
+//! [`overload`] limits the time that requests spend in a member, and so in these queues ([`Admission::shed`]). They also have limits
+//! of number and size, per tenant and in total. Further writes are rejected immediately with `too many requests`.
 //! The state is local to the member and not stored.
 
 mod batch;
 pub mod bucket;
+pub mod overload;
+mod queue;
 pub mod quota;
 mod window;
 
@@ -33,7 +40,6 @@ use meridian_domain::limits;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::tenant::{QuotaKind, TenantRecord};
-use meridian_raft::unavailable::Unavailable;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -64,7 +70,14 @@ const QUANTUM: usize = 16 << 10;
 const WRITE_COST: usize = 1 << 10;
 /// With this many concurrent writes a tenant is crowded: while other tenants write, its writes are sent in batches.
 const CROWDED_WRITES_MIN: usize = 8;
-/// How long a tenant counts as writing, or as crowded, after the last time.
+/// A tenant is overdue if at least [`OVERDUE_WRITES_MIN`] of its writes wait, the first one for this long.
+const OVERDUE: Duration = Duration::from_millis(50);
+const OVERDUE_WRITES_MIN: usize = 64;
+/// The time in flight that the shares of overdue tenants aim at.
+const OVERDUE_FLIGHT: Duration = Duration::from_millis(100);
+/// The time that a write of an overloaded tenant may wait.
+const OVERLOADED_WAIT_MAX: Duration = Duration::from_millis(200);
+/// How long a tenant counts as writing, crowded or overloaded after the last time.
 const RECENT: Duration = Duration::from_secs(1);
 
 /// The lane of a write.
@@ -115,6 +128,10 @@ struct State {
     priority_in_flight: usize,
     waiting_bytes: usize,
     swept: Option<Instant>,
+    /// The writes of tenants that have finished since the last sweep.
+    finished: u32,
+    /// The writes that finished per [`OVERDUE_FLIGHT`] before the last sweep.
+    overdue_window: usize,
     /// Tenants that wrote within the last second, on any member.
     writers: usize,
     window: WindowControl,
@@ -129,11 +146,25 @@ struct TenantQueue {
     deficit: usize,
     last_write: Instant,
     last_crowded: Option<Instant>,
+    last_overloaded: Option<Instant>,
 }
 
 struct Waiting {
     bytes: usize,
+    since: tokio::time::Instant,
     ready: oneshot::Sender<WritePermit>,
+}
+
+impl TenantQueue {
+    fn is_overdue(&self, now: Instant) -> bool {
+        self.last_overloaded.is_some_and(|at| now.duration_since(at) < RECENT)
+            || self.waiting.len() >= OVERDUE_WRITES_MIN && self.has_waited(OVERDUE)
+    }
+
+    /// Whether the first write has waited for this long.
+    fn has_waited(&self, time: Duration) -> bool {
+        self.waiting.front().is_some_and(|first| first.since.elapsed() >= time)
+    }
 }
 
 /// A waiting write that is admitted now.
@@ -191,6 +222,28 @@ impl Admission {
         self.state.lock().writers = tenants;
     }
 
+    /// Called when a request of a tenant is refused because of overload. Also refuses its writes that have waited too long: they were
+    /// accepted before the overload was noticed, and most of their callers would leave just before the answer.
+    pub fn shed(&self, tenant: TenantId, now: Instant) {
+        let mut state = self.state.lock();
+        let State { queues, turns, waiting_bytes, .. } = &mut *state;
+        let Some(queue) = queues.get_mut(&tenant) else {
+            return;
+        };
+        queue.last_overloaded = Some(now);
+        while queue.has_waited(OVERLOADED_WAIT_MAX)
+            && let Some(write) = queue.waiting.pop_front()
+        {
+            queue.waiting_bytes -= write.bytes;
+            *waiting_bytes -= write.bytes;
+            metrics::WRITES_WAITING.dec();
+            metrics::REQUESTS_REFUSED.inc();
+            if queue.waiting.is_empty() {
+                turns.retain(|turn| *turn != tenant);
+            }
+        }
+    }
+
     /// Waits until a write may be proposed, at most until the deadline of the request.
     pub async fn enter(
         self: &Arc<Self>,
@@ -204,7 +257,7 @@ impl Admission {
         };
         match tokio::time::timeout_at(ctx.deadline, ready).await {
             Ok(Ok(permit)) => Ok(permit),
-            Ok(Err(_)) => Err(Unavailable::Stopped.into()),
+            Ok(Err(_)) => Err(EtcdError::Overloaded.into()),
             Err(_) if ctx.has_callers_deadline() => Err(EtcdError::DeadlineExceeded.into()),
             Err(_) => Err(EtcdError::TooManyRequests {
                 what: format!(
@@ -222,6 +275,7 @@ impl Admission {
         bytes: usize,
         ctx: &RequestContext,
     ) -> Result<EnterResult, RequestError> {
+        ctx.check_callers_deadline()?;
         let now = Instant::now();
         let mut state = self.state.lock();
         let tenant = match lane {
@@ -265,7 +319,12 @@ impl Admission {
             )));
         }
         let (ready, waiting) = oneshot::channel();
-        own.waiting.push_back(Waiting { bytes, ready });
+        let write = Waiting { bytes, since: tokio::time::Instant::now(), ready };
+        if ctx.is_urgent {
+            own.waiting.push_front(write);
+        } else {
+            own.waiting.push_back(write);
+        }
         own.waiting_bytes += bytes;
         if own.waiting.len() == 1 {
             state.turns.push_back(tenant);
@@ -355,6 +414,7 @@ impl State {
             deficit: 0,
             last_write: now,
             last_crowded: None,
+            last_overloaded: None,
         })
     }
 
@@ -363,7 +423,10 @@ impl State {
         let due = self.swept.is_none_or(|swept| now.duration_since(swept) >= RECENT / 4);
         if due || self.queues.len() > limits::TENANTS_MAX {
             if let Some(swept) = self.swept {
-                self.window.raise_floor(now.duration_since(swept));
+                let passed = now.duration_since(swept);
+                self.window.raise_floor(passed);
+                let finished = OVERDUE_FLIGHT * std::mem::take(&mut self.finished);
+                self.overdue_window = finished.div_duration_f64(passed) as usize;
             }
             self.swept = Some(now);
             self.queues.retain(|_, queue| {
@@ -401,7 +464,9 @@ impl State {
     fn is_crowded(&self, tenant: TenantId, now: Instant) -> bool {
         let queue = self.queues.get(&tenant);
         let was_crowded = queue.and_then(|queue| queue.last_crowded);
-        self.tenants() > 1 && was_crowded.is_some_and(|at| now.duration_since(at) < RECENT)
+        self.tenants() > 1
+            && was_crowded.is_some_and(|at| now.duration_since(at) < RECENT)
+            && !queue.is_some_and(|queue| queue.is_overdue(now))
     }
 
     /// Whether the next write of a tenant may start now: it needs no batch, or can join one.
@@ -425,6 +490,7 @@ impl State {
 
     fn finish(&mut self, tenant: TenantId, bytes: usize, latency: Duration) {
         self.window.record_latency(latency, self.tenants());
+        self.finished += 1;
         self.in_flight -= 1;
         self.in_flight_bytes -= bytes;
         if let Some(queue) = self.queues.get_mut(&tenant) {
@@ -473,6 +539,8 @@ impl State {
         now: Instant,
         admitted: &mut Vec<AdmittedWrite>,
     ) -> bool {
+        // One of the tenants is taken to be quiet.
+        let overdue_share = self.overdue_window.min(WINDOW / 2) / (self.tenants().max(2) - 1);
         if let Some(queue) = self.queues.get_mut(&tenant) {
             queue.deficit += QUANTUM;
         }
@@ -485,6 +553,7 @@ impl State {
             };
             let (bytes, deficit, gone) = (next.bytes, queue.deficit, next.ready.is_closed());
             if !gone {
+                let share = if queue.is_overdue(now) { share.max(overdue_share) } else { share };
                 if !self.has_room(tenant, share, bytes) {
                     return true;
                 }

@@ -25,6 +25,7 @@ fn ctx() -> RequestContext {
         claimed_name: "".into(),
         propose: None,
         break_glass: false,
+        is_urgent: false,
         fixed_ms: None,
     }
 }
@@ -62,8 +63,8 @@ fn a_quiet_tenant_enters_a_window_that_is_full_of_anothers_writes() {
     assert!(opened(enter(&admission, QUIET, 100)).is_some());
 }
 
-#[test]
-fn two_writing_tenants_get_equal_shares() {
+#[tokio::test(start_paused = true)]
+async fn two_writing_tenants_get_equal_shares() {
     let admission = Arc::new(Admission::default());
     let mut passes: VecDeque<_> =
         (0..WINDOW).map(|_| opened(enter(&admission, BUSY, 100)).unwrap()).collect();
@@ -105,7 +106,7 @@ async fn a_tenant_with_many_writers_writes_in_batches_while_others_write() {
     let admission = Arc::new(Admission::default());
     admission.set_writers(2);
     let (mut held, mut waiting) = (vec![], VecDeque::new());
-    for _ in 0..100 {
+    for _ in 0..OVERDUE_WRITES_MIN {
         match enter(&admission, BUSY, 100) {
             EnterResult::Admitted(pass) => held.push(pass),
             EnterResult::Queued(ready) => waiting.push_back(ready),
@@ -131,6 +132,56 @@ async fn a_tenant_with_many_writers_writes_in_batches_while_others_write() {
         }
         assert!(waiting[0].try_recv().is_err(), "more than its share");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn overdue_writes_get_a_larger_share_and_others_still_enter() {
+    let admission = Arc::new(Admission::default());
+    admission.set_writers(2);
+    let (mut held, mut waiting) = (vec![], vec![]);
+    for _ in 0..WINDOW {
+        match enter(&admission, BUSY, 100) {
+            EnterResult::Admitted(pass) => held.push(pass),
+            EnterResult::Queued(ready) => waiting.push(ready),
+        }
+    }
+    tokio::time::advance(OVERDUE).await;
+    {
+        // 2,000 writes per second, and no further sweep.
+        let (mut state, now) = (admission.state.lock(), Instant::now() + Duration::from_hours(1));
+        (state.swept, state.finished) = (now.checked_sub(RECENT / 2), 1000);
+        state.queues.values_mut().for_each(|queue| queue.last_write = now);
+        state.sweep(now);
+    }
+    held.pop();
+    held.extend(waiting.iter_mut().filter_map(|ready| ready.try_recv().ok()));
+    assert_eq!(held.len(), 200);
+    assert!(opened(enter(&admission, QUIET, 100)).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_overloaded_tenant_loses_its_old_writes_and_urgent_ones_go_first() {
+    let admission = Arc::new(Admission::default());
+    let full = opened(enter(&admission, BUSY, WINDOW_BYTES));
+    let wait = |is_urgent| {
+        let ctx = RequestContext { is_urgent, ..ctx() };
+        match admission.enter_or_wait(BUSY, WINDOW_BYTES, &ctx).unwrap() {
+            EnterResult::Queued(ready) => ready,
+            EnterResult::Admitted(_) => panic!("no bound"),
+        }
+    };
+    let mut old = wait(false);
+    tokio::time::advance(OVERLOADED_WAIT_MAX).await;
+    let mut new = wait(false);
+    admission.shed(TenantId(1), Instant::now());
+    assert_eq!(old.try_recv().err(), Some(oneshot::error::TryRecvError::Closed));
+    let mut urgent = wait(true);
+    drop(full);
+    let first = urgent.try_recv().unwrap();
+    assert!(new.try_recv().is_err());
+    drop(first);
+    assert!(new.try_recv().is_ok());
+    assert_eq!(admission.state.lock().waiting_bytes, 0);
 }
 
 #[test]

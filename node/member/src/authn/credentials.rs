@@ -87,8 +87,12 @@ impl std::fmt::Debug for Credentials {
 impl Requester {
     /// Reads the credentials of a request.
     pub fn of(headers: &HeaderMap, extensions: &Extensions) -> Self {
+        Self::of_peer(headers, extensions.get::<Arc<Peer>>())
+    }
+
+    /// The same for a request whose extensions do not have its client yet.
+    pub fn of_peer(headers: &HeaderMap, peer: Option<&Arc<Peer>>) -> Self {
         let token = PresentedToken::in_headers(headers);
-        let peer = extensions.get::<Arc<Peer>>();
         let certificate = peer.and_then(|peer| peer.certificate.clone());
         let is_foreign_page = peer.is_some_and(|peer| peer.is_foreign_page);
         if token.is_none() && certificate.is_none() && !is_foreign_page {

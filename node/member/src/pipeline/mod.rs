@@ -226,6 +226,7 @@ impl Pipeline {
             claimed_name: "".into(),
             propose: None,
             break_glass: false,
+            is_urgent: false,
             fixed_ms: None,
         }
     }

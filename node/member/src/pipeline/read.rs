@@ -82,6 +82,7 @@ impl Pipeline {
         consistency: Consistency,
     ) -> Result<Option<CurrentAt>, RequestError> {
         let (tenant, is_confirmed) = self.prepare_read(ctx, read.is_light(), consistency).await?;
+        ctx.check_callers_deadline()?;
         // Taken before the view, which is therefore at least as new.
         let current_at = self.replica.current_at();
         let mut answered = self.answer_in_turn(&tenant, ctx, read).await;

@@ -305,6 +305,7 @@ impl Drop for EntryGuard {
         };
         ctx.deadline = Instant::now() + REMOVAL;
         ctx.callers_deadline = None;
+        ctx.is_urgent = true;
         // Bounded: at most one task per ended call, each with a deadline.
         runtime.spawn(async move {
             let range = KeyRange::single(key.clone());

@@ -33,7 +33,7 @@ use axum::Router;
 use meridian_flagd::Source;
 
 use self::compiled::CompiledSets;
-pub use self::ofrep::Flags as Evaluations;
+pub use self::ofrep::{Flags as Evaluations, failure as ofrep_failure};
 use super::caller::HttpCallers;
 use super::dispatch::Grpc;
 use super::etcd::lock_queue::LockQueue;

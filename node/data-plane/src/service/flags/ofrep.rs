@@ -18,7 +18,7 @@ use axum::body::Body;
 use axum::extract::{RawPathParams, State};
 use axum::routing::{get, post};
 use bytes::Bytes;
-use http::header::{CONTENT_TYPE, ETAG, IF_NONE_MATCH, RETRY_AFTER, WWW_AUTHENTICATE};
+use http::header::{CONTENT_TYPE, ETAG, IF_NONE_MATCH, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use meridian_domain::config::name::{Application, Environment};
@@ -345,15 +345,8 @@ pub fn failure(problem: &Problem, flag: Option<&str>) -> Response<Body> {
         members.insert("key".into(), flag.into());
     }
     let mut response = answer(problem.status, body.to_string());
-    let header = match problem.status {
-        StatusCode::UNAUTHORIZED => Some((WWW_AUTHENTICATE, "Bearer")),
-        // Rate limits of tenants are per second.
-        StatusCode::TOO_MANY_REQUESTS => Some((RETRY_AFTER, "1")),
-        _ => None,
-    };
-    if let Some((name, value)) = header {
-        let value = HeaderValue::from_static(value);
-        response.headers_mut().insert(name, value);
+    if problem.status == StatusCode::UNAUTHORIZED {
+        response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
     }
     response
 }
