@@ -4,7 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
+	"strconv"
+	"time"
 )
 
 // Codes of errors that the client itself reports. All others are the stable codes of members, such as CONFIG_NOT_FOUND.
@@ -33,6 +36,23 @@ type Error struct {
 	cause error
 	// body is the answer of the member.
 	body []byte
+	// retryAfter is the time that a busy member asks to wait.
+	retryAfter time.Duration
+}
+
+const retryAfterMax = 30 * time.Second
+
+// readRetryAfter takes the time to wait from the headers of an answer.
+func (e *Error) readRetryAfter(headers http.Header) {
+	seconds, err := strconv.ParseUint(headers.Get("Retry-After"), 10, 32)
+	if err == nil && e.Status == http.StatusTooManyRequests {
+		e.retryAfter = min(time.Duration(seconds)*time.Second, retryAfterMax)
+	}
+}
+
+// requestedPause returns that time, and up to half of it more, so that refused programs do not return together.
+func (e *Error) requestedPause() time.Duration {
+	return e.retryAfter + rand.N(e.retryAfter/2+1)
 }
 
 func (e *Error) Error() string {

@@ -187,7 +187,7 @@ func (f *feed) run() {
 			ended = 0
 		}
 		problem := asError(err)
-		pause := pauseAfter(ended)
+		pause := pauseAfter(ended) + problem.requestedPause()
 		switch {
 		case context.Cause(ctx) == errRestart || errors.Is(err, errRestart):
 			pause = 0

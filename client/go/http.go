@@ -44,6 +44,9 @@ func (r roundTripper) RoundTrip(call *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		found = &answer{status: problem.Status, headers: http.Header{"Content-Type": {"application/json"}}, body: problem.body}
+		if problem.retryAfter > 0 {
+			found.headers.Set("Retry-After", fmt.Sprint(problem.retryAfter.Seconds()))
+		}
 	}
 	return &http.Response{
 		Status:        fmt.Sprintf("%d %s", found.status, http.StatusText(found.status)),

@@ -188,6 +188,7 @@ func (m *members) open(ctx context.Context, r request) (*opened, error) {
 	if err == nil && response.StatusCode >= 300 && response.StatusCode != http.StatusNotModified {
 		body, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 		found := readProblem(response.StatusCode, body)
+		found.readRetryAfter(response.Header)
 		err = found
 		if found.isLasting() {
 			m.answered()
@@ -281,6 +282,12 @@ func (m *members) do(ctx context.Context, r request) (*answer, error) {
 			continue
 		case problem.isLasting():
 			return nil, err
+		case problem.retryAfter > 0:
+			pause := problem.requestedPause()
+			if deadline, _ := ctx.Deadline(); time.Until(deadline) <= pause || !sleep(ctx, pause) {
+				return nil, err
+			}
+			continue
 		}
 		// Every other member is asked once before the first pause.
 		if failures+1 < len(m.options.Endpoints) && ctx.Err() == nil {

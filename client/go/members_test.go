@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -59,5 +60,28 @@ func TestSilentMemberIsLeft(t *testing.T) {
 	client.members.preferred = 0
 	if err := get(t.Context(), 4*time.Second); err != nil {
 		t.Errorf("the other member is not asked in time: %v", err)
+	}
+}
+
+func TestRefusedRequestWaitsOrFailsAtOnce(t *testing.T) {
+	var requests atomic.Int32
+	busy := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
+		if wait := map[int32]string{1: "20", 2: "1"}[requests.Add(1)]; wait != "" {
+			response.Header().Set("Retry-After", wait)
+			response.WriteHeader(http.StatusTooManyRequests)
+		}
+	}))
+	defer busy.Close()
+	client, err := NewClient(Options{Endpoints: []string{busy.URL}, Instance: "-"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	get := request{method: http.MethodGet, path: "/"}
+	if _, err := client.members.do(t.Context(), get); err == nil || asError(err).retryAfter != 20*time.Second || requests.Load() != 1 {
+		t.Errorf("a pause beyond the deadline: %v after %d requests", err, requests.Load())
+	}
+	if _, err := client.members.do(t.Context(), get); err != nil || requests.Load() != 3 {
+		t.Errorf("a short pause: %v after %d requests", err, requests.Load())
 	}
 }

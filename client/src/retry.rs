@@ -3,7 +3,8 @@
 //! Three functions decide: [`Delivery::of`] determines how far the attempt got, [`verdict`] whether to repeat it, and
 //! [`Policy::pause`] how long to wait (exponential backoff with full jitter, see
 //! <https://aws.amazon.com/blogs/architecture/exponential-backoff-and-jitter/>). All calls of a client share a
-//! [`Budget`], which limits the additional load that retries put on a failing cluster.
+//! [`Budget`], which limits the additional load that retries put on a failing cluster. An overloaded member names a time to wait, which
+//! is added to the pause ([`requested_pause`]).
 //!
 //! ```text
 //!                         not sent   no member could serve   sent, outcome unknown   rejected
@@ -24,6 +25,17 @@ use tonic::{Code, Status};
 /// Returns an entry of the trailing metadata. Meridian sends printable ASCII there.
 pub(crate) fn trailer(status: &Status, key: &str) -> Option<String> {
     status.metadata().get(key)?.to_str().ok().map(str::to_owned)
+}
+
+/// The longest pause that a member can request.
+const REQUESTED_PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// The time that an overloaded member asks to wait, and up to half of it more, so that refused callers do not return together. Zero after
+/// other errors.
+pub(crate) fn requested_pause(status: Option<&Status>) -> Duration {
+    let ms = status.and_then(|status| trailer(status, "grpc-retry-pushback-ms")?.parse().ok());
+    let pause = Duration::from_millis(ms.unwrap_or(0)).min(REQUESTED_PAUSE_MAX);
+    pause.mul_f64(1.0 + rand::random::<f64>() / 2.0)
 }
 
 /// Whether a call changes the store.
@@ -447,6 +459,17 @@ mod tests {
         assert_eq!(ceilings, [10, 20, 40, 65, 65]);
         assert_eq!(policy.ceiling(u32::MAX).as_millis(), 65);
         assert!((0..1000).all(|_| policy.pause(3) <= Duration::from_millis(40)));
+    }
+
+    #[test]
+    fn the_pause_that_a_member_requests_has_a_limit() {
+        for (text, least_ms) in [("500", 500), ("9999999", 30_000), ("-1", 0), ("soon", 0)] {
+            let mut status = Status::resource_exhausted("busy");
+            status.metadata_mut().insert("grpc-retry-pushback-ms", text.parse().unwrap());
+            let ms = requested_pause(Some(&status)).as_millis();
+            assert!((least_ms..=least_ms * 3 / 2).contains(&ms), "{text}: {ms}");
+        }
+        assert_eq!(requested_pause(Some(&Status::unavailable("no leader"))), Duration::ZERO);
     }
 
     #[test]

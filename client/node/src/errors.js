@@ -1,3 +1,5 @@
+const RETRY_AFTER_MS_MAX = 30_000;
+
 /** A request failed. `code` is stable; the text says what to do next and never contains values. */
 export class MeridianError extends Error {
   /**
@@ -10,6 +12,8 @@ export class MeridianError extends Error {
     this.name = 'MeridianError';
     this.code = code;
     this.status = status;
+    /** The time that a busy member asks to wait; zero after other errors. */
+    this.retryAfterMs = 0;
   }
 
   /** Whether no member answered in time, or all were busy. */
@@ -56,10 +60,13 @@ export function unavailable(message) {
  * The error that an answer of a member describes.
  * @param {number} status
  * @param {unknown} answer
+ * @param {string} [retryAfter] the header of this name
  */
-export function errorOfAnswer(status, answer) {
+export function errorOfAnswer(status, answer, retryAfter = '') {
   const fields = /** @type {Record<string, unknown>} */ (answer && typeof answer === 'object' ? answer : {});
   const message = String(fields.message ?? fields.errorDetails ?? `status ${status}`).replace(/^meridian: /, '');
   const hint = fields.hint ? `; ${fields.hint}` : '';
-  return new MeridianError(message + hint, String(fields.code || `HTTP_${status}`), status);
+  const error = new MeridianError(message + hint, String(fields.code || `HTTP_${status}`), status);
+  if (status === 429 && /^\d+$/.test(retryAfter)) error.retryAfterMs = Math.min(Number(retryAfter) * 1_000, RETRY_AFTER_MS_MAX);
+  return error;
 }

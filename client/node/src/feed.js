@@ -7,7 +7,7 @@
 
 import { MeridianError, errorOfAnswer, unavailable } from './errors.js';
 import { nameOf, targetMessage } from './follower.js';
-import { Pauses } from './members.js';
+import { Pauses, requestedPause } from './members.js';
 import { fieldTexts } from './parse.js';
 
 /** @typedef {import('./follower.js').Address} Address */
@@ -200,7 +200,7 @@ export class Feed {
       // The first failure ends a stream that worked; another member may answer at once.
       if (failures > 1 || !error.isUnavailable) for (const follower of this.followers) follower.lost(error);
       if (!error.isUnavailable) await this.#pause(PERMANENT_PAUSE_MS * (0.5 + Math.random()));
-      else await this.#pause(ended > this.#owner.members.size ? pauses.next() : 10);
+      else await this.#pause(requestedPause(error) + (ended > this.#owner.members.size ? pauses.next() : 10));
     }
     this.#isRunning = false;
   }

@@ -37,6 +37,14 @@ export class Pauses {
   }
 }
 
+/**
+ * The time that a busy member asks to wait, and up to half of it more, so that refused programs do not return together.
+ * @param {MeridianError} error
+ */
+export function requestedPause(error) {
+  return error.retryAfterMs * (1 + Math.random() / 2);
+}
+
 /** Sends requests to one member after another until one answers. */
 export class Members {
   #settings;
@@ -112,10 +120,17 @@ export class Members {
           hasNewToken = true;
           continue;
         }
-        const error = errorOfAnswer(answer.status, jsonOf(answer.text));
+        const error = errorOfAnswer(answer.status, jsonOf(answer.text), answer.headers['retry-after']);
         if (!OTHER_MEMBER.includes(answer.status)) {
           this.isAway = false;
           throw error;
+        }
+        const pauseMs = requestedPause(error);
+        if (pauseMs > 0) {
+          this.leave(endpoint);
+          if (performance.now() + pauseMs >= deadline) throw error;
+          await sleep(pauseMs);
+          continue;
         }
         problem = error.message;
       } catch (error) {
@@ -321,7 +336,7 @@ export class Members {
         if (response.statusCode !== 200) {
           let text = '';
           response.setEncoding('utf8').on('data', (part) => (text += part));
-          response.on('end', () => reject(errorOfAnswer(response.statusCode ?? 0, jsonOf(text))));
+          response.on('end', () => reject(errorOfAnswer(response.statusCode ?? 0, jsonOf(text), response.headers['retry-after'])));
           return;
         }
         receive(() => {

@@ -7,8 +7,9 @@ export function unavailable(message: string): MeridianError;
  * The error that an answer of a member describes.
  * @param {number} status
  * @param {unknown} answer
+ * @param {string} [retryAfter] the header of this name
  */
-export function errorOfAnswer(status: number, answer: unknown): MeridianError;
+export function errorOfAnswer(status: number, answer: unknown, retryAfter?: string): MeridianError;
 /** A request failed. `code` is stable; the text says what to do next and never contains values. */
 export class MeridianError extends Error {
     /**
@@ -19,6 +20,8 @@ export class MeridianError extends Error {
     constructor(message: string, code: string, status?: number);
     code: string;
     status: number;
+    /** The time that a busy member asks to wait; zero after other errors. */
+    retryAfterMs: number;
     /** Whether no member answered in time, or all were busy. */
     get isUnavailable(): boolean;
 }

@@ -1,4 +1,9 @@
 /**
+ * The time that a busy member asks to wait, and up to half of it more, so that refused programs do not return together.
+ * @param {MeridianError} error
+ */
+export function requestedPause(error: MeridianError): number;
+/**
  * @param {string} text
  * @returns {any}
  */
@@ -60,4 +65,5 @@ export type ServerEvent = {
     data: string;
     id: string;
 };
+import { MeridianError } from './errors.js';
 import http from 'node:http';

@@ -486,8 +486,9 @@ async fn follow(shared: Arc<Shared>) {
             }
         };
         ended_streams.note_end();
-        let pause =
-            ended_streams.pause(&shared.client.inner().options.retry, !is_unreachable(&ended));
+        let pause = ended_streams
+            .pause(&shared.client.inner().options.retry, !is_unreachable(&ended))
+            + crate::retry::requested_pause(ended.status());
         if *ended.kind() == Kind::Denied {
             deny(&shared, &names, &ended);
         }

@@ -142,6 +142,7 @@ impl ConfigWatch {
     /// The pause after a stream that has ended with this error.
     pub(super) fn pause(&self, error: &Error) -> Duration {
         self.ended.pause(&self.client.inner().options.retry, !error.is_retryable())
+            + crate::retry::requested_pause(error.status())
     }
 
     /// Returns the next response of the current stream or of a new one. After an error, the next attempt opens a new

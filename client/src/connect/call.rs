@@ -16,7 +16,7 @@ use crate::connect::{Client, Member, probe};
 use crate::error::{Error, Kind, Result};
 use crate::options::Prefer;
 use crate::request_id;
-use crate::retry::{Delivery, Effect, Verdict, timeout_status, verdict};
+use crate::retry::{Delivery, Effect, Verdict, requested_pause, timeout_status, verdict};
 
 /// The member to which a call is sent.
 #[derive(Clone, Debug)]
@@ -200,6 +200,15 @@ impl Call {
 }
 
 impl Client {
+    /// A client for rare requests that must pass during an overload, such as a kill switch. Members do not refuse them because of other
+    /// requests of the same method. It shares the connections of this one, which does not change.
+    #[must_use]
+    pub fn urgent(&self) -> Self {
+        let mut client = self.clone();
+        client.is_urgent = true;
+        client
+    }
+
     /// Executes a call. Calls `send` once for each attempt.
     pub(crate) async fn call<Q, A, F, R>(&self, call: Call, request: Q, send: F) -> Result<A>
     where
@@ -313,7 +322,7 @@ impl Client {
             // If the member was not reached, an untried member is tried without a pause.
             let is_untried = !tried_members.contains(next.url());
             if !(is_untried && Delivery::of(&status) == Delivery::NotSent) {
-                let pause = inner.options.retry.pause(failures);
+                let pause = inner.options.retry.pause(failures) + requested_pause(Some(&status));
                 if Instant::now() + pause >= deadline {
                     return Err(call.error(status, &member, maybe_applied));
                 }
@@ -496,6 +505,9 @@ impl Client {
         self.pool().epoch.add_to(metadata);
         if let Some(guard) = &self.guard {
             guard.add_to(metadata);
+        }
+        if self.is_urgent {
+            metadata.insert("meridian-urgent", MetadataValue::from_static("true"));
         }
         if self.inner().counting.is_reporting() {
             metadata.insert("meridian-counts", MetadataValue::from_static("1"));

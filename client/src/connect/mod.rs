@@ -57,6 +57,8 @@ pub struct Client {
     inner: Arc<Inner>,
     /// See [`Client::with_guard`].
     guard: Option<Arc<GuardOptions>>,
+    /// See [`Client::urgent`].
+    is_urgent: bool,
 }
 
 #[derive(Debug)]
@@ -131,6 +133,7 @@ impl Client {
         }
         Ok(Self {
             guard: None,
+            is_urgent: false,
             inner: Arc::new(Inner {
                 options,
                 credentials: CurrentCredentials::new(credentials),
@@ -289,6 +292,6 @@ pub(crate) struct WeakClient(Weak<Inner>);
 
 impl WeakClient {
     pub(crate) fn upgrade(&self) -> Option<Client> {
-        self.0.upgrade().map(|inner| Client { inner, guard: None })
+        self.0.upgrade().map(|inner| Client { inner, guard: None, is_urgent: false })
     }
 }

@@ -160,6 +160,7 @@ impl StreamTask {
                 continue;
             }
             tracing::debug!(%error, watches = self.watches.len(), "watch stream failed; resuming");
+            let requested = crate::retry::requested_pause(error.status());
             self.mailbox.with_messages(|messages| messages.stream_error = Some(error));
             if delivered {
                 tried_members.clear();
@@ -169,7 +170,7 @@ impl StreamTask {
                 tried_members.clear();
             }
             let failures = self.ended.note_end();
-            tokio::time::sleep(self.client.inner().options.retry.pause(failures)).await;
+            tokio::time::sleep(self.client.inner().options.retry.pause(failures) + requested).await;
         }
     }
 

@@ -178,6 +178,7 @@ impl Flag {
 impl Switch {
     /// Writes only the switch, so that a flag can be disabled whatever state the definitions are in.
     async fn set(&self, client: &Client, out: &mut Out, enabled: bool) -> Result<(), Failure> {
+        let client = &client.urgent();
         let path = FlagPath {
             application: self.application.clone(),
             flag: self.flag.clone(),

@@ -8,6 +8,8 @@ class MeridianError(Exception):
         super().__init__(message)
         self.code = code
         self.status = status
+        # The seconds that a busy member asks to wait; zero after other errors.
+        self.retry_after = 0.0
 
 
 class NotFound(MeridianError):
@@ -40,6 +42,7 @@ class InvalidDocument(MeridianError):
         self.reason = reason
 
 
+_RETRY_AFTER_SECONDS_MAX = 30.0
 _BY_STATUS: dict[int, type[MeridianError]] = {
     401: Unauthenticated,
     403: PermissionDenied,
@@ -51,11 +54,14 @@ _BY_STATUS: dict[int, type[MeridianError]] = {
 }
 
 
-def error_of_answer(status: int, answer: object) -> MeridianError:
-    """The error that an answer of a member describes."""
+def error_of_answer(status: int, answer: object, retry_after: str = "") -> MeridianError:
+    """The error that an answer of a member describes. ``retry_after`` is the header of this name."""
     fields = answer if isinstance(answer, dict) else {}
     code = str(fields.get("code") or f"HTTP_{status}")
     message = str(fields.get("message") or fields.get("errorDetails") or f"status {status}")
     hint = fields.get("hint")
     text = f"{message.removeprefix('meridian: ')}; {hint}" if hint else message.removeprefix("meridian: ")
-    return _BY_STATUS.get(status, MeridianError)(text, code=code, status=status)
+    error = _BY_STATUS.get(status, MeridianError)(text, code=code, status=status)
+    if status == 429 and retry_after.isdecimal():
+        error.retry_after = min(float(retry_after), _RETRY_AFTER_SECONDS_MAX)
+    return error

@@ -16,7 +16,7 @@ from urllib.parse import quote, urlencode
 
 from .errors import MeridianError, Unavailable, error_of_answer
 from .live import Content, Live, State
-from .members import Event, Members, Pauses, Stream
+from .members import Event, Members, Pauses, Stream, requested_pause
 
 log = logging.getLogger("meridian")
 
@@ -253,7 +253,7 @@ class Feed:
                 # The first failure ends a stream that worked; another member may answer at once.
                 if failures > 1:
                     self._lost(error)
-                self._sleep(pauses.next() if ended > len(self._members) else 0.01)
+                self._sleep(requested_pause(error) + (pauses.next() if ended > len(self._members) else 0.01))
             else:
                 self._lost(error)
                 self._sleep(_PERMANENT_PAUSE_SECONDS * random.uniform(0.5, 1.5))

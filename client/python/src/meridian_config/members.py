@@ -76,6 +76,11 @@ class Pauses:
         return random.uniform(limit / 4, limit)
 
 
+def requested_pause(error: MeridianError) -> float:
+    """The time that a busy member asks to wait, and up to half of it more, so that refused programs do not return together."""
+    return error.retry_after * random.uniform(1.0, 1.5)
+
+
 class Members:
     """Sends requests to one member after another until one answers."""
 
@@ -137,7 +142,7 @@ class Members:
                 if answer.status // 100 == 2 or answer.status in accept:
                     self.is_away = False
                     return answer
-                error = error_of_answer(answer.status, _json(answer.body))
+                error = error_of_answer(answer.status, _json(answer.body), answer.headers.get("retry-after", ""))
                 if answer.status == 401 and not has_new_token:
                     # The file with the token may have been replaced since it was read.
                     has_new_token = True
@@ -145,6 +150,12 @@ class Members:
                 if answer.status not in _OTHER_MEMBER:
                     self.is_away = False
                     raise error
+                if pause := requested_pause(error):
+                    self.leave(endpoint)
+                    if time.monotonic() + pause >= deadline:
+                        raise error
+                    time.sleep(pause)
+                    continue
                 problem = str(error)
             except _BROKEN as broken:
                 problem = f"{type(broken).__name__}: {broken}"
@@ -304,7 +315,7 @@ class Stream:
         response = self._connection.getresponse()
         members.check_cluster(_lower(response))
         if response.status != 200:
-            error = error_of_answer(response.status, _json(response.read()))
+            error = error_of_answer(response.status, _json(response.read()), response.getheader("retry-after", ""))
             if response.status in _OTHER_MEMBER:
                 members.leave(self.endpoint)
             raise error

@@ -166,7 +166,7 @@ final class Feed implements Runnable {
           lost(problem);
           pause = ThreadLocalRandom.current().nextLong(SHORT_PAUSE_AFTER_PERMANENT_ERROR, LONG_PAUSE_AFTER_PERMANENT_ERROR);
         } else {
-          pause = Members.pauseMillis(ended++);
+          pause = Members.pauseMillis(ended++) + problem.requestedPauseMillis();
           // The end of one stream is no news: another member may continue it.
           if (++failures > 1) {
             lost(client.members().unavailable(problem));

@@ -230,7 +230,7 @@ final class Members implements AutoCloseable {
       long generation = epoch.check(head.headers().get(EpochCheck.EPOCH), head.headers().get(EpochCheck.CLUSTER));
       // A redirect is the answer of a proxy or a login page. The token must not follow it.
       if (head.status() >= 300) {
-        throw MeridianException.ofAnswer(head.status(), text(connection.body()));
+        throw MeridianException.ofAnswer(head.status(), text(connection.body())).withRetryAfter(head.headers().get("retry-after"));
       }
       answered();
       return new Stream(connection, head, generation, member);
@@ -277,8 +277,8 @@ final class Members implements AutoCloseable {
           continue;
         }
         boolean isOwn = error.code().equals(MeridianException.INVALID_SETTINGS) || error.code().equals(MeridianException.CLOSED);
-        // Every other member is asked once before the first pause.
-        long pause = failures < count ? 0 : pauseMillis(failures - count);
+        // Every other member is asked once before the first pause, unless the member asks for one.
+        long pause = error.requestedPauseMillis() + (failures < count ? 0 : pauseMillis(failures - count));
         left = (deadline - System.nanoTime()) / 1_000_000;
         if (isOwn || error.isLasting()) {
           throw error;

@@ -1,5 +1,7 @@
 package io.meridian.config;
 
+import java.util.concurrent.ThreadLocalRandom;
+
 /** The error of a member, or of the client itself. Its texts contain no values of documents or secrets. */
 public final class MeridianException extends RuntimeException {
   /** No member answered. The message has their addresses. */
@@ -15,10 +17,12 @@ public final class MeridianException extends RuntimeException {
   public static final String CLOSED = "CLOSED";
 
   private static final long serialVersionUID = 1;
+  private static final long RETRY_AFTER_MILLIS_MAX = 30_000;
 
   private final String code;
   private final String hint;
   private final int status;
+  private long retryAfterMillis;
 
   MeridianException(String code, String message, String hint, int status, Throwable cause) {
     super(hint.isEmpty() ? message + " [" + code + "]" : message + " [" + code + "]; " + hint, cause);
@@ -55,6 +59,19 @@ public final class MeridianException extends RuntimeException {
         Json.text(problem.get("hint")),
         status,
         null);
+  }
+
+  /** Takes the time that a busy member asks to wait from the header {@code Retry-After}, which may be null. */
+  MeridianException withRetryAfter(String seconds) {
+    if (status == 429 && seconds != null && seconds.matches("[0-9]{1,9}")) {
+      retryAfterMillis = Math.min(Long.parseLong(seconds) * 1_000, RETRY_AFTER_MILLIS_MAX);
+    }
+    return this;
+  }
+
+  /** That time, and up to half of it more, so that refused programs do not return together. Zero after other errors. */
+  long requestedPauseMillis() {
+    return retryAfterMillis + ThreadLocalRandom.current().nextLong(retryAfterMillis / 2 + 1);
   }
 
   /** The stable code, such as {@code CONFIG_NOT_FOUND}. Unlike the message, it does not change. */
