@@ -152,6 +152,7 @@ mod tests {
         assert_eq!(queues(), 1);
         put.resume(true);
         assert_eq!(queues(), 2);
+        put.pause();
         put.end(End::Answered);
         get.pause();
         get.end(End::Missed);

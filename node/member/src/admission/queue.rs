@@ -3,7 +3,7 @@
 //! ```text
 //!   normal ---- periods in a row with a standing queue ----------> overloaded
 //!     ^         - a tenth of the callers wait in vain, or            accepts what it can answer
-//!     |         - a thousand requests need more than half a second   within the target time
+//!     |         - it grows beyond 1,024 requests and half a second   within the target time
 //!     '-------- one second without a refusal -------------------------'
 //! ```
 //!
@@ -40,7 +40,7 @@ const WAITED: Duration = Duration::from_millis(50);
 const LIMIT_MIN: usize = 4;
 /// A caller who leaves earlier has not left because of the queue.
 const PATIENCE_MIN: Duration = Duration::from_millis(50);
-/// The overload ends after this time without a refusal.
+/// The overload ends after this time without a refusal. A shorter one would also end it between two waves of a flood.
 const CALM: Duration = Duration::from_secs(1);
 
 /// How a request ended.
@@ -78,6 +78,8 @@ struct Period {
     began: Instant,
     /// The largest number of open requests.
     open_max: usize,
+    /// The same in the period before.
+    open_max_before: usize,
     answered: Times,
     missed: Times,
 }
@@ -101,8 +103,14 @@ impl Times {
 }
 
 impl Period {
-    fn new(began: Instant, open: usize) -> Self {
-        Self { began, open_max: open, answered: Times::default(), missed: Times::default() }
+    fn new(began: Instant, open: usize, open_max_before: usize) -> Self {
+        Self {
+            began,
+            open_max: open,
+            open_max_before,
+            answered: Times::default(),
+            missed: Times::default(),
+        }
     }
 
     /// Whether at least a tenth of the callers waited in vain.
@@ -115,7 +123,10 @@ impl Period {
         let moves = self.answered.mean() >= WAITED;
         let open = self.open_max;
         let is_long = open >= LONG_OPEN && open as f64 > rate * LONG_TIME.as_secs_f64();
-        is_long && moves || open >= OPEN_MIN && self.has_misses() && (moves || has_leader())
+        // After a burst or an election, it shrinks.
+        let grows = open > self.open_max_before + self.answered.count as usize / 10;
+        is_long && grows && moves
+            || open >= OPEN_MIN && self.has_misses() && (moves || has_leader())
     }
 }
 
@@ -123,7 +134,7 @@ impl Queue {
     pub fn new(now: Instant) -> Self {
         Self {
             open: 0,
-            period: Period::new(now, 0),
+            period: Period::new(now, 0, 0),
             standing: 0,
             answers_per_second: None,
             limit: None,
@@ -187,7 +198,8 @@ impl Queue {
     }
 
     fn end_period(&mut self, now: Instant, has_leader: impl FnOnce() -> bool) {
-        let period = std::mem::replace(&mut self.period, Period::new(now, self.open));
+        let next = Period::new(now, self.open, self.period.open_max);
+        let period = std::mem::replace(&mut self.period, next);
         let measured = f64::from(period.answered.count) / (now - period.began).as_secs_f64();
         let rate = self.answers_per_second.map_or(measured, |known| known.midpoint(measured));
         self.answers_per_second = Some(rate);
