@@ -162,7 +162,12 @@ pub fn random_key(count: u64) -> Bytes {
 
 /// A value of [`VALUE_BYTES`] random bytes, which cannot be compressed.
 pub fn value() -> Bytes {
-    let mut bytes = vec![0; VALUE_BYTES];
+    value_of(VALUE_BYTES)
+}
+
+/// The same with another length.
+pub fn value_of(length: usize) -> Bytes {
+    let mut bytes = vec![0; length];
     rand::rng().fill_bytes(&mut bytes);
     Bytes::from(bytes)
 }

@@ -14,6 +14,7 @@
 mod cluster;
 mod error;
 mod figures;
+mod frames;
 mod http_load;
 mod load;
 mod process;

@@ -1,4 +1,4 @@
-//! Memory, CPU time and task switches of a process, according to the kernel.
+//! Memory, CPU time and task switches of a process, according to the kernel, and the processors that it uses.
 
 use crate::error::BenchError;
 
@@ -38,4 +38,25 @@ pub fn switches(pid: u32) -> Result<u64, BenchError> {
         sum += numbers.sum::<u64>();
     }
     Ok(sum)
+}
+
+/// The numbers of the first two processors that this process may use.
+pub fn two_processors() -> Result<[usize; 2], BenchError> {
+    let status = std::fs::read_to_string("/proc/self/status")?;
+    let list = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:"));
+    // The list has the form `0-3,8`; the ends of its ranges are enough.
+    let mut numbers = list.unwrap_or_default().trim().split([',', '-']).flat_map(str::parse);
+    let two = numbers.next().zip(numbers.next());
+    two.map(Into::into).ok_or_else(|| BenchError::new("this row needs two processors"))
+}
+
+/// Lets the current thread run only on one processor.
+pub fn bind_thread(processor: usize) -> Result<(), BenchError> {
+    let thread = std::fs::read_link("/proc/thread-self")?;
+    let mut taskset = std::process::Command::new("taskset");
+    taskset.args(["-pc", &processor.to_string()]).arg(thread.file_name().unwrap_or_default());
+    if !taskset.output()?.status.success() {
+        return Err(BenchError::new(format!("taskset cannot use processor {processor}")));
+    }
+    Ok(())
 }

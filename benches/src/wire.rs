@@ -12,7 +12,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use h2::client::SendRequest;
-use http::{Method, Request, StatusCode};
+use http::{HeaderValue, Method, Request, StatusCode};
 use prost::Message;
 use tokio::net::TcpStream;
 
@@ -66,6 +66,12 @@ impl Connection {
 }
 
 impl PreparedCall {
+    /// Adds a header to all calls.
+    pub fn with_header(mut self, name: &'static str, value: &'static str) -> Self {
+        self.request.headers_mut().insert(name, HeaderValue::from_static(value));
+        self
+    }
+
     /// Sends a message and waits for the response. Fails unless the status is 0.
     pub async fn call<A: Message + Default>(
         &self,

@@ -26,6 +26,8 @@ pub enum Product {
 /// A running cluster. Its members are killed on drop.
 pub struct Cluster {
     members: Vec<Member>,
+    /// The only processor of the members, if they may not use all.
+    processor: Option<usize>,
     dir: tempfile::TempDir,
 }
 
@@ -64,6 +66,24 @@ impl Cluster {
         product: Product,
         arguments: &Arguments,
         more: &[(&str, String)],
+    ) -> Result<Self, BenchError> {
+        Self::start_members(product, arguments, more, None).await
+    }
+
+    /// As [`Cluster::start`], with all members on one processor.
+    pub async fn start_on(
+        product: Product,
+        arguments: &Arguments,
+        processor: usize,
+    ) -> Result<Self, BenchError> {
+        Self::start_members(product, arguments, &[], Some(processor)).await
+    }
+
+    async fn start_members(
+        product: Product,
+        arguments: &Arguments,
+        more: &[(&str, String)],
+        processor: Option<usize>,
     ) -> Result<Self, BenchError> {
         wait_for_idle_disk(&arguments.dir)?;
         let dir = tempfile::TempDir::new_in(&arguments.dir)?;
@@ -111,7 +131,7 @@ impl Cluster {
                 log: dir.path().join(format!("m{i}.log")),
             });
         }
-        let mut cluster = Self { members, dir };
+        let mut cluster = Self { members, processor, dir };
         for i in 0..3 {
             cluster.spawn(i)?;
         }
@@ -128,9 +148,15 @@ impl Cluster {
 
     /// Starts or restarts a member's process.
     pub fn spawn(&mut self, i: usize) -> Result<(), BenchError> {
+        let processor = self.processor;
         let member = self.member_mut(i)?;
         let log = std::fs::OpenOptions::new().create(true).append(true).open(&member.log)?;
-        let child = Command::new(&member.program)
+        let mut command = Command::new(&member.program);
+        if let Some(processor) = processor {
+            command = Command::new("taskset");
+            command.args(["-c", &processor.to_string()]).arg(&member.program);
+        }
+        let child = command
             .args(&member.arguments)
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)

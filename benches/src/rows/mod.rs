@@ -12,10 +12,12 @@ mod identity;
 mod incident;
 mod instances;
 mod memory;
+mod overload;
 mod recovery;
 mod restart;
 mod rollout;
 mod spring;
+mod starts;
 pub mod streams;
 mod throughput;
 mod tokens;
@@ -41,6 +43,8 @@ pub struct Row {
 #[derive(Clone, Copy)]
 enum Kind {
     Load(throughput::Load),
+    Starts,
+    Overload(overload::Requests),
     WatchLatency,
     FanOut,
     Lagging,
@@ -120,6 +124,62 @@ pub const ALL: &[Row] = &[
         description: "txn (one compare, one put), 64 clients",
         targets: &[("op/s", ">= 3")],
         kind: Kind::Load(throughput::Load::txn(64)),
+    },
+    Row {
+        name: "lists",
+        description: "10,000 keys in pages of 500, 8 clients",
+        targets: &[("server CPU us/op", "<= 0.33")],
+        kind: Kind::Load(throughput::Load::LISTS),
+    },
+    Row {
+        name: "old-revisions",
+        description: "get at an old revision, 64 clients",
+        targets: &[("server CPU us/op", "<= 0.33")],
+        kind: Kind::Load(throughput::Load::OLD_GETS),
+    },
+    Row {
+        name: "large-values",
+        description: "put of 100 KB, 16 clients",
+        targets: &[("server CPU us/op", "<= 0.33")],
+        kind: Kind::Load(throughput::Load::LARGE_PUTS),
+    },
+    Row {
+        name: "leases",
+        description: "grant, put, renewal and revocation of a lease, 64 clients",
+        targets: &[("server CPU us/op", "<= 0.33")],
+        kind: Kind::Load(throughput::Load::LEASES),
+    },
+    Row {
+        name: "starts",
+        description: "1,000 programs connect at once, read 50 keys and watch them",
+        targets: &[("server CPU us/op", "<= 0.33")],
+        kind: Kind::Starts,
+    },
+    Row {
+        name: "overload",
+        description: "puts at multiples of the capacity, with a deadline of 1 s; members on one processor",
+        targets: &[
+            ("0.7: answered", "0.7 (own)"),
+            ("1.5: answered", ">= 0.85 (own)"),
+            ("3: answered", ">= 0.7 (own)"),
+        ],
+        kind: Kind::Overload(overload::Requests::Puts),
+    },
+    Row {
+        name: "overload-tenants",
+        description: "the same while another tenant writes 50 times per second",
+        targets: &[("quiet tenant, max ms", "<= 1000 (own)")],
+        kind: Kind::Overload(overload::Requests::PutsBesideQuietTenant),
+    },
+    Row {
+        name: "overload-lists",
+        description: "the same with lists of 100 keys instead of puts",
+        targets: &[
+            ("0.7: answered", "0.7 (own)"),
+            ("1.5: answered", ">= 0.85 (own)"),
+            ("3: answered", ">= 0.7 (own)"),
+        ],
+        kind: Kind::Overload(overload::Requests::Lists),
     },
     Row {
         name: "watch",
@@ -355,6 +415,8 @@ pub async fn run(
 ) -> Result<Figures, BenchError> {
     match row.kind {
         Kind::Load(load) => throughput::run(load, product, arguments).await,
+        Kind::Starts => starts::run(product, arguments).await,
+        Kind::Overload(requests) => overload::run(requests, product, arguments).await,
         Kind::WatchLatency => watching::latency(product, arguments).await,
         Kind::FanOut => watching::fan_out(product, arguments).await,
         Kind::Lagging => watching::lagging(product, arguments).await,

@@ -17,6 +17,11 @@ use crate::wire::{Connection, PreparedCall};
 
 /// The number of different keys.
 const KEYS: u64 = 10_000;
+/// The number of keys in a page of a list.
+const PAGE_KEYS: usize = 500;
+/// The length of large values, and the number of their keys.
+const LARGE_BYTES: usize = 100_000;
+const LARGE_KEYS: u64 = 200;
 /// The maximum number of connections, shared by the clients.
 const CONNECTIONS_MAX: usize = 8;
 
@@ -30,11 +35,25 @@ pub struct Load {
 #[derive(Clone, Copy)]
 enum Operation {
     Put,
-    Get { serializable: bool },
+    Get {
+        serializable: bool,
+    },
     Txn,
+    /// All keys, in pages.
+    List,
+    /// A version that has been replaced.
+    OldGet,
+    LargePut,
+    /// Grant, put, renewal and revocation.
+    Lease,
 }
 
 impl Load {
+    pub const LISTS: Self = Self { clients: 8, operation: Operation::List };
+    pub const OLD_GETS: Self = Self { clients: 64, operation: Operation::OldGet };
+    pub const LARGE_PUTS: Self = Self { clients: 16, operation: Operation::LargePut };
+    pub const LEASES: Self = Self { clients: 64, operation: Operation::Lease };
+
     pub const fn put(clients: usize) -> Self {
         Self { clients, operation: Operation::Put }
     }
@@ -91,7 +110,12 @@ async fn generate(
         let client = clients.get(client % clients.len().max(1)).cloned();
         client.ok_or_else(|| BenchError::new("no connection"))
     };
-    if !matches!(load.operation, Operation::Put) {
+    let versions = match load.operation {
+        Operation::Put | Operation::LargePut | Operation::Lease => 0,
+        Operation::Get { .. } | Operation::Txn | Operation::List => 1,
+        Operation::OldGet => 3,
+    };
+    for _ in 0..versions {
         let writers = clients.clone();
         load::fill(64, KEYS, move |client, n| {
             let client = pick(&writers, client);
@@ -117,6 +141,10 @@ async fn generate(
                     Operation::Put => client?.put(key).await,
                     Operation::Get { serializable } => client?.get(key, serializable).await,
                     Operation::Txn => client?.txn(key).await,
+                    Operation::List => client?.list().await,
+                    Operation::OldGet => client?.get_first_version(key).await,
+                    Operation::LargePut => client?.put_large().await,
+                    Operation::Lease => client?.use_lease(key).await,
                 }
             }
         },
@@ -141,6 +169,9 @@ struct Client {
     put: PreparedCall,
     range: PreparedCall,
     txn: PreparedCall,
+    grant: PreparedCall,
+    renew: PreparedCall,
+    revoke: PreparedCall,
 }
 
 impl Client {
@@ -150,6 +181,9 @@ impl Client {
             put: wire.calls("/etcdserverpb.KV/Put")?,
             range: wire.calls("/etcdserverpb.KV/Range")?,
             txn: wire.calls("/etcdserverpb.KV/Txn")?,
+            grant: wire.calls("/etcdserverpb.Lease/LeaseGrant")?,
+            renew: wire.calls("/etcdserverpb.Lease/LeaseKeepAlive")?,
+            revoke: wire.calls("/etcdserverpb.Lease/LeaseRevoke")?,
         })
     }
 
@@ -168,6 +202,51 @@ impl Client {
             [kv] if kv.key == request.key && kv.value.len() == load::VALUE_BYTES => Ok(()),
             _ => Err(BenchError::new("an existing key was not found")),
         }
+    }
+
+    async fn get_first_version(&self, key: Bytes) -> Result<(), BenchError> {
+        // An empty store has revision 1, and each key was put once before any was replaced.
+        let request = pb::RangeRequest { key, revision: KEYS as i64 + 1, ..Default::default() };
+        let reply: pb::RangeResponse = self.range.call(&request).await?;
+        match reply.kvs.as_slice() {
+            [kv] if kv.key == request.key && kv.version == 1 => Ok(()),
+            _ => Err(BenchError::new("an old version was not found")),
+        }
+    }
+
+    /// Reads all pages at the revision of the first one, as Kubernetes does.
+    async fn list(&self) -> Result<(), BenchError> {
+        let (range_end, limit) = (load::key(KEYS), PAGE_KEYS as i64);
+        let mut request = pb::RangeRequest { range_end, limit, ..Default::default() };
+        for first in (0..KEYS).step_by(PAGE_KEYS) {
+            request.key = load::key(first);
+            let reply: pb::RangeResponse = self.range.call(&request).await?;
+            if reply.kvs.len() != PAGE_KEYS {
+                return Err(BenchError::new("a page is incomplete"));
+            }
+            if request.revision == 0 {
+                request.revision = reply.header.map_or(0, |header| header.revision);
+            }
+        }
+        Ok(())
+    }
+
+    async fn put_large(&self) -> Result<(), BenchError> {
+        let (key, value) = (load::random_key(LARGE_KEYS), load::value_of(LARGE_BYTES));
+        let request = pb::PutRequest { key, value, ..Default::default() };
+        self.put.call::<pb::PutResponse>(&request).await.map(drop)
+    }
+
+    async fn use_lease(&self, key: Bytes) -> Result<(), BenchError> {
+        let grant = pb::LeaseGrantRequest { ttl: 60, id: 0 };
+        let pb::LeaseGrantResponse { id, .. } = self.grant.call(&grant).await?;
+        self.put.call::<pb::PutResponse>(&pb::PutRequest { lease: id, ..put(key) }).await?;
+        let renewed: pb::LeaseKeepAliveResponse =
+            self.renew.call(&pb::LeaseKeepAliveRequest { id }).await?;
+        if renewed.ttl <= 0 {
+            return Err(BenchError::new("a lease was not renewed"));
+        }
+        self.revoke.call::<pb::LeaseRevokeResponse>(&pb::LeaseRevokeRequest { id }).await.map(drop)
     }
 
     async fn txn(&self, key: Bytes) -> Result<(), BenchError> {
