@@ -3,10 +3,13 @@
 //! First the capacity of the cluster is measured. Then writes begin at five times that rate, each with a timeout of one
 //! second. Rejected writes must get a status that allows a later retry, normal clients must be served all the time, no
 //! member may stop, and leases must not expire early (their invariant checks this).
+//!
+//! Meridian promises more: it refuses writes early, has no election, serves the [`bystanders`] within a second, and is normal again two
+//! seconds after the overload.
+
+mod bystanders;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,8 +20,9 @@ use tokio::time::Instant;
 use tonic::Status;
 use tonic::transport::Channel;
 
+use self::bystanders::Bystanders;
 use super::{Outcome, ScenarioContext};
-use crate::cluster::ClusterError;
+use crate::cluster::{ClusterError, Product};
 
 /// The offered load as a multiple of the capacity.
 const OVERLOAD: u64 = 5;
@@ -33,7 +37,11 @@ const CONNECTIONS: usize = 8;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval at which new writes are started.
 const TICK: Duration = Duration::from_millis(10);
-const VALUE: &[u8] = &[b'v'; 256];
+/// After this time without overload, no write may fail.
+const RECOVERY_TIME: Duration = Duration::from_secs(2);
+/// A single put costs this client nearly as much as the members, so it would overload itself first.
+const KEYS_PER_WRITE: usize = 16;
+const VALUE: &[u8] = &[b'v'; 16];
 const SUCCEEDED: &str = "succeeded";
 /// The beginnings of results that are allowed under overload: success and statuses that allow a later retry.
 const RETRYABLE: [&str; 5] =
@@ -45,8 +53,54 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
     for i in 0..CONNECTIONS {
         channels.push(context.shared.endpoints.connect(i % context.cluster.len()).await?);
     }
-    let capacity = capacity(&channels).await;
-    let before = context.answered();
+    let (capacity, _) = write_in_turns(&channels).await;
+    let is_meridian = context.plan.product == Product::Meridian;
+    let endpoints = &context.shared.endpoints;
+    let bystanders = if is_meridian { Some(Bystanders::start(endpoints).await?) } else { None };
+    let (before, term) = (context.answered(), context.shared.endpoints.highest_term().await);
+    let results = flood(context, &channels, capacity, &mut outcome).await;
+    for (result, count) in &results {
+        if !RETRYABLE.iter().any(|code| result.starts_with(code)) {
+            outcome.violations.push(format!(
+                "{count} writes returned {result:?}, which does not allow a later retry"
+            ));
+        }
+    }
+    if context.answered() == before {
+        outcome.violations.push("no ordinary client was served during the overload".into());
+    }
+    if let Some(bystanders) = bystanders {
+        let (_, failed) = write_in_turns(&channels).await;
+        if failed > 0 {
+            let text = format!("{failed} writes failed {RECOVERY_TIME:?} after the overload");
+            outcome.violations.push(text);
+        }
+        for watched in bystanders.stop().await? {
+            match watched {
+                Ok(figure) => outcome.figures.push(figure),
+                Err(violation) => outcome.violations.push(violation),
+            }
+        }
+        if !results.keys().any(|result| result.starts_with("ResourceExhausted")) {
+            outcome.violations.push("no write was refused".into());
+        }
+        if context.shared.endpoints.highest_term().await > term {
+            outcome.violations.push("the overload caused an election".into());
+        }
+    }
+    for i in 0..context.cluster.len() {
+        context.cluster.wait_ready(i, 30).await?;
+    }
+    Ok(outcome)
+}
+
+/// Overloads the cluster for the rest of the run, and waits for [`RECOVERY_TIME`]. Returns the number of writes with each result.
+async fn flood(
+    context: &mut ScenarioContext<'_>,
+    channels: &[Channel],
+    capacity: u64,
+    outcome: &mut Outcome,
+) -> BTreeMap<String, u64> {
     context.report(format_args!(
         "the capacity is {capacity} writes per second; now {} are offered",
         capacity * OVERLOAD
@@ -83,48 +137,42 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
         offered > 2 * succeeded,
         "this machine could not offer more writes than succeeded",
     );
-    for (result, count) in results {
-        if !RETRYABLE.iter().any(|code| result.starts_with(code)) {
-            outcome.violations.push(format!(
-                "{count} writes returned {result:?}, which does not allow a later retry"
-            ));
-        }
-    }
-    if context.answered() == before {
-        outcome.violations.push("no ordinary client was served during the overload".into());
-    }
-    for i in 0..context.cluster.len() {
-        context.cluster.wait_ready(i, 30).await?;
-    }
-    Ok(outcome)
+    // Only now has the overload ended: a generator that is behind still sends writes after its last tick.
+    tokio::time::sleep(RECOVERY_TIME).await;
+    results
 }
 
-/// Measures the writes per second without overload.
-async fn capacity(channels: &[Channel]) -> u64 {
-    let done = Arc::new(AtomicU64::new(0));
+/// Writes with clients that wait for their responses. Returns the writes per second, and the number of failures.
+async fn write_in_turns(channels: &[Channel]) -> (u64, u64) {
     let mut writers = JoinSet::new();
-    for (i, channel) in channels.iter().cycle().take(WRITERS).enumerate() {
-        let (channel, done) = (channel.clone(), Arc::clone(&done));
+    for (i, channel) in channels.iter().cycle().take(WRITERS).cloned().enumerate() {
         writers.spawn(async move {
-            let started = Instant::now();
+            let (started, mut done, mut failed) = (Instant::now(), 0, 0);
             while started.elapsed() < MEASUREMENT_TIME {
-                if put(channel.clone(), i as u64).await.is_ok() {
-                    done.fetch_add(1, Ordering::Relaxed);
+                match put(channel.clone(), i as u64).await {
+                    Ok(()) => done += 1,
+                    Err(_) => failed += 1,
                 }
             }
+            (done, failed)
         });
     }
-    while writers.join_next().await.is_some() {}
-    (done.load(Ordering::Relaxed) / MEASUREMENT_TIME.as_secs()).max(10)
+    let counts: Vec<(u64, u64)> = writers.join_all().await;
+    let done: u64 = counts.iter().map(|(done, _)| done).sum();
+    ((done / MEASUREMENT_TIME.as_secs()).max(10), counts.iter().map(|(_, failed)| failed).sum())
 }
 
 async fn put(channel: Channel, number: u64) -> Result<(), Status> {
-    let request = pb::PutRequest {
-        key: format!("load/{}", number % 1_000).into(),
-        value: Bytes::from_static(VALUE),
-        ..Default::default()
-    };
-    match tokio::time::timeout(REQUEST_TIMEOUT, KvClient::new(channel).put(request)).await {
+    let puts = (0..KEYS_PER_WRITE).map(|key| {
+        let put = pb::PutRequest {
+            key: format!("load/{}/{key}", number % 1_000).into(),
+            value: Bytes::from_static(VALUE),
+            ..Default::default()
+        };
+        pb::RequestOp { request: Some(pb::request_op::Request::RequestPut(put)) }
+    });
+    let request = pb::TxnRequest { success: puts.collect(), ..Default::default() };
+    match tokio::time::timeout(REQUEST_TIMEOUT, KvClient::new(channel).txn(request)).await {
         Ok(response) => response.map(|_| ()),
         Err(_) => Err(Status::deadline_exceeded("no response within the timeout")),
     }
