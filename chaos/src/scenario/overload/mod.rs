@@ -71,8 +71,9 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
     }
     if let Some(bystanders) = bystanders {
         let (_, failed) = write_in_turns(&channels).await;
-        if failed > 0 {
-            let text = format!("{failed} writes failed {RECOVERY_TIME:?} after the overload");
+        for (result, count) in failed {
+            let text =
+                format!("{count} writes failed {RECOVERY_TIME:?} after the overload: {result}");
             outcome.violations.push(text);
         }
         for watched in bystanders.stop().await? {
@@ -142,24 +143,24 @@ async fn flood(
     results
 }
 
-/// Writes with clients that wait for their responses. Returns the writes per second, and the number of failures.
-async fn write_in_turns(channels: &[Channel]) -> (u64, u64) {
+/// Writes with clients that wait for their responses. Returns the writes per second, and the number of each kind of failure.
+async fn write_in_turns(channels: &[Channel]) -> (u64, BTreeMap<String, u64>) {
     let mut writers = JoinSet::new();
     for (i, channel) in channels.iter().cycle().take(WRITERS).cloned().enumerate() {
         writers.spawn(async move {
-            let (started, mut done, mut failed) = (Instant::now(), 0, 0);
+            let (started, mut results) = (Instant::now(), vec![]);
             while started.elapsed() < MEASUREMENT_TIME {
-                match put(channel.clone(), i as u64).await {
-                    Ok(()) => done += 1,
-                    Err(_) => failed += 1,
-                }
+                results.push(result_text(Ok(put(channel.clone(), i as u64).await)));
             }
-            (done, failed)
+            results
         });
     }
-    let counts: Vec<(u64, u64)> = writers.join_all().await;
-    let done: u64 = counts.iter().map(|(done, _)| done).sum();
-    ((done / MEASUREMENT_TIME.as_secs()).max(10), counts.iter().map(|(_, failed)| failed).sum())
+    let mut counts = BTreeMap::<String, u64>::new();
+    for result in writers.join_all().await.into_iter().flatten() {
+        *counts.entry(result).or_default() += 1;
+    }
+    let done = counts.remove(SUCCEEDED).unwrap_or_default();
+    ((done / MEASUREMENT_TIME.as_secs()).max(10), counts)
 }
 
 async fn put(channel: Channel, number: u64) -> Result<(), Status> {
