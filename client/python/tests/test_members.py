@@ -1,6 +1,7 @@
 """Requests to a member that is busy."""
 
 import threading
+import time
 import unittest
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from unittest.mock import patch
@@ -32,10 +33,20 @@ class Refusals(unittest.TestCase):
         self.addCleanup(server.shutdown)
         client = meridian.Client(endpoints=[f"http://127.0.0.1:{server.server_port}"], instance="-")
         self.addCleanup(client.close)
-        with patch("time.sleep") as sleep:
+        pauses: list[float] = []
+        own_thread, sleep = threading.current_thread(), time.sleep
+
+        def pause(seconds: float) -> None:
+            # Clients of other tests may still run.
+            if threading.current_thread() is own_thread:
+                pauses.append(seconds)
+            else:
+                sleep(seconds)
+
+        with patch("time.sleep", pause):
             with self.assertRaises(meridian.Unavailable) as refused:
                 client._members.request("GET", "/", timeout=15)
-            self.assertEqual((refused.exception.status, Busy.requests, sleep.call_count), (429, 1, 0))
+            self.assertEqual((refused.exception.status, Busy.requests, pauses), (429, 1, []))
             self.assertEqual(client._members.request("GET", "/", timeout=60).status, 200)
-            sleep.assert_called_once()
-            self.assertTrue(20 <= sleep.call_args.args[0] <= 30)
+            self.assertEqual(len(pauses), 1)
+            self.assertTrue(20 <= pauses[0] <= 30)
