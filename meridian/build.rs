@@ -5,11 +5,7 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
-#[path = "../node/build/etcd.rs"]
-mod etcd;
-
 fn main() {
-    etcd::main();
     println!("cargo:rerun-if-env-changed=MERIDIAN_COMMIT");
     let given = env::var("MERIDIAN_COMMIT").ok().filter(|commit| !commit.is_empty());
     let commit = given.or_else(|| git(&["rev-parse", "--short=12", "HEAD"])).unwrap_or_default();

@@ -92,7 +92,8 @@ def arguments() -> argparse.Namespace:
 
 def languages(wanted: list[str], scratch: Path) -> list[Language]:
     """Builds the adapters of all languages that have one."""
-    files = {file.parent.name: file for file in sorted(_HERE.parent.glob("*/conformance.json"))}
+    described = [*_HERE.parent.glob("*/conformance.json"), *_HERE.glob("*/conformance.json")]
+    files = {file.parent.name: file for file in sorted(described)}
     unknown = [name for name in wanted if name not in files]
     if unknown:
         sys.exit(f"no adapter for {', '.join(unknown)}: expected client/{unknown[0]}/conformance.json")

@@ -26,7 +26,7 @@ async fn events_until(watch: &mut Watch, key: &str) -> Vec<Event> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn keys_are_written_read_compared_and_deleted() {
     let etcd = Etcd::start(1).await;
     let client = etcd.client().await;
@@ -56,7 +56,7 @@ async fn keys_are_written_read_compared_and_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn all_pages_show_the_same_revision() {
     let etcd = Etcd::start(1).await;
     let client = etcd.client().await;
@@ -76,7 +76,7 @@ async fn all_pages_show_the_same_revision() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn a_rejection_has_a_kind_a_code_and_a_known_outcome() {
     let etcd = Etcd::start(1).await;
     let client = etcd.client().await;
@@ -100,7 +100,7 @@ async fn a_rejection_has_a_kind_a_code_and_a_known_outcome() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn watches_share_streams_and_each_sees_its_own_keys() {
     let etcd = Etcd::start(1).await;
     let client = etcd.client_with(Options { watch_streams: 2, ..Options::default() }).await;
@@ -131,7 +131,7 @@ async fn watches_share_streams_and_each_sees_its_own_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn a_reader_that_falls_behind_gets_everything_and_delays_nobody() {
     let etcd = Etcd::start(1).await;
     let options = Options { watch_streams: 1, watch_buffer: 2, ..Options::default() };
@@ -151,7 +151,7 @@ async fn a_reader_that_falls_behind_gets_everything_and_delays_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn watches_and_calls_continue_while_members_are_killed_one_after_another() {
     let mut etcd = Etcd::start(3).await;
     // An election can take long on a busy machine.
@@ -194,7 +194,7 @@ async fn watches_and_calls_continue_while_members_are_killed_one_after_another()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn a_lease_is_kept_alive_and_its_end_is_noticed() {
     let etcd = Etcd::start(1).await;
     let client = etcd.client().await;
@@ -214,7 +214,7 @@ async fn a_lease_is_kept_alive_and_its_end_is_noticed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn a_lock_has_one_holder_and_tokens_grow() {
     let etcd = Etcd::start(1).await;
     let client = etcd.client().await;
@@ -249,7 +249,7 @@ async fn a_lock_has_one_holder_and_tokens_grow() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn an_election_has_one_leader_that_everyone_sees_change() {
     let etcd = Etcd::start(1).await;
     let client = etcd.client().await;
@@ -273,7 +273,7 @@ async fn an_election_has_one_leader_that_everyone_sees_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn members_report_their_status_and_send_valid_snapshots() {
     let etcd = Etcd::start(3).await;
     let client = etcd.client().await;
@@ -313,7 +313,7 @@ async fn members_report_their_status_and_send_valid_snapshots() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 async fn an_unreachable_cluster_causes_a_clear_error() {
     let mut etcd = Etcd::start(1).await;
     let timeout = Duration::from_millis(500);

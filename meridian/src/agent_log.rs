@@ -8,7 +8,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 /// Shows the messages about served documents. Those about live values stay hidden, because the agent reports them for each file.
 pub(crate) fn start() {
     let shown = Targets::new()
-        .with_target("meridian_endpoint", Level::INFO)
+        .with_target("meridian_agent", Level::INFO)
         .with_target("meridian_client::config::group", Level::WARN);
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
     let lines = lines.with_ansi(false).with_target(false).without_time();

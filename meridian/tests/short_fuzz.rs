@@ -1,4 +1,4 @@
-//! Runs every fuzz target of `fuzz/` with its corpus and with mutations of it, as part of the normal tests.
+//! Runs every fuzz target of `chaos/fuzz/` with its corpus and with mutations of it, as part of the normal tests.
 //!
 //! `cargo fuzz` runs the same functions with instrumentation and without a time limit. Here they run with the stable
 //! compiler and a fixed number of reproducible inputs. `MERIDIAN_FUZZ_ROUNDS` sets the number of mutations of each file
@@ -12,7 +12,7 @@
     reason = "tests"
 )]
 
-#[path = "../../fuzz/src/lib.rs"]
+#[path = "../../chaos/fuzz/src/lib.rs"]
 mod targets;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -34,7 +34,7 @@ fn number(variable: &str, default: u64) -> u64 {
 
 fn corpus(target: &str) -> Vec<(String, Vec<u8>)> {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
-    let folder = root.parent().unwrap().join("fuzz/corpus").join(target);
+    let folder = root.parent().unwrap().join("chaos/fuzz/corpus").join(target);
     let mut files: Vec<_> =
         std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
@@ -128,14 +128,14 @@ fn every_target_passes_its_corpus_and_mutations_of_it() {
 #[test]
 fn every_target_has_a_file_a_folder_and_an_entry() {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
-    let root = root.parent().unwrap().join("fuzz");
+    let root = root.parent().unwrap().join("chaos/fuzz");
     let manifest = std::fs::read_to_string(root.join("Cargo.toml")).unwrap();
     let mut known: Vec<String> = vec![];
     for (name, _) in targets::TARGETS {
         known.push(format!("{name}.rs"));
         assert!(root.join("corpus").join(name).is_dir(), "{name} has no corpus");
         let entry = format!("name = \"{name}\"");
-        assert!(manifest.contains(&entry), "{name} is not in fuzz/Cargo.toml");
+        assert!(manifest.contains(&entry), "{name} is not in chaos/fuzz/Cargo.toml");
         let file = std::fs::read_to_string(root.join(format!("fuzz_targets/{name}.rs"))).unwrap();
         assert!(file.contains("fuzz_target!"), "{name} is not a fuzz target");
     }

@@ -60,9 +60,9 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("raft", &["domain", "proto", "storage"]),
     ("client", &["domain", "proto"]),
     // The notifier has the HTTP client for other systems.
-    ("client/cli", &["domain", "proto", "client", "endpoint", "notifier"]),
+    ("client/cli", &["domain", "proto", "client", "agent", "notifier"]),
     // It serves programs like a member.
-    ("client/endpoint", &["domain", "proto", "client", "http", "document-http"]),
+    ("client/agent", &["domain", "proto", "client", "http", "document-http"]),
     ("client/openfeature", &["client"]),
     ("node/http", &[]),
     ("node/document-http", &["proto"]),
@@ -81,7 +81,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "member",
             "http",
             "document-http",
-            "service",
+            "macros",
             "flagd",
             "report",
         ],
@@ -137,13 +137,13 @@ fn crates() -> Vec<String> {
 fn rust_files() -> Vec<PathBuf> {
     let mut found = vec![];
     let mut folders: Vec<PathBuf> = crates().iter().map(|c| root().join(c)).collect();
-    folders.extend(["fuzz/src", "fuzz/fuzz_targets"].map(|folder| root().join(folder)));
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(&folder).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                // Packages for Node can contain Rust.
-                folders.extend(Some(path).filter(|path| !path.ends_with("node_modules")));
+                // Packages for Node can contain Rust, and so do the results of a build of the fuzz targets.
+                let is_foreign = path.ends_with("node_modules") || path.ends_with("fuzz/target");
+                folders.extend(Some(path).filter(|_| !is_foreign));
             } else if path.extension().is_some_and(|e| e == "rs") {
                 found.push(path);
             }
@@ -278,7 +278,7 @@ fn functions_are_short() {
     for path in rust_files() {
         let name = relative_name(&path);
         let is_test = name.contains("/tests") || name.ends_with("tests.rs");
-        if is_test || name.starts_with("fuzz") || name.starts_with("benches") {
+        if is_test || name.starts_with("chaos/fuzz") || name.starts_with("benches") {
             continue;
         }
         let text = std::fs::read_to_string(&path).unwrap();

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use meridian_agent::{Endpoint, Settings, Target};
 use meridian_client::rollout::api::StartRolloutRequest;
 use meridian_client::{Client, Options};
-use meridian_endpoint::{Endpoint, Settings, Target};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;

@@ -32,10 +32,9 @@ async fn value(client: &Client, secret: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: PostgreSQL"]
 async fn the_password_of_a_database_is_rotated() {
-    let Some(database) = Server::start() else {
-        return;
-    };
+    let database = Server::start();
     database.sql("CREATE ROLE orders_a LOGIN; CREATE ROLE orders_b LOGIN");
     let dir = tempfile::tempdir().unwrap();
     let config = dir.path().join("meridian.toml");

@@ -253,12 +253,8 @@ fn solve(case: &Case, commands: &str) {
 }
 
 #[test]
+#[ignore = "with tools: curl, jq and openssl"]
 fn the_commands_for_emergencies_solve_them() {
-    let has = |tool: &str| Command::new(tool).arg("--version").output().is_ok();
-    if !["curl", "jq", "openssl"].into_iter().all(has) {
-        eprintln!("skipped: curl, jq or openssl is not installed");
-        return;
-    }
     let sections = sections();
     let tested: Vec<&str> = CASES.iter().map(|case| case.section).collect();
     assert!(sections.keys().all(|title| tested.contains(&title.as_str())), "{sections:?}");

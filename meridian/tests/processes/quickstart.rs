@@ -331,7 +331,7 @@ async fn first_commands_of_the_readme_print_what_it_shows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn etcdctl_transcript_prints_what_it_shows() {
     run_transcript("docs/etcd-compatibility.md", 3).await;
 }

@@ -51,10 +51,9 @@ fn text(value: &[u8]) -> &str {
 
 /// One server for all parts, because starting it takes seconds.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: PostgreSQL and PgBouncer"]
 async fn passwords_of_postgresql_roles_are_rotated() {
-    let Some(server) = Server::start() else {
-        return;
-    };
+    let server = Server::start();
     server.sql("CREATE ROLE a LOGIN; CREATE ROLE b LOGIN; COMMENT ON ROLE a IS 'orders'");
     two_roles_alternate(&server).await;
     one_role_gets_another_password(&server).await;
@@ -66,9 +65,7 @@ async fn passwords_of_postgresql_roles_are_rotated() {
 }
 
 async fn passwords_are_rotated_through_a_pooler(server: &Server, mode: &str) {
-    let Some(pooler) = Pooler::start(server, mode) else {
-        return;
-    };
+    let pooler = Pooler::start(server, mode);
     server.sql("ALTER ROLE a PASSWORD NULL; ALTER ROLE b PASSWORD NULL");
     let mut settings = postgresql(server, &["a", "b"]);
     settings.address = format!("127.0.0.1:{}", pooler.port);

@@ -39,7 +39,7 @@ impl Alerts {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl AlertService for Alerts {
     async fn list(&self, request: Request<ListAlertsRequest>) -> Answer<ListAlertsResponse> {
         let message = request.get_ref();

@@ -112,7 +112,7 @@ fn full(full: &Full) -> FullBackup {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl BackupService for Backup {
     async fn status(&self, request: Request<BackupStatusRequest>) -> Answer<BackupStatusResponse> {
         let ctx = self.context(&request)?;

@@ -137,7 +137,7 @@ impl BreakGlass {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl BreakGlassService for BreakGlass {
     async fn make_shares(&self, request: Request<MakeSharesRequest>) -> Answer<MakeSharesResponse> {
         Ok(Response::new(self.make(request).await?))

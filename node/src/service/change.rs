@@ -222,7 +222,7 @@ fn config_result<T>(shown: Result<T, ConfigRejection>) -> Result<T, RequestError
     Ok(shown.map_err(Rejection::from)?)
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl ChangeService for Changes {
     async fn commit(&self, request: Request<CommitChangeRequest>) -> Answer<CommitChangeResponse> {
         let ctx = self.pipeline.context(&request)?;

@@ -178,7 +178,7 @@ fn digest(digest: &store::Digest) -> StateDigest {
     StateDigest { applied_index: digest.applied.index, digest: digest.hash }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl ClusterService for Cluster {
     async fn status(
         &self,

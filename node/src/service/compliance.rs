@@ -173,7 +173,7 @@ impl Compliance {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl ComplianceService for Compliance {
     async fn run(
         &self,

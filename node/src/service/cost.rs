@@ -151,7 +151,7 @@ impl Costs {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl CostService for Costs {
     async fn get_report(
         &self,

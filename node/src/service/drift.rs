@@ -28,7 +28,7 @@ impl Drift {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl DriftService for Drift {
     async fn environments(
         &self,

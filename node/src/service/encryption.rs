@@ -245,7 +245,7 @@ fn waiting_for_backups(pipeline: &Pipeline) -> Option<&'static str> {
     )
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl EncryptionService for Encryption {
     async fn status(
         &self,

@@ -22,7 +22,7 @@ impl Flags {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl FlagService for Flags {
     async fn edits(&self, request: Request<FlagEditsRequest>) -> Answer<FlagEditsResponse> {
         let ctx = self.pipeline.context(&request)?;

@@ -68,7 +68,7 @@ impl Forecasts {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl ForecastService for Forecasts {
     async fn list(
         &self,

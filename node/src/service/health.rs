@@ -37,7 +37,7 @@ fn answer(is_serving: bool) -> HealthCheckResponse {
     HealthCheckResponse { status: status.into() }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl health_server::Health for Health {
     async fn check(&self, request: Request<HealthCheckRequest>) -> Answer<HealthCheckResponse> {
         if !is_known(&request.get_ref().service) {

@@ -108,7 +108,7 @@ fn environment(name: &str) -> Result<Option<Environment>, RequestError> {
     Ok(Some(Environment::new(name).map_err(Rejection::from)?))
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl IncidentService for Incidents {
     async fn halts(&self, request: Request<GetHaltsRequest>) -> Answer<GetHaltsResponse> {
         let halts = self.pipeline.read_for(&request, ReadHalts).await?;

@@ -84,7 +84,7 @@ impl Placements {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl PlacementService for Placements {
     async fn get(&self, request: Request<GetPlacementRequest>) -> Answer<GetPlacementResponse> {
         let Some(placement) = self.read(&request, CurrentPlacement).await? else {

@@ -156,7 +156,7 @@ impl Rotations {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl RotationService for Rotations {
     async fn set(&self, request: Request<SetRotationRequest>) -> Answer<SetRotationResponse> {
         let ctx = self.pipeline.context(&request)?;

@@ -30,7 +30,7 @@ impl Runs {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl RunService for Runs {
     async fn procedures(
         &self,

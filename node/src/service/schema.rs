@@ -34,7 +34,7 @@ fn config_result<T>(read: Result<T, ConfigRejection>) -> Result<T, RequestError>
     Ok(read.map_err(Rejection::from)?)
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl SchemaService for Schemas {
     async fn list(&self, request: Request<ListSchemasRequest>) -> Answer<ListSchemasResponse> {
         let all = self.pipeline.read_for(&request, query::Schemas).await?;

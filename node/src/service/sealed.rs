@@ -203,7 +203,7 @@ impl Waiting {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl EncryptionService for Waiting {
     async fn status(
         &self,

@@ -190,7 +190,7 @@ fn purpose(purpose: Purpose) -> &'static str {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl SecretService for Secrets {
     async fn put(&self, request: Request<PutSecretRequest>) -> Answer<PutSecretResponse> {
         let ctx = self.pipeline.voters_context(&request)?;

@@ -47,7 +47,7 @@ impl ServiceLevels {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl ServiceLevelService for ServiceLevels {
     async fn list(
         &self,

@@ -233,7 +233,7 @@ pub fn history_bytes(tenant: &store::Tenant) -> u64 {
     root.stored_bytes().saturating_sub(root.usage().bytes)
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl TenantService for Tenants {
     async fn create(&self, request: Request<CreateTenantRequest>) -> Answer<CreateTenantResponse> {
         let ctx = self.context(&request)?;

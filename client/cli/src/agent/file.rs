@@ -38,7 +38,7 @@ pub(super) struct AgentConfig {
     /// Directory for the last documents, to start from while no member is reachable.
     pub(super) cache: Option<PathBuf>,
     /// The endpoint for programs on this host.
-    pub(super) http: Option<meridian_endpoint::Settings>,
+    pub(super) http: Option<meridian_agent::Settings>,
     #[serde(rename = "file", default)]
     pub(super) files: Vec<FileEntry>,
 }

@@ -1,4 +1,4 @@
-//! `meridian agent`: writes documents to files, for programs that read files, and serves them over HTTP ([`meridian_endpoint`]).
+//! `meridian agent`: writes documents to files, for programs that read files, and serves them over HTTP ([`meridian_agent`]).
 //!
 //! ```text
 //! documents -> render -> content changed? -> write a temporary file, flush, rename -> command or signal
@@ -24,13 +24,13 @@ use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use futures::future::{join_all, try_join_all};
+use meridian_agent::Endpoint;
 use meridian_client::Client;
 use meridian_client::config::Live;
 use meridian_client::config::live::Usage;
 use meridian_domain::config::format::variables::Case;
 use meridian_domain::config::format::{Format, encoding};
 use meridian_domain::config::value::Value;
-use meridian_endpoint::Endpoint;
 use tokio::time::Instant;
 
 use self::file::{AgentConfig, FileEntry, OnEdit};
@@ -78,7 +78,7 @@ impl Agent {
             let http = plan.http.as_ref().ok_or_else(|| {
                 Failure::usage(format!("{named}: --ready needs the section [http]"))
             })?;
-            let ready = meridian_endpoint::check_ready(http);
+            let ready = meridian_agent::check_ready(http);
             return ready.map(|()| ExitCode::SUCCESS).map_err(Failure::general);
         }
         let endpoint = self.serve(client, &plan).await;
@@ -131,14 +131,14 @@ impl Agent {
         let Some(http) = &plan.http else {
             return Ok(None);
         };
-        let target = meridian_endpoint::Target {
+        let target = meridian_agent::Target {
             environment: plan.environment.clone(),
             region: plan.region.clone(),
             labels: plan.labels.clone(),
             cache: plan.cache.clone(),
         };
         if self.once {
-            meridian_endpoint::read_once(client, http, target).await?;
+            meridian_agent::read_once(client, http, target).await?;
             return Ok(None);
         }
         let endpoint = Endpoint::start(client, http.clone(), target).await?;

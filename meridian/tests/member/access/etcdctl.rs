@@ -22,7 +22,7 @@ async fn ctl(authority: &str, user: Option<&str>, arguments: &[&str]) -> String 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcdctl is not installed")]
+#[ignore = "with tools: etcdctl"]
 async fn users_and_roles_are_managed_and_enforced() {
     let member = TestMember::start().await;
     let authority = member.authority();
@@ -94,7 +94,7 @@ async fn users_and_roles_are_managed_and_enforced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcdctl is not installed")]
+#[ignore = "with tools: etcdctl"]
 async fn every_user_reads_the_status_and_rules_do_not_change_its_revision() {
     let member = TestMember::start().await;
     let authority = member.authority();

@@ -64,7 +64,7 @@ async fn an_election_goes_on_while_the_cluster_loses_its_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn a_lock_prevents_lost_updates() {
     let cluster = Cluster::start(3, &[]).await;
     etcdctl(&cluster.endpoints(), &["put", "n", "0"]).await.ok();
@@ -85,7 +85,7 @@ async fn a_lock_prevents_lost_updates() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn etcdctl_observes_elections_on_other_members() {
     use tokio::io::{AsyncBufReadExt, BufReader};
     use tokio::process::ChildStdout;

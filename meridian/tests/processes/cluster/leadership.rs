@@ -13,7 +13,7 @@ use crate::cluster::ctl::{etcdctl, run};
 use crate::cluster::members::{Cluster, TIMEOUT, put, until};
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn etcdctl_moves_the_leader_to_the_member_it_names() {
     let cluster = Cluster::start(3, &[]).await;
     let first = cluster.leader().await;
@@ -78,7 +78,7 @@ async fn only_the_leader_transfers_leadership_and_only_to_a_voter() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn etcdctl_may_name_endpoints_as_urls() {
     let cluster = Cluster::start(3, &[]).await;
     let urls = format!("http://{}", cluster.endpoints().replace(',', ",http://"));

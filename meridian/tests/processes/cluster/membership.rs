@@ -15,7 +15,7 @@ use crate::cluster::ctl::etcdctl;
 use crate::cluster::members::{Cluster, get, put, until};
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn etcdctl_adds_a_learner_promotes_it_and_removes_another() {
     let mut cluster = Cluster::start(3, &[]).await;
     for n in 0..50 {

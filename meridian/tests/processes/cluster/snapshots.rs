@@ -32,7 +32,7 @@ async fn write(cluster: &Cluster, i: usize) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn every_member_has_the_same_hash_also_after_defragmenting() {
     let cluster = Cluster::start(3, &[]).await;
     let mut seen = vec![];
@@ -80,7 +80,7 @@ async fn a_snapshot_of_one_member_becomes_a_cluster_of_three() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn a_snapshot_etcdctl_saved_becomes_a_cluster_of_three() {
     let old = Cluster::start(1, &[]).await;
     let last = write(&old, 0).await;
@@ -268,7 +268,7 @@ async fn assert_equal_stores(first: &Channel, second: &Channel, from: i64, lease
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn etcd_restores_a_snapshot_of_meridian() {
     let old = Cluster::start(1, &[]).await;
     let before = old.connect(0).await.unwrap();
@@ -287,7 +287,7 @@ async fn etcd_restores_a_snapshot_of_meridian() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn meridian_restores_a_snapshot_of_etcd() {
     let old = Cluster::prepare(1);
     let (_etcd, before) = etcd(&old).await;
@@ -331,7 +331,7 @@ async fn meridian_restores_a_snapshot_of_etcd() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn revisions_of_an_etcd_snapshot_can_be_raised() {
     let old = Cluster::prepare(1);
     let (_etcd, before) = etcd(&old).await;

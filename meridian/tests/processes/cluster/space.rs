@@ -24,7 +24,7 @@ async fn overwrite(cluster: &Cluster, i: usize) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn old_versions_fill_the_quota_until_they_are_compacted() {
     let cluster = Cluster::start(3, &["--quota-backend-bytes", "300000"]).await;
     let all = cluster.endpoints();

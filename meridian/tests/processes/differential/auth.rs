@@ -212,7 +212,7 @@ fn without_revisions(kv: &mut Value) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn users_roles_and_rights_answer_as_etcd_does() {
     let (meridian, etcd) = (server::meridian().await, server::etcd().await);
     let mut different = vec![];

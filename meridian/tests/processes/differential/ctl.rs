@@ -102,7 +102,7 @@ fn without_times(text: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn etcdctl_prints_the_same_in_every_form() {
     let (meridian, etcd) = (server::meridian().await, server::etcd().await);
     for line in SAME_FIELDS {
@@ -135,7 +135,7 @@ async fn etcdctl_prints_the_same_in_every_form() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn leases_are_listed_by_the_time_they_have_left() {
     for server in [server::meridian().await, server::etcd().await] {
         let granted = |ttl: &str| {

@@ -40,7 +40,7 @@ async fn run_programs<F: Future<Output = ()>>(count: usize, run: impl Fn(u64) ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn random_programs_answer_as_etcd_does_over_grpc() {
     run_programs(PROGRAMS as usize, |seed| async move {
         let (meridian, etcd) = tokio::join!(server::meridian(), server::etcd());
@@ -74,7 +74,7 @@ async fn random_programs_answer_as_etcd_does_over_grpc() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[cfg_attr(not(has_etcd), ignore = "etcd and etcdctl are not installed")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn random_programs_answer_as_etcd_does_over_the_gateway() {
     run_programs(4, |seed| async move {
         let (meridian, etcd) = tokio::join!(server::meridian(), server::etcd());

@@ -401,8 +401,8 @@ impl Drop for S3 {
 }
 
 impl S3 {
-    /// Starts `moto_server` with a bucket; `None` if it is not installed.
-    async fn start() -> Option<Self> {
+    /// Starts `moto_server` with a bucket.
+    async fn start() -> Self {
         let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let port = socket.local_addr().unwrap().port().to_string();
         drop(socket);
@@ -411,13 +411,16 @@ impl S3 {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn();
-        let server = Self(server.ok()?, format!("127.0.0.1:{port}"));
+        let server = Self(
+            server.unwrap_or_else(|error| panic!("moto_server cannot be started: {error}")),
+            format!("127.0.0.1:{port}"),
+        );
         let deadline = Instant::now() + TIMEOUT;
         while !server.create_bucket().await {
             assert!(Instant::now() < deadline, "moto_server does not answer");
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-        Some(server)
+        server
     }
 
     async fn create_bucket(&self) -> bool {
@@ -443,11 +446,9 @@ fn write_credentials(path: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: moto_server"]
 async fn backups_are_written_to_a_bucket() {
-    let Some(server) = S3::start().await else {
-        eprintln!("skipped: moto_server is not installed");
-        return;
-    };
+    let server = S3::start().await;
     let mut cluster = Processes::prepare(1, "http");
     let credentials = cluster.dir.path().join("credentials");
     let path = credentials.display().to_string();

@@ -18,12 +18,8 @@ fn retry(cluster: &Processes, arguments: &[&str]) {
 }
 
 #[test]
+#[ignore = "with tools: unshare, which must be allowed to mount a small disk"]
 fn a_compaction_frees_a_disk_that_the_store_has_filled() {
-    let can_mount =
-        Command::new("unshare").args(["-rm", "mount", "-t", "tmpfs", "tmpfs", "/mnt"]).output();
-    if !can_mount.is_ok_and(|done| done.status.success()) {
-        return eprintln!("skipped: this user cannot mount a small disk");
-    }
     let value = "x".repeat(120_000);
     for mib in [11, 20] {
         let mut cluster = Processes::prepare(1, "http");

@@ -151,7 +151,7 @@ fn config_result<T>(shown: Result<T, ConfigRejection>) -> Result<T, RequestError
     Ok(shown.map_err(Rejection::from)?)
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl ConfigService for Configuration {
     async fn get(&self, request: Request<GetConfigRequest>) -> Answer<GetConfigResponse> {
         let ctx = self.lock_queue.pipeline.context(&request)?;

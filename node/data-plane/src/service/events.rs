@@ -320,7 +320,7 @@ impl Feed {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl EventService for Events {
     async fn get(&self, request: Request<GetStateRequest>) -> Answer<StateResponse> {
         let mut feed = self.open(&request).await?;

@@ -54,7 +54,7 @@ fn listed(key: ListedKey) -> v1::ListedKey {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl KeyService for Keys {
     async fn list(&self, request: Request<ListKeysRequest>) -> Answer<ListKeysResponse> {
         let wanted = request.get_ref().clone();

@@ -15,13 +15,9 @@ pub struct Pooler {
 }
 
 impl Pooler {
-    /// Starts a pooler; `None` if it is not installed.
-    pub fn start(server: &Server, mode: &str) -> Option<Self> {
+    pub fn start(server: &Server, mode: &str) -> Self {
         let folder = Path::new("/usr/sbin");
-        if !folder.join("pgbouncer").exists() {
-            eprintln!("skipped: PgBouncer is not installed");
-            return None;
-        }
+        assert!(folder.join("pgbouncer").exists(), "PgBouncer is not installed");
         let free = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = free.local_addr().unwrap().port();
         drop(free);
@@ -40,7 +36,7 @@ impl Pooler {
             assert!(began.elapsed() < Duration::from_secs(30), "no pooler");
             std::thread::sleep(Duration::from_millis(20));
         }
-        Some(Self { process, port })
+        Self { process, port }
     }
 }
 

@@ -51,12 +51,8 @@ pub fn program(name: &str, folder: &Path, dir: &Path) -> Command {
 }
 
 impl Server {
-    /// Starts a server; `None` if it is not installed.
-    pub fn start() -> Option<Self> {
-        let Some(folder) = programs() else {
-            eprintln!("skipped: PostgreSQL is not installed");
-            return None;
-        };
+    pub fn start() -> Self {
+        let folder = programs().unwrap_or_else(|| panic!("PostgreSQL is not installed"));
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path();
         let certified = rcgen::generate_simple_self_signed(vec!["localhost".into()]).unwrap();
@@ -104,7 +100,7 @@ impl Server {
             std::thread::sleep(Duration::from_millis(50));
         }
         started.sql(&format!("CREATE ROLE meridian LOGIN CREATEROLE PASSWORD '{PASSWORD}'"));
-        Some(started)
+        started
     }
 
     pub fn url(&self, role: &str, password: &str) -> String {

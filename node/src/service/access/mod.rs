@@ -71,7 +71,7 @@ macro_rules! listed {
     }};
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl AccessService for Access {
     async fn list_roles(&self, request: Request<ListRolesRequest>) -> Answer<ListRolesResponse> {
         listed!(self, request, query::RolePage, ListRolesResponse { roles }, |role| wire::role(

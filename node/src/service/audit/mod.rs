@@ -184,7 +184,7 @@ fn out_of_range(given: u64, least: u64, most: u64) -> RequestError {
     Rejection::AuditOutOfRange { given, least, most }.into()
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl AuditService for Trails {
     type TailStream = Answers<api::AuditTailResponse>;
     type ExportStream = Answers<api::AuditExportResponse>;

@@ -94,7 +94,7 @@ impl Experiments {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl ExperimentService for Experiments {
     async fn create(
         &self,

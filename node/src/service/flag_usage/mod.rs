@@ -44,7 +44,7 @@ impl FlagUsages {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl FlagUsageService for FlagUsages {
     async fn report(
         &self,

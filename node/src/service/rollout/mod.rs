@@ -158,7 +158,7 @@ impl Rollouts {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl RolloutService for Rollouts {
     async fn start(&self, request: Request<StartRolloutRequest>) -> Answer<StartRolloutResponse> {
         let ctx = self.pipeline.voters_context(&request)?;

@@ -130,7 +130,7 @@ fn hashes(set: &HashedKeys, batch: wire::KeyBatch) -> Vec<u64> {
     hashes
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl SegmentService for Segments {
     async fn edit(
         &self,

@@ -101,7 +101,7 @@ fn message(stored: &StoredErasure) -> Erasure {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl SubjectService for Subjects {
     async fn list(&self, request: Request<ListSubjectsRequest>) -> Answer<ListSubjectsResponse> {
         let ctx = self.pipeline.context(&request)?;

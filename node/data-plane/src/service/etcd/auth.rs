@@ -108,7 +108,7 @@ fn user(name: String) -> Subject {
     Subject::User(name.into())
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl auth_server::Auth for Auth {
     async fn auth_enable(
         &self,

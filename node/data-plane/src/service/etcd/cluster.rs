@@ -124,7 +124,7 @@ pub fn members(pipeline: &Pipeline) -> Vec<Member> {
     members
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl cluster_server::Cluster for Cluster {
     async fn member_add(&self, request: Request<MemberAddRequest>) -> Answer<MemberAddResponse> {
         let ctx = self.authorized_context(&request, Operation::MemberChange).await?;

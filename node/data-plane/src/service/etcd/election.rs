@@ -195,7 +195,7 @@ fn wire(kv: KeyValue) -> mvccpb::KeyValue {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl election_server::Election for Election {
     async fn campaign(&self, request: Request<CampaignRequest>) -> Answer<CampaignResponse> {
         self.run_campaign(request)

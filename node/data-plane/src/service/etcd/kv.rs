@@ -51,7 +51,7 @@ impl Kv {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl kv_server::Kv for Kv {
     async fn range(&self, request: Request<RangeRequest>) -> Answer<RangeResponse> {
         metrics::RANGES.inc();

@@ -220,7 +220,7 @@ pub fn random_id() -> i64 {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl lease_server::Lease for Lease {
     async fn lease_grant(&self, request: Request<LeaseGrantRequest>) -> Answer<LeaseGrantResponse> {
         let ctx = self.pipeline.voters_context(&request)?;

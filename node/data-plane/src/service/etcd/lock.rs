@@ -43,7 +43,7 @@ impl Lock {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl lock_server::Lock for Lock {
     async fn lock(&self, request: Request<LockRequest>) -> Answer<LockResponse> {
         self.acquire(request).await.map(Response::new).map_err(RequestError::into_unknown_status)

@@ -400,7 +400,7 @@ fn downgrade(action: DowngradeAction, target: &str) -> EtcdError {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl maintenance_server::Maintenance for Maintenance {
     async fn alarm(&self, request: Request<pb::AlarmRequest>) -> Answer<pb::AlarmResponse> {
         Ok(Response::new(self.alarms(request).await?))

@@ -200,7 +200,7 @@ impl Filter {
     }
 }
 
-#[meridian_service::async_service]
+#[meridian_macros::async_service]
 impl InstanceService for Instances {
     async fn report(
         &self,

@@ -62,7 +62,7 @@ fn the_table_contains_exactly_the_flags_of_etcd() {
 }
 
 #[test]
-#[cfg_attr(not(has_etcd), ignore = "etcd is not installed")]
+#[ignore = "with tools: etcd"]
 fn the_installed_etcd_has_no_other_flags() {
     let help = std::process::Command::new("etcd").arg("--help").output().unwrap();
     let help = String::from_utf8([help.stdout, help.stderr].concat()).unwrap();

@@ -1,7 +1,5 @@
 //! Compresses the files of the web console into the program.
 
-mod etcd;
-
 use std::error::Error;
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -15,13 +13,11 @@ use flate2::write::GzEncoder;
 const CONSOLE: &str = "../console/dist";
 
 fn main() -> Result<(), Box<dyn Error>> {
-    etcd::main();
     embed_console(Path::new(CONSOLE))
 }
 
 /// Writes the expression `&[(path, content), ..]` with the compressed files of the console.
 fn embed_console(folder: &Path) -> Result<(), Box<dyn Error>> {
-    println!("cargo:rerun-if-changed=build");
     println!("cargo:rerun-if-changed={}", folder.display());
     let mut files = vec![];
     if folder.is_dir() {

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Runs every target with cargo-fuzz for a short time: fuzz/short.sh [seconds for each target] [--unoptimized]
+# Runs every target with cargo-fuzz for a short time: chaos/fuzz/short.sh [seconds for each target] [--unoptimized]
 # Optimising takes most of the time of a short run; without it, fewer inputs are tried in each second.
-# One binary contains all targets. Stops at the first crash, whose input is saved in fuzz/artifacts/<target>/.
+# One binary contains all targets. Stops at the first crash, whose input is saved in chaos/fuzz/artifacts/<target>/.
 # Prints "not run" and succeeds if cargo-fuzz or a nightly compiler is missing and cannot be installed.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 seconds=${1:-5}
 case ${2:-} in
   "") profile=release ;;
@@ -25,19 +25,19 @@ command -v cargo-fuzz >/dev/null \
   || not_run "no cargo-fuzz, and it cannot be installed"
 
 # All code is safe Rust, so a sanitizer would find nothing, and without one the targets run twice as fast.
-build=(fuzz build --sanitizer none)
+build=(fuzz build --fuzz-dir chaos/fuzz --sanitizer none)
 [ "$profile" = release ] || build+=(--dev)
 timeout "${MERIDIAN_FUZZ_BUILD_SECONDS:-3600}" cargo +nightly "${build[@]}" chosen
 host=$(rustc -vV | sed -n 's/^host: //p')
-binary=${CARGO_TARGET_DIR:-fuzz/target}/$host/$profile/chosen
+binary=${CARGO_TARGET_DIR:-chaos/fuzz/target}/$host/$profile/chosen
 begun=$SECONDS
-for folder in fuzz/corpus/*/; do
+for folder in chaos/fuzz/corpus/*/; do
   target=$(basename "$folder")
   # New inputs are saved in a separate directory, because the corpus only contains selected ones.
   found=${TMPDIR:-/tmp}/meridian-fuzz/$target
-  mkdir -p "$found" "fuzz/artifacts/$target"
+  mkdir -p "$found" "chaos/fuzz/artifacts/$target"
   MERIDIAN_FUZZ_TARGET=$target "$binary" -max_total_time="$seconds" -timeout=20 -rss_limit_mb=2048 \
-    -max_len=65536 -print_final_stats=1 -artifact_prefix="fuzz/artifacts/$target/" \
+    -max_len=65536 -print_final_stats=1 -artifact_prefix="chaos/fuzz/artifacts/$target/" \
     "$found" "$folder" >"$found.log" 2>&1 || { tail -60 "$found.log"; echo "fuzzing: $target failed"; exit 1; }
   grep -h 'number_of_executed_units' "$found.log" | sed "s/.*: */fuzzing: $target ran inputs: /"
 done

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Creates the initial inputs of every target from the frozen bytes of the tests: python3 fuzz/seeds.py
+"""Creates the initial inputs of every target from the frozen bytes of the tests: python3 chaos/fuzz/seeds.py
 
 Inputs that fuzzing found later have other names and are not changed."""
 import base64
@@ -9,7 +9,7 @@ import struct
 import subprocess
 import zlib
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 
 def frozen(path):
@@ -18,7 +18,7 @@ def frozen(path):
 
 
 def seed(target, name, content):
-    folder = os.path.join(ROOT, "fuzz/corpus", target)
+    folder = os.path.join(ROOT, "chaos/fuzz/corpus", target)
     os.makedirs(folder, exist_ok=True)
     with open(os.path.join(folder, "seed-" + name), "wb") as file:
         file.write(content)
@@ -219,7 +219,7 @@ for n in range(3):
 # Credentials.
 san = "subjectAltName=URI:spiffe://example.org/a"
 for name, extra in [("spiffe", san), ("dns", "subjectAltName=DNS:a.example.org,DNS:b"), ("plain", "keyUsage=digitalSignature")]:
-    path = os.path.join(ROOT, "fuzz/corpus/certificates/seed-" + name)
+    path = os.path.join(ROOT, "chaos/fuzz/corpus/certificates/seed-" + name)
     if not os.path.exists(path):
         os.makedirs(os.path.dirname(path), exist_ok=True)
         made = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "/dev/null", "-days", "30", "-subj", "/CN=ann", "-addext", extra, "-addext", "basicConstraints=critical,CA:FALSE", "-outform", "DER", "-out", path]

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures an agent that has 1,000 documents and serves 200 programs.
 
-    client/endpoint/measure.py target/release/meridian
+    client/agent/measure.py target/release/meridian
 
 It prints the memory of the agent, and its processor time for reads. Both are the same on a busy host.
 """

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the scenarios of ``client/conformance`` with an agent between each client and the members.
 
-    client/endpoint/conformance.py target/debug/meridian --language python --scenario 12
+    client/agent/conformance.py target/debug/meridian --language python --scenario 12
 
 The arguments are those of ``client/conformance/run.py``.
 """

@@ -119,7 +119,7 @@ pub fn stream(data: &[u8]) {
 
 /// A snapshot and its expected name.
 fn sample() -> (Vec<u8>, PathBuf) {
-    const BYTES: &[u8] = include_bytes!("../../storage/tests/frozen/snapshot-1.bin");
+    const BYTES: &[u8] = include_bytes!("../../../storage/tests/frozen/snapshot-1.bin");
     let disk = FaultyDisk::new();
     super::put(&disk, &dir().join("any.meridian"), BYTES, 0);
     let inspection = snapshot::inspect(&disk, &dir().join("any.meridian")).expect("frozen bytes");
