@@ -31,7 +31,8 @@ use crate::refusal::is_refusal;
 use crate::relay::Relay;
 use crate::settings::{Settings, Target};
 
-/// Maximum number of open event streams. Each needs about 3 KB, and a Rust program has one for each document.
+/// Maximum number of open event streams. Each needs about 3 KB. A program has one for all documents of an instance; with the
+/// Rust client 0.1.0, one for each document.
 const STREAMS_MAX: usize = 16_384;
 /// Maximum size of a request, in bytes.
 const REQUEST_BYTES_MAX: usize = 1 << 20;
