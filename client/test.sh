@@ -11,6 +11,9 @@ scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 export PYTHONDONTWRITEBYTECODE=1 RUFF_NO_CACHE=true MYPY_CACHE_DIR=$scratch/mypy
 
+# These packages are built from their own folders, and the tools for them do not follow links.
+for copy in {python,node,go}/LICENSE; do cmp ../LICENSE "$copy"; done
+
 check_python() {
   (cd python && ruff format --check --quiet . && ruff check --quiet . && mypy && PYTHONPATH=src python3 -m unittest discover --quiet tests)
   (cd conformance && ruff format --check --quiet . && ruff check --quiet . && mypy)

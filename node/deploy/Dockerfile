@@ -22,6 +22,8 @@ RUN mkdir /data
 
 FROM gcr.io/distroless/cc-debian12:nonroot
 COPY --from=build /meridian /usr/local/bin/meridian
+COPY LICENSE /usr/share/doc/meridian/LICENSE
+LABEL org.opencontainers.image.licenses=Apache-2.0
 # A new volume takes the owner of this directory, so the member can write to it. A directory of the host that is mounted here
 # must belong to 65532.
 COPY --from=build --chown=65532:65532 /data /var/lib/meridian

@@ -5,6 +5,12 @@
   <artifactId>meridian-config-openfeature</artifactId>
   <version>0.1.1</version>
   <name>Meridian provider for OpenFeature</name>
+  <licenses>
+    <license>
+      <name>Apache-2.0</name>
+      <url>https://www.apache.org/licenses/LICENSE-2.0</url>
+    </license>
+  </licenses>
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>

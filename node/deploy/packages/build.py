@@ -23,6 +23,7 @@ from tree import Tree, write_tar
 REPOSITORY = Path(__file__).resolve().parents[3]
 SYSTEMD = REPOSITORY / "node/deploy/systemd"
 CHART = REPOSITORY / "node/deploy/helm/meridian"
+LICENSE = REPOSITORY / "LICENSE"
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -80,6 +81,7 @@ def installed_files(program: Path) -> Tree:
         )
     settings = REPOSITORY / "node/member/src/settings.sample.toml"
     files.add("share/doc/meridian/examples/node.toml", settings.read_bytes())
+    files.add("share/doc/meridian/LICENSE", LICENSE.read_bytes())
     return files
 
 
@@ -114,7 +116,7 @@ def main() -> None:
         shutil.copy(debug, made[0])
         write_tar(made[1], files.below(release.name), release.unix_time)
         made.append(debian.build(files, output, release.version, release.architecture, release.unix_time))
-        made.append(image.build(slim, output / f"{release.name}.oci.tar", release))
+        made.append(image.build(slim, LICENSE, output / f"{release.name}.oci.tar", release))
         made.append(output / f"meridian-{release.version}.tgz")
         write_tar(made[-1], chart_files().below("meridian"), release.unix_time)
     sums = [f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}" for file in made]

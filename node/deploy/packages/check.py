@@ -68,12 +68,20 @@ def serve(program: list[str], data: str) -> None:
         sys.exit(f"the member ends with {status} after SIGTERM")
 
 
+def check_license(folder: Path) -> None:
+    """Checks that an unpacked folder has the license of the repository."""
+    file = folder / "LICENSE"
+    if not file.is_file() or file.read_bytes() != (REPOSITORY / "LICENSE").read_bytes():
+        sys.exit(f"{file} is missing, or differs from the LICENSE of the repository")
+
+
 def check_installation(usr: Path, scratch: Path) -> None:
     """Checks files that belong below `/usr`."""
     for name in ("meridian", "meridian-agent"):
         unit = (usr / f"lib/systemd/system/{name}.service").read_text()
         if not re.search(r"^ExecStart=/usr/bin/meridian ", unit, re.MULTILINE):
             sys.exit(f"{name}.service does not start the program of the package")
+    check_license(usr / "share/doc/meridian")
     serve([str(usr / "bin/meridian")], str(scratch / "data"))
 
 
@@ -127,6 +135,7 @@ def check_image(file: Path, scratch: Path) -> None:
     programs = [f"/{found.relative_to(root)}" for found in root.rglob("*bin/*")]
     if programs != [program]:
         sys.exit(f"the image has the programs {programs}")
+    check_license(root / "usr/share/doc/meridian")
     if os.geteuid() == 0:
         (volume,) = settings["Volumes"]
         serve(["chroot", f"--userspec={settings['User']}", str(root), program], volume)
@@ -135,7 +144,9 @@ def check_image(file: Path, scratch: Path) -> None:
 
 
 def check_chart(file: Path, scratch: Path) -> None:
-    """Renders the chart with the alert rules, which are a link in the repository."""
+    """Renders the chart and checks its alert rules and its license, which are links in the repository."""
+    subprocess.run(["tar", "--extract", "--file", file, "--directory", scratch], check=True)
+    check_license(scratch / "meridian")
     values = "tls.secretName=tls,encryption.secretName=key,rules.enabled=true"
     command = ["helm", "template", "meridian", str(file), "--set", values]
     if "alert:" not in subprocess.run(command, cwd=scratch, check=True, capture_output=True, text=True).stdout:

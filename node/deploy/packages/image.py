@@ -48,10 +48,11 @@ def libraries(program: Path) -> list[str]:
     return re.findall(r"(/\S+) \(0x", listed)
 
 
-def file_system(program: Path) -> Tree:
+def file_system(program: Path, license_file: Path) -> Tree:
     """All files of the image."""
     files = Tree()
     files.add("usr/local/bin/meridian", program.read_bytes(), 0o755)
+    files.add("usr/share/doc/meridian/LICENSE", license_file.read_bytes())
     for library in libraries(program):
         files.add(library.lstrip("/"), Path(library).read_bytes(), 0o755)
     files.add(AUTHORITIES.lstrip("/"), Path(AUTHORITIES).read_bytes())
@@ -64,7 +65,7 @@ def file_system(program: Path) -> Tree:
     return files
 
 
-def build(program: Path, file: Path, release: Release) -> Path:
+def build(program: Path, license_file: Path, file: Path, release: Release) -> Path:
     """Writes the image and returns its path."""
     layout = Tree()
 
@@ -76,7 +77,7 @@ def build(program: Path, file: Path, release: Release) -> Path:
     def add_json(kind: str, value: dict[str, Any]) -> dict[str, Any]:
         return add(f"{kind}+json", json.dumps(value, sort_keys=True).encode())
 
-    layer = tar(file_system(program), release.unix_time)
+    layer = tar(file_system(program, license_file), release.unix_time)
     labels = {
         "org.opencontainers.image.title": "Meridian",
         "org.opencontainers.image.version": release.version,

@@ -4,4 +4,6 @@ description: A replicated store for configuration, secrets and feature flags
 type: application
 version: 0.1.1
 appVersion: 0.1.1
+annotations:
+  artifacthub.io/license: Apache-2.0
 kubeVersion: ">=1.25.0-0"

@@ -4,6 +4,7 @@
 replicas: 3
 
 image:
+  # No registry has this image: build it, push it to yours, and name it here (docs/kubernetes.md).
   repository: meridian
   # The version of the chart if empty.
   tag: ""
