@@ -544,6 +544,7 @@ fn documents() -> Vec<PathBuf> {
         "ARCHITECTURE.md",
         "CHANGELOG.md",
         "CONTRIBUTING.md",
+        "SECURITY.md",
         "node/deploy/README.md",
     ]
     .map(PathBuf::from)
