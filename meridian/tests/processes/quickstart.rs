@@ -267,7 +267,7 @@ fn a_new_password_of_root_is_set_on_the_host_of_a_member() {
 fn created_certificates_start_a_member_in_production_mode() {
     let text = std::fs::read_to_string(repository_root().join("docs/operations.md")).unwrap();
     let (_, flags) = text.split_once("--mode production --initial-admin ").unwrap();
-    let (flags, _) = flags.split_once(" ...").unwrap();
+    let (flags, _) = flags.split_once("\n\n").unwrap();
     let flags = format!("--initial-admin {flags}").replace("n0.example", "127.0.0.1");
     let flags = flags.split_whitespace().filter(|word| *word != "\\");
 
