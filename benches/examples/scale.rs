@@ -49,7 +49,7 @@ struct Measured {
 
 /// `docs/scale.md` says how each was measured.
 const MEASURED: Measured = Measured {
-    member_bytes: 77e6,
+    member_bytes: 39e6,
     key_bytes: 507.0,
     stream_bytes: 29.7e3,
     socket_bytes: 3_700.0,
