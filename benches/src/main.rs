@@ -8,6 +8,11 @@
 //! both sides and in alternating order. It prints the median of each side, the ratio, and etcd's version. The load
 //! generator shares the machine with the servers, so each throughput is shown with the servers' own CPU time per
 //! operation.
+//!
+//! No single part dominates the profiles of the members. With one client, each put needs three flushes, eight messages
+//! and 34 task switches. With 512, applying needs a third of the time, and HTTP/2 with the path of the request a
+//! quarter; for linearizable reads, these two need half. The latency of watches is that of waking threads and of the
+//! flush. In the row `fan-out`, 44 % of the work is the generator's.
 
 #![allow(clippy::print_stdout, reason = "a program that prints its measurements")]
 

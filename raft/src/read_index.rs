@@ -13,6 +13,8 @@
 //! On the leader a round is openraft's read index: the commit index, at least the leader's first own entry, valid once
 //! a quorum has confirmed the leader afterwards. On other members it is a request to the leader, which joins the
 //! leader's next round. Then the reader waits until this member has applied that position.
+//!
+//! There is deliberately no pause between rounds. It would save messages under load, but delay every read.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,6 +5,9 @@
 //!
 //! Idle connections stay open, as with etcd. Clients that reuse a connection would otherwise lose requests, because a connection
 //! can be closed while the next request is on its way. Most clients do not repeat a `POST` then.
+//!
+//! Most of the memory of a connection belongs to h2, which allocates 16 KB for writing and 8 KB for reading and has no setting for
+//! that. The windows for flow control allocate nothing.
 
 use std::convert::Infallible;
 use std::error::Error;

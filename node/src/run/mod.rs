@@ -149,6 +149,8 @@ pub fn settings(matches: &ArgMatches) -> Result<Loaded, Failure> {
 /// serves clients.
 pub fn until_stopped(loaded: Loaded, ready: impl FnOnce(&Member)) -> Result<(), Failure> {
     let Loaded { settings, notes } = loaded;
+    // On two cores, a single worker would need up to a fifth less processor time. But a long
+    // computation would then delay all other requests and the heartbeats.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .thread_name("meridian")

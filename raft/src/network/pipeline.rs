@@ -12,6 +12,8 @@
 //! openraft recognises an answer by the last entry of its request. The answer to the entries would also count for the
 //! announcement, which has the same last entry and is sent later. A leader that was replaced in between would take this for a
 //! recent answer of its quorum, and return an outdated value to a linearizable read.
+//!
+//! Announcing commits only with the next entries would halve the messages of a single client, but delay watches on followers.
 
 use std::future::Future;
 use std::time::Duration;

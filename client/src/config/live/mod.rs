@@ -297,7 +297,7 @@ impl<T: Send + Sync + 'static> Live<T> {
         true
     }
 
-    /// Returns the current value: one atomic load, no allocation, no lock.
+    /// Returns the current value: two atomic instructions, no allocation, no lock.
     #[inline]
     pub fn get(&self) -> LiveGuard<T> {
         LiveGuard(self.shared.current.load())
