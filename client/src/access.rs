@@ -1,27 +1,27 @@
 //! Access control of a tenant: roles, users, bindings, tokens, security policy and trust. Meridian only.
 //!
-//! The calls use the types of [`meridian_domain::access`]. Most writes carry request ids. Calls that change a password
+//! The calls use the types of [`meridian_access`]. Most writes carry request ids. Calls that change a password
 //! or return a new secret do not, so they are not repeated if their outcome is unknown.
 
-pub use meridian_domain::access::change::{
+pub use meridian_access::change::{
     AccessChange, Explanation, GrantSpec, HeldGrant, Holder, HolderList, Preview, RightsChange,
     TokenInfo, UserInfo,
 };
-pub use meridian_domain::access::grant::{
+pub use meridian_access::grant::{
     AuthMethod, AuthMethods, Conditions, Effect, Grant, Network, Window,
 };
-pub use meridian_domain::access::policy::{Policy, ReadAuditLevel, ReadAuditRule};
-pub use meridian_domain::access::principal::Subject;
-pub use meridian_domain::access::role::{Assignment, Role};
-pub use meridian_domain::access::scope::Scope;
-pub use meridian_domain::access::trust::{Algorithm, Issuer, Trust};
-pub use meridian_domain::access::verb::{Verb, Verbs};
-use meridian_domain::rejection::Rejection;
-use meridian_proto::api::access as wire;
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::access_service_client::AccessServiceClient;
-use meridian_proto::etcdserverpb::auth_client::AuthClient;
-use meridian_proto::etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthStatusRequest};
+pub use meridian_access::identity::Subject;
+pub use meridian_access::policy::{Policy, ReadAuditLevel, ReadAuditRule};
+pub use meridian_access::role::{Assignment, Role};
+pub use meridian_access::scope::Scope;
+pub use meridian_access::trust::{Algorithm, Issuer, Trust};
+use meridian_api::access as wire;
+use meridian_api::etcdserverpb::auth_client::AuthClient;
+use meridian_api::etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthStatusRequest};
+use meridian_api::v1 as api;
+use meridian_api::v1::access_service_client::AccessServiceClient;
+use meridian_core::rejection::Rejection;
+pub use meridian_core::verb::{Verb, Verbs};
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::{Error, Kind, Result};

@@ -22,8 +22,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::alert_service_client::AlertServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::alert_service_client::AlertServiceClient;
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::Result;

@@ -2,16 +2,16 @@
 
 use std::time::{Duration, SystemTime};
 
-use meridian_domain::backup::{Change, Retention, Setting};
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::backup_service_client::BackupServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::backup_service_client::BackupServiceClient;
+use meridian_backup::{Change, Retention, Setting};
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::{Error, Kind, Result};
 use crate::time::{optional_time, time};
 
-pub use meridian_domain::backup::Setting as BackupSetting;
-pub use meridian_domain::backup::{Change as BackupChange, Retention as BackupRetention};
+pub use meridian_backup::Setting as BackupSetting;
+pub use meridian_backup::{Change as BackupChange, Retention as BackupRetention};
 
 /// Listing reads the storage, which may be far away.
 const LIST_TIMEOUT: Duration = Duration::from_mins(2);

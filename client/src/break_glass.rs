@@ -3,8 +3,8 @@
 
 use std::time::SystemTime;
 
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::break_glass_service_client::BreakGlassServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::break_glass_service_client::BreakGlassServiceClient;
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::Result;

@@ -14,10 +14,10 @@
 //! # Ok(()) }
 //! ```
 
-use meridian_domain::audit::note;
-use meridian_domain::audit::verifier_key::{VerifierKey, signers_of_text};
-use meridian_domain::compliance::signature::{is_about, is_about_report, key};
-use meridian_proto::api::v1::compliance_service_client::ComplianceServiceClient;
+use meridian_api::v1::compliance_service_client::ComplianceServiceClient;
+use meridian_audit::note;
+use meridian_audit::signed::report::{is_about, is_about_report, key};
+use meridian_audit::verifier_key::{VerifierKey, signers_of_text};
 
 use crate::audit::verify::signature_is_valid;
 use crate::config::calls;
@@ -26,7 +26,7 @@ use crate::error::Result;
 
 /// Request and response messages.
 pub mod api {
-    pub use meridian_proto::api::v1::{
+    pub use meridian_api::v1::{
         AttestControlRequest, AttestControlResponse, Control, ControlAttestation, ControlException,
         ControlReference, ControlResult, ExceptControlRequest, ExceptControlResponse,
         GdprReportRequest, GdprReportResponse, GetScopeTagsRequest, GetScopeTagsResponse,
@@ -101,9 +101,9 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
+    use meridian_core::name::TenantName;
     use meridian_domain::compliance::Day;
     use meridian_domain::compliance::signature::SignedReport;
-    use meridian_domain::name::TenantName;
 
     use super::*;
 

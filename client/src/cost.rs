@@ -10,7 +10,7 @@
 //! # Ok(()) }
 //! ```
 
-use meridian_proto::api::v1::cost_service_client::CostServiceClient;
+use meridian_api::v1::cost_service_client::CostServiceClient;
 
 use crate::config::calls;
 use crate::connect::{Call, Client};
@@ -18,7 +18,7 @@ use crate::error::Result;
 
 /// Request and response messages.
 pub mod api {
-    pub use meridian_proto::api::v1::{
+    pub use meridian_api::v1::{
         CorrectCostRequest, CorrectCostResponse, CostBudget, CostLine, CostReportRequest,
         CostReportResponse, TenantCosts, TenantUsage, UsageDay,
     };

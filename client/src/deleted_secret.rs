@@ -2,8 +2,8 @@
 
 use std::time::SystemTime;
 
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::secret_service_client::SecretServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::secret_service_client::SecretServiceClient;
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::Result;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::kv::KeyValue;
+use meridian_core::kv::KeyValue;
 
 use crate::connect::Client;
 use crate::contender::Contender;

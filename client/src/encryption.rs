@@ -2,8 +2,8 @@
 
 use std::time::{Duration, SystemTime};
 
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::encryption_service_client::EncryptionServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::encryption_service_client::EncryptionServiceClient;
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::Result;

@@ -10,8 +10,8 @@
 
 use std::time::SystemTime;
 
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::forecast_service_client::ForecastServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::forecast_service_client::ForecastServiceClient;
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::Result;

@@ -19,8 +19,8 @@
 //! # Ok(()) }
 //! ```
 
-use meridian_proto::api::v1::incident_service_client::IncidentServiceClient;
-use meridian_proto::api::v1::run_service_client::RunServiceClient;
+use meridian_api::v1::incident_service_client::IncidentServiceClient;
+use meridian_api::v1::run_service_client::RunServiceClient;
 
 use crate::config::calls;
 use crate::connect::{Call, Client};
@@ -28,7 +28,7 @@ use crate::error::Result;
 
 /// Request and response messages.
 pub mod api {
-    pub use meridian_proto::api::v1::{
+    pub use meridian_api::v1::{
         ConfirmStepRequest, ConfirmStepResponse, EmergencyFreezeRequest, EmergencyFreezeResponse,
         GetHaltsRequest, GetHaltsResponse, GetIncidentRequest, GetIncidentResponse, GetRunRequest,
         GetRunResponse, Halt, Incident, IncidentAction, IncidentEntry, IncidentReportRequest,

@@ -1,7 +1,7 @@
 //! Keys and key ranges of calls and watches.
 
 use bytes::Bytes;
-use meridian_domain::key::prefix_end;
+use meridian_core::key::prefix_end;
 
 /// One key or a range of keys.
 ///

@@ -10,8 +10,8 @@
 use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
-use meridian_proto::etcdserverpb as wire;
-use meridian_proto::etcdserverpb::lease_client::LeaseClient;
+use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::lease_client::LeaseClient;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Response, Status};

@@ -107,8 +107,8 @@ pub use locality::Locality;
 pub use lock::{Lock, LockBuilder};
 pub use maintenance::{Alarm, AlarmKind, HashKv, MemberStatus, MeridianStatus};
 pub use member::{Member, Membership};
-pub use meridian_domain::kv::KeyValue;
-pub use meridian_domain::tenant::{Quota, Retention, Usage};
+pub use meridian_core::kv::KeyValue;
+pub use meridian_core::tenant::{Quota, Retention, Usage};
 pub use options::{Login, Options, Prefer, Tls};
 pub use placement::{
     FailureDomain, Placement, PlacementPolicy, PlacementProgress, PlacementShortfall,

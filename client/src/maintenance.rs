@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::cluster_service_client::ClusterServiceClient;
-use meridian_proto::etcdserverpb as wire;
-use meridian_proto::etcdserverpb::alarm_request::AlarmAction;
-use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::alarm_request::AlarmAction;
+use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::cluster_service_client::ClusterServiceClient;
 
 use crate::connect::{Call, Client, Destination};
 use crate::error::{Kind, Result};

@@ -1,10 +1,10 @@
 //! Members of the cluster: list, add, promote, update, remove, and move the leadership.
 
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::cluster_service_client::ClusterServiceClient;
-use meridian_proto::etcdserverpb as wire;
-use meridian_proto::etcdserverpb::cluster_client::ClusterClient;
-use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::cluster_client::ClusterClient;
+use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::cluster_service_client::ClusterServiceClient;
 
 use crate::connect::{Call, Client, Destination};
 use crate::error::{Error, Kind, Result};

@@ -2,14 +2,14 @@
 
 use std::time::{Duration, SystemTime};
 
-use meridian_proto::api::placement as wire;
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::placement_service_client::PlacementServiceClient;
+use meridian_api::placement as wire;
+use meridian_api::v1 as api;
+use meridian_api::v1::placement_service_client::PlacementServiceClient;
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::{Error, Kind, Result};
 
-pub use meridian_domain::placement::{FailureDomain, UncheckedPolicy as PlacementPolicy};
+pub use meridian_placement::{FailureDomain, UncheckedPolicy as PlacementPolicy};
 
 /// The placement of the members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

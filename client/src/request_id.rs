@@ -41,6 +41,6 @@ mod tests {
         let all = [a.next(), a.next(), b.next(), b.next()];
         let unique: std::collections::HashSet<_> = all.iter().collect();
         assert_eq!(unique.len(), 4);
-        assert!(all.iter().all(|id| id.len() <= meridian_domain::limits::REQUEST_ID_BYTES_MAX));
+        assert!(all.iter().all(|id| id.len() <= meridian_core::limits::REQUEST_ID_BYTES_MAX));
     }
 }

@@ -19,7 +19,7 @@
 //! [`Live`](crate::config::Live) values take part in rollouts by themselves. Programs can count their requests
 //! ([`Client::count_request`]), so that the cluster notices errors.
 
-use meridian_proto::api::v1::rollout_service_client::RolloutServiceClient;
+use meridian_api::v1::rollout_service_client::RolloutServiceClient;
 
 use self::api::Rollout;
 use crate::connect::{Call, Client, service_call, service_change};
@@ -27,7 +27,7 @@ use crate::error::Result;
 
 /// The messages of the API.
 pub mod api {
-    pub use meridian_proto::api::v1::{
+    pub use meridian_api::v1::{
         AbortRolloutRequest, ApproveRolloutRequest, FinishRolloutRequest, ListRolloutsRequest,
         PauseRolloutRequest, ResumeRolloutRequest, Rollout, RolloutAnalysis, RolloutDocument,
         RolloutInstances, RolloutPlan, RolloutStep, RolloutTransition, ShowRolloutRequest,

@@ -19,8 +19,8 @@
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::rotation_service_client::RotationServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::rotation_service_client::RotationServiceClient;
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::Result;

@@ -15,11 +15,11 @@
 use std::time::SystemTime;
 
 use bytes::Bytes;
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::secret_service_client::SecretServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::secret_service_client::SecretServiceClient;
 
-pub use meridian_domain::secret::restore::SecretRow;
-pub use meridian_proto::api::v1::PutSecretRequest;
+pub use meridian_api::v1::PutSecretRequest;
+pub use meridian_secret_value::SecretRow;
 
 use crate::connect::{Call, Client, Destination, service_call, service_change};
 use crate::error::Result;

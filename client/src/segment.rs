@@ -22,13 +22,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use meridian_domain::flags::DOCUMENT;
-use meridian_domain::flags::hashed_keys::{Chunk, Sum, chunk_sums};
-pub use meridian_domain::flags::{HashedKeys, StoredKeys};
-use meridian_proto::api::segment::CHUNKS_MAX;
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::config_edit::Edit;
-use meridian_proto::api::v1::segment_service_client::SegmentServiceClient;
+use meridian_api::SEGMENT_CHUNKS_MAX as CHUNKS_MAX;
+use meridian_api::v1 as api;
+use meridian_api::v1::config_edit::Edit;
+use meridian_api::v1::segment_service_client::SegmentServiceClient;
+use meridian_flags::DOCUMENT;
+use meridian_flags::hashed_keys::{Chunk, Sum, chunk_sums};
+pub use meridian_flags::{HashedKeys, StoredKeys};
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::{Error, Kind, Result};

@@ -12,8 +12,8 @@
 
 use std::time::{Duration, SystemTime};
 
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::service_level_service_client::ServiceLevelServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::service_level_service_client::ServiceLevelServiceClient;
 
 use crate::connect::{Call, Client, service_call};
 use crate::error::Result;

@@ -5,8 +5,8 @@
 //! ```
 
 use bytes::Bytes;
-use meridian_proto::etcdserverpb as wire;
-use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use sha2::{Digest as _, Sha256};
 use tonic::Streaming;
 use tonic::metadata::MetadataValue;

@@ -10,11 +10,11 @@
 
 use std::time::{Duration, SystemTime};
 
-use meridian_domain::audit::note;
-use meridian_domain::audit::verifier_key::{VerifierKey, signers_of_text};
-use meridian_domain::subject::certificate::{is_about, is_certificate};
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::subject_service_client::SubjectServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::subject_service_client::SubjectServiceClient;
+use meridian_audit::note;
+use meridian_audit::signed::erasure::{is_about, is_certificate};
+use meridian_audit::verifier_key::{VerifierKey, signers_of_text};
 
 use crate::audit::verify::signature_is_valid;
 use crate::connect::{Call, Client, service_call, service_change};
@@ -242,7 +242,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
-    use meridian_domain::hex::hex;
+    use meridian_core::hex::hex;
     use meridian_domain::subject::Erased;
 
     use super::*;

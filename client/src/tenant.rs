@@ -3,9 +3,9 @@
 use std::time::SystemTime;
 
 use bytes::Bytes;
-use meridian_domain::tenant::{Quota, Retention, Usage};
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::tenant_service_client::TenantServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::tenant_service_client::TenantServiceClient;
+use meridian_core::tenant::{Quota, Retention, Usage};
 
 use crate::connect::{Call, Client};
 use crate::error::{Error, Kind, Result};

@@ -17,7 +17,7 @@ const CRATES: [&str; 11] = [
 ];
 
 /// Folders of crates that a feature may add to without an entry here.
-const CRATE_FOLDERS: [&str; 3] = ["domain", "node", "client"];
+const CRATE_FOLDERS: [&str; 4] = ["domain", "proto", "node", "client"];
 
 /// What a crate below `domain/` may depend on, unless [`ALLOWED_DEPENDENCIES`] says otherwise. Features do not depend on each
 /// other.
@@ -32,7 +32,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("domain/schema", &["core"]),
     ("domain/access", &["core"]),
     ("domain/audit", &["core"]),
-    ("domain/compliance", &["core", "access", "configuration", "secret-value"]),
+    ("domain/compliance", &["core", "access", "audit", "configuration", "secret-value"]),
     ("domain/configuration", &["core", "schema", "access", "alert-rules", "secret-value", "flags"]),
     ("domain/flags", &[]),
     ("domain/flag-import", &["flags"]),
@@ -40,25 +40,41 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("domain/flag-usage", &["core", "access", "configuration"]),
     ("domain/rotation", &["core", "access", "configuration", "secret"]),
     ("domain/cost", &["core", "access", "configuration"]),
-    ("domain/drift", &["core", "access", "configuration"]),
+    ("domain/drift", &["core", "access", "configuration", "instance"]),
+    ("domain/instance", &["core"]),
     ("domain/experiment", &["core", "access", "configuration", "flags"]),
     // The reports of instances are the first evidence of a rollout.
     ("domain/rollout", &["core", "schema", "access", "configuration", "drift"]),
     ("domain/alert-rules", &["core", "schema"]),
     ("domain/alert", &["core", "access", "alert-rules", "configuration"]),
-    ("domain/service-level", &["core", "schema", "access", "configuration"]),
+    ("domain/service-level", &["core", "schema", "access", "configuration", "instance"]),
     ("domain/forecast", &["core", "access", "configuration"]),
     ("domain/incident", &["core", "schema", "access", "audit", "configuration"]),
     ("domain/secret", &["core", "access", "configuration", "secret-value"]),
     ("domain/secret-value", &["core"]),
     ("domain/segment", &["core", "access", "configuration", "flags"]),
     ("domain/subject", &["core", "access", "audit", "configuration", "secret"]),
-    ("proto", &["domain"]),
+    ("proto/api", &["core", "access", "audit", "placement"]),
+    ("proto", &["domain", "api"]),
     ("storage", &["domain", "proto"]),
     ("archive", &["domain", "storage"]),
     ("keyring", &["secret-value"]),
     ("raft", &["domain", "proto", "storage"]),
-    ("client", &["domain", "proto"]),
+    // Every program that reads a value compiles these.
+    (
+        "client",
+        &[
+            "core",
+            "access",
+            "audit",
+            "backup",
+            "flags",
+            "instance",
+            "placement",
+            "secret-value",
+            "api",
+        ],
+    ),
     // The notifier has the HTTP client for other systems.
     ("client/cli", &["domain", "proto", "client", "agent", "notifier"]),
     // It serves programs like a member.
@@ -222,6 +238,25 @@ fn dependencies_point_one_way() {
         }
     }
     check(&faults);
+}
+
+/// The number of crates that a program compiles for the client, with build tools and the client itself.
+const CLIENT_CRATES_MAX: usize = 175;
+
+#[test]
+fn the_client_is_light() {
+    let tree = "tree --offline --package meridian-client --edges normal,build --prefix none --target x86_64-unknown-linux-gnu";
+    let mut cargo = std::process::Command::new(env!("CARGO"));
+    let done = cargo.args(tree.split(' ')).current_dir(root()).output().unwrap();
+    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+    let text = String::from_utf8(done.stdout).unwrap();
+    let all: BTreeSet<&str> = text.lines().map(|line| line.split(" (").next().unwrap()).collect();
+    assert!(all.len() <= CLIENT_CRATES_MAX, "the client needs {} crates: {all:?}", all.len());
+    let allowed = ALLOWED_DEPENDENCIES.iter().find(|(name, _)| *name == "client").unwrap().1;
+    let ours = all.iter().filter_map(|name| name.strip_prefix("meridian-")?.split(' ').next());
+    let others: Vec<&str> =
+        ours.filter(|name| *name != "client" && !allowed.contains(name)).collect();
+    assert!(others.is_empty(), "the client depends on {others:?} through another crate");
 }
 
 /// Functions up to this length can be read at once.

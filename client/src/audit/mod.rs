@@ -14,17 +14,17 @@ mod tail;
 pub mod verify;
 
 use bytes::Bytes;
-use meridian_domain::audit::proof::{root_from_inclusion, verify_consistency};
-use meridian_domain::audit::record::Record;
-use meridian_domain::audit::tree::{Hash, leaf_hash};
-use meridian_proto::api::audit as convert;
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::audit_service_client::AuditServiceClient;
+use meridian_api::hashes as convert;
+use meridian_api::v1 as api;
+use meridian_api::v1::audit_service_client::AuditServiceClient;
+use meridian_audit::proof::{root_from_inclusion, verify_consistency};
+use meridian_audit::record::Record;
+use meridian_audit::tree::{Hash, leaf_hash};
 use tonic::Streaming;
 
-pub use meridian_domain::audit::checkpoint::Checkpoint;
-pub use meridian_domain::audit::verifier_key::VerifierKey;
-pub use meridian_proto::api::v1::AuditSearchRequest as Search;
+pub use meridian_api::v1::AuditSearchRequest as Search;
+pub use meridian_audit::checkpoint::Checkpoint;
+pub use meridian_audit::verifier_key::VerifierKey;
 pub use tail::Tail;
 
 use crate::connect::{Call, Client, service_call, service_change};
@@ -338,7 +338,7 @@ fn path(operation: &'static str, wire: &[Bytes]) -> Result<Vec<Hash>> {
 
 fn entries(operation: &'static str, wire: Vec<api::AuditEntry>) -> Result<Vec<Entry>> {
     let entry = |wire: api::AuditEntry| {
-        let record = meridian_proto::record::audit::decode(&wire.record).map_err(|error| {
+        let record = meridian_api::record::audit::decode(&wire.record).map_err(|error| {
             let reason = format!("cannot decode record {}: {error}", wire.index);
             damaged(operation, &reason).with_source(error)
         })?;

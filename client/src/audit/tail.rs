@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 use std::time::Instant;
 
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::audit_service_client::AuditServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::audit_service_client::AuditServiceClient;
 use tonic::Streaming;
 
 use super::{Entry, entries};

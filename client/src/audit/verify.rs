@@ -19,13 +19,13 @@ use std::collections::BTreeMap;
 use std::io::Read;
 
 use aws_lc_rs::signature::{ED25519, UnparsedPublicKey};
-use meridian_domain::audit::checkpoint::Checkpoint;
-use meridian_domain::audit::continuation::Continuation;
-use meridian_domain::audit::tree::Hash;
-use meridian_domain::audit::verifier_key::{VerifierKey, signers};
-use meridian_domain::audit::verify::{VerificationError, Verifier};
-use meridian_proto::api::export::{ExportError, Frame, Head, Reader};
-use meridian_proto::record::audit::decode;
+use meridian_api::export::{ExportError, Frame, Head, Reader};
+use meridian_api::record::audit::decode;
+use meridian_audit::checkpoint::Checkpoint;
+use meridian_audit::continuation::Continuation;
+use meridian_audit::tree::Hash;
+use meridian_audit::verifier_key::{VerifierKey, signers};
+use meridian_audit::verify::{VerificationError, Verifier};
 
 /// Trusted keys and checkpoints from other sources.
 #[derive(Clone, Debug, Default)]

@@ -19,8 +19,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use meridian_domain::drift::ContentDigest;
-use meridian_proto::api::v1::config_service_client::ConfigServiceClient;
+use meridian_api::v1::config_service_client::ConfigServiceClient;
+use meridian_instance::ContentDigest;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};

@@ -4,7 +4,7 @@
 //! people; those before 0.1.1 sent them to all, and did not say where.
 
 use bytes::Bytes;
-use meridian_domain::secret::MASK;
+use meridian_secret_value::MASK;
 use serde_json::Value;
 
 use crate::error::{Error, Kind, Result};

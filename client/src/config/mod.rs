@@ -22,11 +22,11 @@ pub use watch::ConfigWatch;
 
 use std::time::Duration;
 
-use meridian_proto::api::v1::change_service_client::ChangeServiceClient;
-use meridian_proto::api::v1::config_service_client::ConfigServiceClient;
-use meridian_proto::api::v1::drift_service_client::DriftServiceClient;
-use meridian_proto::api::v1::instance_service_client::InstanceServiceClient;
-use meridian_proto::api::v1::schema_service_client::SchemaServiceClient;
+use meridian_api::v1::change_service_client::ChangeServiceClient;
+use meridian_api::v1::config_service_client::ConfigServiceClient;
+use meridian_api::v1::drift_service_client::DriftServiceClient;
+use meridian_api::v1::instance_service_client::InstanceServiceClient;
+use meridian_api::v1::schema_service_client::SchemaServiceClient;
 
 use crate::connect::{Call, Client, service_change};
 use crate::error::Result;
@@ -48,13 +48,13 @@ pub type Seen<T> = LiveGuard<T>;
 
 /// Request and response messages of the configuration API.
 pub mod api {
-    pub use meridian_proto::api::v1::check_schema_request::By;
-    pub use meridian_proto::api::v1::config_edit::Edit;
-    pub use meridian_proto::api::v1::config_when::When;
-    pub use meridian_proto::api::v1::flag_edits_request::Operation as FlagOperation;
-    pub use meridian_proto::api::v1::listed_binding::Bound;
-    pub use meridian_proto::api::v1::plan_change_request::Change as Planned;
-    pub use meridian_proto::api::v1::{
+    pub use meridian_api::v1::check_schema_request::By;
+    pub use meridian_api::v1::config_edit::Edit;
+    pub use meridian_api::v1::config_when::When;
+    pub use meridian_api::v1::flag_edits_request::Operation as FlagOperation;
+    pub use meridian_api::v1::listed_binding::Bound;
+    pub use meridian_api::v1::plan_change_request::Change as Planned;
+    pub use meridian_api::v1::{
         ApplicationState, AppliedSecretVersion, ApplyChangeRequest, ApplyChangeResponse,
         ApproveChangeRequest, BindKeys, BindSchema, CatalogueSchema, ChangeApproval,
         ChangeDifference, ChangeEffect, ChangeHistoryPageRequest, ChangeHistoryRequest,
@@ -85,7 +85,7 @@ pub mod api {
         WaitingPlansRequest, WatchConfigRequest, WatchConfigResponse, WatchDocumentsRequest,
         WatchDocumentsResponse, WithdrawChangeRequest,
     };
-    pub use meridian_proto::api::v1::{
+    pub use meridian_api::v1::{
         FlagEditsRequest, FlagEditsResponse, FlagFields, FlagRollout, FlagRuleChange, FlagSwitch,
     };
 

@@ -1,7 +1,7 @@
 //! Loads the stored keys of the segments that the flags of a document use, before the document is used.
 
-use meridian_domain::flags::hashed_keys::has_references;
-use meridian_domain::flags::{DOCUMENT, Definitions, StoredKeys};
+use meridian_flags::hashed_keys::has_references;
+use meridian_flags::{DOCUMENT, Definitions, StoredKeys};
 
 use super::document::Address;
 use crate::connect::Client;

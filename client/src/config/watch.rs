@@ -17,7 +17,7 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use meridian_proto::api::v1::config_service_client::ConfigServiceClient;
+use meridian_api::v1::config_service_client::ConfigServiceClient;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::{Status, Streaming};
 

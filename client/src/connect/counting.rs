@@ -15,11 +15,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use meridian_domain::service_level::tally::{MINUTES_MAX, class_of};
-use meridian_proto::api::v1::service_level_service_client::ServiceLevelServiceClient;
-use meridian_proto::api::v1::{
-    CountRequestsRequest, CountRequestsResponse, CountedSpan, RequestCounts,
-};
+use meridian_api::v1::service_level_service_client::ServiceLevelServiceClient;
+use meridian_api::v1::{CountRequestsRequest, CountRequestsResponse, CountedSpan, RequestCounts};
+use meridian_instance::latency::{MINUTES_MAX, class_of};
 use tokio_util::sync::CancellationToken;
 
 use super::call::{Destination, service_call};

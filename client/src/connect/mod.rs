@@ -28,8 +28,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use meridian_proto::etcdserverpb::StatusRequest;
-use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::etcdserverpb::StatusRequest;
+use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub(crate) use call::{Call, Destination, service_call, service_change};

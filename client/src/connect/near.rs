@@ -17,8 +17,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
-use meridian_proto::etcdserverpb::cluster_client::ClusterClient;
-use meridian_proto::etcdserverpb::{MemberListRequest, ResponseHeader};
+use meridian_api::etcdserverpb::cluster_client::ClusterClient;
+use meridian_api::etcdserverpb::{MemberListRequest, ResponseHeader};
 
 use super::hedge::Hedges;
 use super::pool::less_loaded;

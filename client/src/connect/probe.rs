@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use meridian_proto::api::v1::ClusterStatusRequest;
-use meridian_proto::api::v1::cluster_service_client::ClusterServiceClient;
-use meridian_proto::etcdserverpb::StatusRequest;
-use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::etcdserverpb::StatusRequest;
+use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::v1::ClusterStatusRequest;
+use meridian_api::v1::cluster_service_client::ClusterServiceClient;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use meridian_proto::etcdserverpb::AuthenticateRequest;
-use meridian_proto::etcdserverpb::auth_client::AuthClient;
+use meridian_api::etcdserverpb::AuthenticateRequest;
+use meridian_api::etcdserverpb::auth_client::AuthClient;
 use tokio::sync::Mutex;
 use tonic::Status;
 use tonic::metadata::{Ascii, MetadataValue};

@@ -15,9 +15,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use meridian_domain::flags::Context;
-use meridian_domain::flags::context::TARGETING_KEY;
-use meridian_proto::api::v1::{TrackEventsRequest, TrackedEvent};
+use meridian_api::v1::{TrackEventsRequest, TrackedEvent};
+use meridian_flags::Context;
+use meridian_flags::context::TARGETING_KEY;
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;

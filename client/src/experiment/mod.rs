@@ -23,14 +23,14 @@ mod events;
 use std::time::Duration;
 
 pub use events::EventSender;
-pub use meridian_proto::api::v1::{
+pub use meridian_api::v1::{
     Experiment, ExperimentComparison, ExperimentDefinition, ExperimentMetric,
     ExperimentMetricReport, ExperimentReport, ExperimentUnits, ExperimentVariant,
     TrackEventsRequest, TrackEventsResponse, TrackedEvent,
 };
 
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::experiment_service_client::ExperimentServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::experiment_service_client::ExperimentServiceClient;
 
 use crate::connect::{Call, Client, service_call, service_change};
 use crate::error::Result;

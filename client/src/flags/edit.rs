@@ -1,6 +1,6 @@
 //! Operations on flags, which a member turns into edits of configuration.
 
-use meridian_proto::api::v1::flag_service_client::FlagServiceClient;
+use meridian_api::v1::flag_service_client::FlagServiceClient;
 
 use crate::config::api;
 use crate::connect::{Call, Client, service_call};

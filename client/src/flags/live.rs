@@ -3,8 +3,8 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use meridian_domain::flags::evaluate::Explanation;
-use meridian_domain::flags::{
+use meridian_flags::evaluate::Explanation;
+use meridian_flags::{
     Context, DOCUMENT, Evaluation, EvaluationError, FlagSet, KeySource, Problems, Recompiler,
 };
 use serde_json::Value;

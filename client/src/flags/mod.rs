@@ -27,8 +27,8 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 
-pub use meridian_domain::flags::evaluate::Explanation;
-pub use meridian_domain::flags::{Context, Evaluation, EvaluationError, FlagSet, Reason, Variant};
+pub use meridian_flags::evaluate::Explanation;
+pub use meridian_flags::{Context, Evaluation, EvaluationError, FlagSet, Reason, Variant};
 
 pub use self::usage::{FlagEvaluations, FlagUsage};
 use crate::config::{Configuration, Live};
@@ -186,7 +186,7 @@ mod tests {
             "variants": {"new": true, "old": false}, "default": "old",
             "rules": [{"name": "staff", "if": {"attribute": "team", "equals": "qa"}, "serve": "new"}]
         }}}"#;
-        let definitions = meridian_domain::flags::Definitions::parse(definitions).unwrap();
+        let definitions = meridian_flags::Definitions::parse(definitions).unwrap();
         let live = Live::local(FlagSet::compile(&definitions).unwrap());
         let everybody = Flags::new(live, Context::default());
         assert!(!everybody.boolean("basket", true));

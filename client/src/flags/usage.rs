@@ -11,10 +11,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use meridian_domain::flags::FlagSet;
-use meridian_domain::flags::usage::Counters;
-use meridian_proto::api::v1 as api;
-use meridian_proto::api::v1::flag_usage_service_client::FlagUsageServiceClient;
+use meridian_api::v1 as api;
+use meridian_api::v1::flag_usage_service_client::FlagUsageServiceClient;
+use meridian_flags::FlagSet;
+use meridian_flags::usage::Counters;
 
 use crate::connect::{Call, Client, WeakClient};
 use crate::error::{Kind, Result};

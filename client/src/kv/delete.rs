@@ -1,8 +1,8 @@
 //! Deleting keys.
 
 use futures::future::BoxFuture;
-use meridian_domain::kv::KeyValue;
-use meridian_proto::etcdserverpb as wire;
+use meridian_api::etcdserverpb as wire;
+use meridian_core::kv::KeyValue;
 
 use crate::connect::{Call, Client};
 use crate::error::Result;

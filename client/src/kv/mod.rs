@@ -27,9 +27,9 @@ mod txn;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use meridian_domain::kv::KeyValue;
-use meridian_proto::etcdserverpb::kv_client::KvClient;
-use meridian_proto::{etcdserverpb as wire, mvccpb};
+use meridian_api::etcdserverpb::kv_client::KvClient;
+use meridian_api::{etcdserverpb as wire, mvccpb};
+use meridian_core::kv::KeyValue;
 use tonic::transport::Channel;
 
 pub use delete::{Delete, DeleteResult};

@@ -3,7 +3,7 @@
 //! The first page determines the revision. Each later page continues after the last key at this revision.
 
 use futures::Stream;
-use meridian_domain::kv::KeyValue;
+use meridian_core::kv::KeyValue;
 
 use crate::connect::Client;
 use crate::error::Result;

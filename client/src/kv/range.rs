@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use meridian_domain::kv::KeyValue;
-use meridian_proto::etcdserverpb as wire;
-use meridian_proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::range_request::{SortOrder, SortTarget};
+use meridian_core::kv::KeyValue;
 
 use crate::connect::{Call, Client};
 use crate::error::Result;

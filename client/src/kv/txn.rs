@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use meridian_proto::etcdserverpb as wire;
-use meridian_proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use meridian_proto::etcdserverpb::{request_op, response_op};
+use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use meridian_api::etcdserverpb::{request_op, response_op};
 
 use crate::connect::{Call, Client};
 use crate::error::Result;

@@ -6,7 +6,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use meridian_domain::schema::{Resources, Schema, catalogue, format};
+use meridian_schema::{Resources, Schema, catalogue, format};
 use serde::{Deserialize, Deserializer, de};
 
 use crate::config::Document;

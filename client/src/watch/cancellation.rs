@@ -1,6 +1,6 @@
 //! Classification of the errors with which members reject or end watches.
 
-use meridian_proto::etcdserverpb as wire;
+use meridian_api::etcdserverpb as wire;
 use tonic::{Code, Status};
 
 use crate::error::{Error, Kind};

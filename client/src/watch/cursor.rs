@@ -1,7 +1,7 @@
 //! The position of a watch in the history. It determines which part of a response is new.
 
-use meridian_proto::mvccpb;
-use meridian_proto::mvccpb::event::EventType;
+use meridian_api::mvccpb;
+use meridian_api::mvccpb::event::EventType;
 
 use crate::kv::key_value;
 use crate::watch::{Changes, Event};

@@ -28,9 +28,9 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use futures::future::BoxFuture;
-use meridian_domain::kv::KeyValue;
-use meridian_proto::etcdserverpb as wire;
-use meridian_proto::etcdserverpb::watch_create_request::FilterType;
+use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::watch_create_request::FilterType;
+use meridian_core::kv::KeyValue;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 pub use reader::Watch;

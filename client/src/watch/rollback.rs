@@ -10,7 +10,7 @@
 //! A linearizable read distinguishes the two cases: as long as the store is the same, it returns at least every
 //! revision that any client has seen.
 
-use meridian_proto::etcdserverpb as wire;
+use meridian_api::etcdserverpb as wire;
 
 use crate::connect::{Call, Client};
 use crate::error::{Error, Kind};

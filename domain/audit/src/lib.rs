@@ -26,6 +26,7 @@ pub mod note;
 pub mod proof;
 pub mod record;
 pub mod search;
+pub mod signed;
 pub mod tree;
 pub mod verifier_key;
 pub mod verify;

@@ -12,10 +12,10 @@
 //!
 //! The first line distinguishes it from checkpoints and certificates, which the same key signs.
 
+use meridian_audit::signed::report::sum_line;
 use meridian_core::hex::hex;
 use meridian_core::name::TenantName;
 use meridian_core::revision::Revision;
-use sha2::{Digest as _, Sha256};
 
 use crate::day::Day;
 
@@ -30,10 +30,6 @@ pub struct SignedReport<'r> {
     pub trail: Option<(u64, [u8; 32])>,
     /// The public key as text.
     pub key: String,
-}
-
-fn sum_line(report: &[u8]) -> String {
-    format!("report: sha256 {}", hex(Sha256::digest(report)))
 }
 
 impl SignedReport<'_> {
@@ -54,27 +50,11 @@ impl SignedReport<'_> {
     }
 }
 
-/// Whether a signed text is about a report, whatever its content.
-pub fn is_about_report(text: &str) -> bool {
-    let mut lines = text.lines();
-    let origin = lines.next().unwrap_or_default();
-    let is_origin = origin.starts_with("meridian/") && origin.ends_with("/compliance");
-    is_origin && lines.next().is_some_and(|line| line.starts_with("report: sha256 "))
-}
-
-/// Whether a signed text is about this report.
-pub fn is_about(text: &str, report: &[u8]) -> bool {
-    is_about_report(text) && text.lines().nth(1) == Some(&sum_line(report))
-}
-
-/// The key in a signed text. It proves only that the report is not damaged: a forger can use a key of their own.
-pub fn key(text: &str) -> Option<&str> {
-    text.lines().find_map(|line| line.strip_prefix("key: "))
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use meridian_audit::signed::report::{is_about, is_about_report, key};
 
     use super::*;
 

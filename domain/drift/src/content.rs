@@ -21,7 +21,10 @@ impl Content {
         // The text that clients receive and hash.
         let text = Format::Json.write(value).unwrap_or_default();
         let masked = ContentDigest::of(text.as_bytes());
-        Self { digest: secrets.map_or(masked, |secrets| masked.with_secrets(secrets)), masked }
+        Self {
+            digest: secrets.map_or(masked, |secrets| crate::digest_with_secrets(masked, secrets)),
+            masked,
+        }
     }
 
     /// Whether an instance that reports this digest uses the content.

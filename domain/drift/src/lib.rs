@@ -10,7 +10,7 @@
 //!
 //! Deliberately absent: clocks, and the reports themselves. Members keep them in memory and pass them in.
 
-pub mod rejection;
+pub use meridian_instance::rejection;
 
 pub mod report;
 
@@ -28,3 +28,4 @@ pub use exception::{Exception, Exceptions};
 pub use rejection::DriftRejection;
 pub use report::{ContentDigest, InstanceName, InstanceReport, ReportedDocument, ReportedStatus};
 pub use state::DocumentState;
+pub use versions::digest_with_secrets;

@@ -2,100 +2,12 @@
 
 use meridian_configuration::layer::Target;
 use meridian_configuration::name::{Application, Document};
-use meridian_core::hex::hex;
 use meridian_core::revision::Revision;
-use sha2::{Digest as _, Sha256};
+pub use meridian_instance::{
+    ContentDigest, DOCUMENTS_MAX, InstanceName, NAME_BYTES_MAX, PLACE_BYTES_MAX,
+};
 
 use crate::rejection::DriftRejection;
-
-/// The maximum number of documents in one report. Programs follow a few.
-pub const DOCUMENTS_MAX: usize = 64;
-
-/// The longest name of an instance, in bytes: that of a pod in Kubernetes.
-pub const NAME_BYTES_MAX: usize = 253;
-
-/// The longest place of a problem, in bytes.
-pub const PLACE_BYTES_MAX: usize = 256;
-
-/// The name of an instance of an application. It stays the same when the instance restarts.
-///
-/// It has 1 to 253 characters of `a-z A-Z 0-9 - _ .` and begins with a letter or digit, like names of configuration, but
-/// it can be as long as the names of hosts and pods.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct InstanceName(Box<str>);
-
-impl InstanceName {
-    pub fn new(name: &str) -> Result<Self, DriftRejection> {
-        let is_valid = name.starts_with(|c: char| c.is_ascii_alphanumeric())
-            && name.len() <= NAME_BYTES_MAX
-            && name.chars().all(is_name_character);
-        if is_valid {
-            return Ok(Self(name.into()));
-        }
-        let shown: String = name.chars().take(80).collect();
-        Err(DriftRejection::Invalid {
-            what: format!(
-                "{shown:?} is not the name of an instance (1 to {NAME_BYTES_MAX} of a-z A-Z 0-9 - _ . beginning with a \
-                 letter or digit)"
-            ),
-        })
-    }
-
-    /// The name for a host. Other characters are replaced. None if the host name has no letter or digit.
-    pub fn of_host(host: &str) -> Option<Self> {
-        let name = host.trim_start_matches(|c: char| !c.is_ascii_alphanumeric());
-        let name = name.chars().take(NAME_BYTES_MAX);
-        let name: String = name.map(|c| if is_name_character(c) { c } else { '-' }).collect();
-        Self::new(&name).ok()
-    }
-
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
-fn is_name_character(c: char) -> bool {
-    c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.')
-}
-
-impl std::fmt::Display for InstanceName {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-/// Identifies the content of a document: the first 16 bytes of the SHA-256 of its text in the format `json`, as members
-/// send it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ContentDigest([u8; 16]);
-
-impl ContentDigest {
-    pub fn of(text: &[u8]) -> Self {
-        let digest = Sha256::digest(text);
-        Self(digest.first_chunk().copied().unwrap_or_default())
-    }
-
-    /// Parses 32 to 64 hexadecimal digits, for example the output of `sha256sum`. The first 32 count.
-    pub fn parse(text: &str) -> Result<Self, DriftRejection> {
-        let is_valid =
-            (32..=64).contains(&text.len()) && text.bytes().all(|b| b.is_ascii_hexdigit());
-        let first = text.get(..32).filter(|_| is_valid);
-        let number = first.and_then(|digits| u128::from_str_radix(digits, 16).ok());
-        match number {
-            Some(number) => Ok(Self(number.to_be_bytes())),
-            None => Err(DriftRejection::Invalid {
-                what: "a SHA-256 has 64 hexadecimal digits; at least the first 32 are required"
-                    .into(),
-            }),
-        }
-    }
-}
-
-impl std::fmt::Display for ContentDigest {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&hex(self.0))
-    }
-}
 
 /// The state of a document, as an instance reports it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -7,14 +7,11 @@ use meridian_configuration::secret::resolve::DocumentSecrets;
 
 use crate::report::ContentDigest;
 
-impl ContentDigest {
-    /// The digest of a document with these secrets; `self` is that of its masked text.
-    #[must_use]
-    pub fn with_secrets(self, secrets: &DocumentSecrets) -> Self {
-        let mut text = self.to_string().into_bytes();
-        for secret in &secrets.secrets {
-            text.extend_from_slice(&secret.version.id.0);
-        }
-        Self::of(&text)
+/// The digest of a document with these secrets, from that of its masked text.
+pub fn digest_with_secrets(masked: ContentDigest, secrets: &DocumentSecrets) -> ContentDigest {
+    let mut text = masked.to_string().into_bytes();
+    for secret in &secrets.secrets {
+        text.extend_from_slice(&secret.version.id.0);
     }
+    ContentDigest::of(&text)
 }

@@ -18,10 +18,12 @@ pub mod reference;
 pub mod subject;
 pub mod versions;
 
+mod row;
 mod sealed;
 mod text;
 
 pub use self::mask::Mask;
+pub use self::row::SecretRow;
 pub use self::sealed::{Class, KeyNumber, SealedVersion, VersionId};
 pub use self::subject::SubjectId;
 pub use self::versions::{

@@ -3,7 +3,6 @@
 //! The keys have an id of their own and not that of the tenant, so a cluster with the same root key can open them in another
 //! tenant. Whoever can restore a whole backup can read everything in it, so this needs the same permission.
 
-use bytes::Bytes;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{Exception, Reach};
 use meridian_access::request::{Call, FeatureWrite, Required};
@@ -16,25 +15,14 @@ use meridian_core::requirement::{Requirement, Requirements, Target};
 use meridian_core::txn::{Compare, Op, Operand, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
+pub use meridian_secret_value::SecretRow;
 
-/// A row of a secret, or the keys of the tenant.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SecretRow {
-    pub key: Bytes,
-    pub value: Bytes,
-    /// Whether the row is in the space `secret`; otherwise in `config`.
-    pub is_sealed: bool,
+fn space(row: &SecretRow) -> Space {
+    if row.is_sealed { Space::SECRET } else { Space::CONFIG }
 }
 
-impl SecretRow {
-    fn space(&self) -> Space {
-        if self.is_sealed { Space::SECRET } else { Space::CONFIG }
-    }
-
-    fn is_valid(&self) -> bool {
-        let is_versions = || matches!(Key::decode(&self.key), Some(Key::Secret(_)));
-        self.is_sealed || is_versions()
-    }
+fn is_valid(row: &SecretRow) -> bool {
+    row.is_sealed || matches!(Key::decode(&row.key), Some(Key::Secret(_)))
 }
 
 /// All rows of the secrets of a tenant.
@@ -76,19 +64,19 @@ impl FeatureWrite for RestoreSecrets {
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (mut compares, mut ops) = (vec![], vec![]);
         for row in &self.rows {
-            if !row.is_valid() {
+            if !is_valid(row) {
                 return Err(ConfigRejection::Unreadable { what: "a secret" }.into());
             }
             let range = KeyRange::single(row.key.clone());
-            if !call.view.range(&Range::of(row.space(), range.clone()))?.kvs.is_empty() {
+            if !call.view.range(&Range::of(space(row), range.clone()))?.kvs.is_empty() {
                 return Err(ConfigRejection::Exists {
                     what: "secret",
                     name: "of this backup".into(),
                 }
                 .into());
             }
-            compares.push(Compare::equal(row.space(), range, Operand::Mod(0)));
-            ops.push(Op::put(row.space(), row.key.clone(), row.value.clone()));
+            compares.push(Compare::equal(space(row), range, Operand::Mod(0)));
+            ops.push(Op::put(space(row), row.key.clone(), row.value.clone()));
         }
         Ok(Txn::guarded(compares, ops))
     }

@@ -17,6 +17,7 @@
 //! keys of the cluster. Other data is encrypted only if the members encrypt their files.
 
 use chrono::{DateTime, SecondsFormat};
+use meridian_audit::signed::erasure::subject_line;
 use meridian_audit::tree::Hash;
 use meridian_core::hex::hex;
 use meridian_core::name::TenantName;
@@ -102,36 +103,6 @@ impl Certificate {
     }
 }
 
-fn subject_line(salt: &[u8; 16], hash: &[u8; 32]) -> String {
-    let (hash, salt) = (hex(hash), hex(salt));
-    format!("subject: sha256 {hash} of salt {salt} and its name")
-}
-
-/// Whether a certificate is about the subject with this name.
-pub fn is_about(text: &str, name: &str) -> bool {
-    let salt = text.lines().find_map(|line| {
-        let (_, rest) = line.strip_prefix("subject: sha256 ")?.split_once(" of salt ")?;
-        let salt = rest.strip_suffix(" and its name")?;
-        let number = u128::from_str_radix(salt, 16).ok()?;
-        Some(number.to_be_bytes())
-    });
-    let Some(salt) = salt else { return false };
-    let Erased::Subject { salt, hash } = Erased::subject(salt, name) else {
-        return false;
-    };
-    let expected = subject_line(&salt, &hash);
-    text.lines().any(|line| line == expected)
-}
-
-/// Whether a signed text is the certificate of an erasure.
-pub fn is_certificate(text: &str) -> bool {
-    let mut lines = text.lines();
-    let origin = lines.next().unwrap_or_default();
-    let is_origin = origin.starts_with("meridian/") && origin.ends_with("/erasure");
-    let second = lines.next().unwrap_or_default();
-    is_origin && second.starts_with("certificate: ")
-}
-
 /// A text as part of a line: names of members and users can contain any character.
 fn line(text: &str) -> String {
     let printable = |c: char| if c.is_control() { ' ' } else { c };
@@ -149,6 +120,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use meridian_audit::checkpoint::Checkpoint;
+    use meridian_audit::signed::erasure::{is_about, is_certificate};
 
     use super::*;
     use crate::record::{Deleted, ErasureEnd};

@@ -7,6 +7,7 @@
 //! Records are kept for ever: they prove the erasure, and contain nothing that was erased.
 
 use bytes::Bytes;
+use meridian_audit::signed::erasure::subject_hash;
 use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
 use meridian_core::key::{KeyRange, Space};
@@ -15,7 +16,6 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::txn::{Compare, Op, Operand};
 use meridian_core::view::View;
-use sha2::{Digest, Sha256};
 
 use crate::rejection::SubjectRejection;
 
@@ -33,8 +33,7 @@ pub enum Erased {
 impl Erased {
     /// The subject with a name.
     pub fn subject(salt: [u8; 16], name: &str) -> Self {
-        let hash = Sha256::new().chain_update(salt).chain_update(name);
-        Self::Subject { salt, hash: hash.finalize().into() }
+        Self::Subject { salt, hash: subject_hash(salt, name) }
     }
 
     /// Whether this is the subject with a name.

@@ -2,13 +2,12 @@
 
 use std::net::Ipv6Addr;
 
-use bytes::Bytes;
+pub use meridian_api::hashes::{hash, hashes, path};
 use meridian_domain::access::grant::{Address, AuthMethod};
 use meridian_domain::access::verb::Verb;
 use meridian_domain::actor;
 use meridian_domain::audit::record::{Outcome as RecordedOutcome, Record, Row};
 use meridian_domain::audit::search::{ActionOrVerb, Filter, OutcomeKind as Outcome};
-use meridian_domain::audit::tree::Hash;
 use meridian_domain::config;
 use meridian_domain::key::Space;
 use meridian_domain::secret::SecretName;
@@ -173,21 +172,6 @@ pub fn page_size(limit: u32) -> usize {
     }
 }
 
-/// Converts a path of hashes to its wire format.
-pub fn path(path: &[Hash]) -> Vec<Bytes> {
-    path.iter().map(|hash| Bytes::copy_from_slice(hash)).collect()
-}
-
-/// Converts hashes from their wire format; `None` if one of them does not have 32 bytes.
-pub fn hashes(wire: &[Bytes]) -> Option<Vec<Hash>> {
-    wire.iter().map(|hash| self::hash(hash)).collect()
-}
-
-/// Converts a hash from its wire format; `None` if it does not have 32 bytes.
-pub fn hash(wire: &[u8]) -> Option<Hash> {
-    wire.try_into().ok()
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -208,11 +192,5 @@ mod tests {
         request.deed = String::new();
         request.result = 9;
         assert!(filter(&request).is_err());
-    }
-
-    #[test]
-    fn hashes_of_other_lengths_are_rejected() {
-        assert_eq!(hashes(&path(&[[7; 32], [8; 32]])), Some(vec![[7; 32], [8; 32]]));
-        assert_eq!(hash(&[0; 31]), None);
     }
 }

@@ -1,12 +1,7 @@
 //! Meridian's own API, for everything that etcd's API does not cover.
 
-generated!(
-    /// The messages and services of version 1.
-    v1,
-    "meridian.v1.rs"
-);
+pub use meridian_api::{access, export, placement, v1};
 
-pub mod access;
 pub mod alert;
 pub mod audit;
 pub mod backup;
@@ -17,13 +12,11 @@ pub mod cost;
 pub mod drift;
 pub mod effect;
 pub mod experiment;
-pub mod export;
 pub mod flag;
 pub mod flag_usage;
 pub mod forecast;
 pub mod incident;
 pub mod instance;
-pub mod placement;
 pub mod rollout;
 pub mod rotation;
 pub mod run;

@@ -9,8 +9,7 @@ use meridian_domain::segment::{ReadKeys, SegmentRejection};
 
 use super::{change, config, v1};
 
-/// The maximum number of chunks in one response. All of them together have at most 2 MiB.
-pub const CHUNKS_MAX: usize = 64;
+pub use meridian_api::SEGMENT_CHUNKS_MAX as CHUNKS_MAX;
 
 /// A request to store a set of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -42,7 +42,7 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use meridian_domain::flags::{HashedKeys, StoredKeys};
+use meridian_flags::{HashedKeys, StoredKeys};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Notify;
 
@@ -74,7 +74,7 @@ const KEYS_SUFFIX: &str = ".keys";
 /// Distinguishes containers that share a folder: their processes have the same ids.
 static HOST: LazyLock<String> = LazyLock::new(|| {
     let sum = Sha256::digest(rustix::system::uname().nodename().to_bytes());
-    meridian_domain::hex::hex(sum).chars().take(8).collect()
+    meridian_core::hex::hex(sum).chars().take(8).collect()
 });
 /// After this time, an unfinished file is that of a program that was killed.
 const UNFINISHED_TIME: Duration = Duration::from_mins(1);
@@ -539,7 +539,7 @@ mod tests {
     #[test]
     fn the_encoding_of_version_1_is_unchanged() {
         let bytes = encode(&identity("acme", &address("limits")), &sample_entry());
-        let hex = meridian_domain::hex::hex(&bytes);
+        let hex = meridian_core::hex::hex(&bytes);
         assert_eq!(
             hex,
             "4d4552494449414e00010000003900000009010203040506070800000000000000290000000000000039\

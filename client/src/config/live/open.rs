@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use meridian_domain::drift::ContentDigest;
+use meridian_instance::ContentDigest;
 use tokio::sync::Notify;
 
 use crate::config::document::{Address, Document};

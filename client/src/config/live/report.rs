@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use meridian_domain::drift::report::{DOCUMENTS_MAX, PLACE_BYTES_MAX};
-use meridian_domain::drift::{ContentDigest, InstanceName};
+use meridian_instance::{ContentDigest, InstanceName};
+use meridian_instance::{DOCUMENTS_MAX, PLACE_BYTES_MAX};
 use tokio::sync::Notify;
 
 use crate::config::api;

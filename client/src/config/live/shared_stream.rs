@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use meridian_domain::flags::DOCUMENT;
+use meridian_flags::DOCUMENT;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 

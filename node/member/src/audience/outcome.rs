@@ -333,7 +333,7 @@ pub fn with_versions(
     secrets: &DocumentSecrets,
     level: u32,
 ) -> ContentDigest {
-    if level >= SECRET_VERSIONS_IN_REPORTS { masked.with_secrets(secrets) } else { masked }
+    if level >= SECRET_VERSIONS_IN_REPORTS { meridian_domain::drift::digest_with_secrets(masked, secrets) } else { masked }
 }
 
 /// The changed values with their origin. Removed values have no origin.

@@ -20,7 +20,7 @@ use prost::Message;
 use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
-/// All methods of all services. The [descriptors](crate::descriptors) have them too, but need several MB of memory.
+/// All methods of all services. The [descriptors](crate::DESCRIPTORS) have them too, but need several MB of memory.
 pub const METHODS: &[MethodName] = include!(concat!(env!("OUT_DIR"), "/methods.rs"));
 
 /// A method of a service.

@@ -1,17 +1,17 @@
 //! Tests of round trips, and of the rejection of invalid values.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use meridian_domain::access::builtin;
-use meridian_domain::access::change::GrantSpec;
-use meridian_domain::access::grant::{
+use meridian_access::builtin;
+use meridian_access::change::GrantSpec;
+use meridian_access::grant::{
     Address, AuthMethod, AuthMethods, Conditions, Effect, Network, Window,
 };
-use meridian_domain::access::policy::{Policy, ReadAuditLevel, ReadAuditRule};
-use meridian_domain::access::role::{Assignment, Role};
-use meridian_domain::access::scope::Scope;
-use meridian_domain::access::trust::{Algorithm, Issuer, Trust};
-use meridian_domain::access::verb::{Verb, Verbs};
-use meridian_domain::key::{KeyRange, RangeEnd, Space};
+use meridian_access::policy::{Policy, ReadAuditLevel, ReadAuditRule};
+use meridian_access::role::{Assignment, Role};
+use meridian_access::scope::Scope;
+use meridian_access::trust::{Algorithm, Issuer, Trust};
+use meridian_core::key::{KeyRange, RangeEnd, Space};
+use meridian_core::verb::{Verb, Verbs};
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Generates Rust code from `schema/**/*.proto`, without `protoc`: protox parses, prost-build generates the messages,
+//! Generates Rust code from `proto/schema/**/*.proto`, without `protoc`: protox parses, prost-build generates the messages,
 //! `build/services.rs` most services, and tonic-prost-build those that receive streams.
 //!
 //! Byte fields become `bytes::Bytes`, so that values are not copied when they are sent. The descriptors of all messages
@@ -17,8 +17,8 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let schema = Path::new("schema");
-    println!("cargo:rerun-if-changed=schema");
+    let schema = Path::new("../schema");
+    println!("cargo:rerun-if-changed=../schema");
     let mut files = vec![];
     collect(schema, &mut files)?;
     // The order of the files determines the order of the generated code.

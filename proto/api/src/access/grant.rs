@@ -1,15 +1,15 @@
 //! Conversions of grants, roles and assignments.
 
-use meridian_domain::access::builtin::{RESERVED_PREFIX, ROLES};
-use meridian_domain::access::change::GrantSpec;
-use meridian_domain::access::grant::{AuthMethod, AuthMethods, Conditions, Effect, Grant, Window};
-use meridian_domain::access::role::{Assignment, Role};
-use meridian_domain::access::scope::Scope;
-use meridian_domain::access::verb::{Verb, Verbs};
-use meridian_domain::rejection::Rejection;
+use meridian_access::builtin::{RESERVED_PREFIX, ROLES};
+use meridian_access::change::GrantSpec;
+use meridian_access::grant::{AuthMethod, AuthMethods, Conditions, Effect, Grant, Window};
+use meridian_access::role::{Assignment, Role};
+use meridian_access::scope::Scope;
+use meridian_core::rejection::Rejection;
+use meridian_core::verb::{Verb, Verbs};
 
 use super::{malformed, networks, networks_of, scope, scope_of};
-use crate::api::v1;
+use crate::v1;
 
 /// Parses the name of a verb.
 pub fn verb_of(name: &str) -> Result<Verb, Rejection> {

@@ -11,6 +11,8 @@ use http_body_util::{BodyExt as _, StreamBody};
 use tonic::codegen::{Service as _, http, tokio_stream};
 use tonic::{Code, Request, Response, Status};
 
+use prost::Message as _;
+
 use super::server::{Method, Server, Service};
 use super::{METHODS, MethodKind, Outgoing};
 use crate::etcdserverpb::PutRequest;
@@ -103,6 +105,7 @@ fn the_list_of_methods_has_those_of_all_packages() {
     assert_eq!(kind("etcdserverpb.KV", "Put"), MethodKind::Unary);
     assert_eq!(kind("etcdserverpb.Watch", "Watch"), MethodKind::BidirectionalStream);
     assert_eq!(kind("meridian.v1.ConfigService", "Watch"), MethodKind::ServerStream);
-    let services = crate::descriptors().services();
-    assert_eq!(METHODS.len(), services.map(|service| service.methods().len()).sum::<usize>());
+    let files = prost_types::FileDescriptorSet::decode(crate::DESCRIPTORS).unwrap().file;
+    let services = files.iter().flat_map(|file| &file.service);
+    assert_eq!(METHODS.len(), services.map(|service| service.method.len()).sum::<usize>());
 }

@@ -3,14 +3,14 @@
 use std::net::{IpAddr, Ipv6Addr};
 
 use bytes::Bytes;
-use meridian_domain::access::grant::{Address, Network};
-use meridian_domain::access::scope::{CLUSTER_WIDE, Scope, TENANT_WIDE};
-use meridian_domain::key::{KeyRange, RangeEnd, Space};
-use meridian_domain::rejection::Rejection;
+use meridian_access::grant::{Address, Network};
+use meridian_access::scope::{CLUSTER_WIDE, Scope, TENANT_WIDE};
+use meridian_core::key::{KeyRange, RangeEnd, Space};
+use meridian_core::rejection::Rejection;
 
 use super::malformed;
-use crate::api::v1;
-use crate::api::v1::scope::Of;
+use crate::v1;
+use crate::v1::scope::Of;
 
 /// Converts a scope from its message; `None` if it is empty.
 pub fn scope_of(scope: Option<v1::Scope>) -> Result<Option<Scope>, Rejection> {

@@ -1,6 +1,6 @@
 //! Conversions between `meridian.v1.PlacementService` and the domain.
 
-use meridian_domain::placement::{
+use meridian_placement::{
     Decision, FailureDomain, PlacementRejection, Shortfall, StepRecord, UncheckedPolicy, VotingRole,
 };
 

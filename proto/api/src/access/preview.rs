@@ -1,15 +1,15 @@
 //! Conversions of previews: a change, and who gains and who loses permissions through it.
 
-use meridian_domain::access::change::{AccessChange, HeldGrant, Preview, RightsChange};
-use meridian_domain::access::role::Assignment;
-use meridian_domain::rejection::Rejection;
+use meridian_access::change::{AccessChange, HeldGrant, Preview, RightsChange};
+use meridian_access::role::Assignment;
+use meridian_core::rejection::Rejection;
 
 use super::{
     assignment, assignment_of, assignments, grant, granted_of, malformed, networks, scope, subject,
     subject_of,
 };
-use crate::api::v1;
-use crate::api::v1::preview_change_request::Change;
+use crate::v1;
+use crate::v1::preview_change_request::Change;
 
 /// Converts a change to the request for its preview. Changes without an effect on permissions have none.
 pub fn previewed(change: &AccessChange) -> Result<Change, Rejection> {

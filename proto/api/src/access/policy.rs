@@ -1,12 +1,12 @@
 //! Conversions of the security policy and of the trust settings.
 
-use meridian_domain::access::policy::{Policy, ReadAuditLevel, ReadAuditRule};
-use meridian_domain::access::trust::{Algorithm, Issuer, SKEW_SECONDS, Trust};
-use meridian_domain::rejection::Rejection;
+use meridian_access::policy::{Policy, ReadAuditLevel, ReadAuditRule};
+use meridian_access::trust::{Algorithm, Issuer, SKEW_SECONDS, Trust};
+use meridian_core::rejection::Rejection;
 
 use super::grant::{auth_methods, auth_methods_of};
 use super::{malformed, networks, networks_of, scope, scope_of};
-use crate::api::v1;
+use crate::v1;
 
 /// Converts a policy from its message.
 pub fn policy_of(policy: Option<v1::SecurityPolicy>) -> Result<Policy, Rejection> {

@@ -14,9 +14,9 @@ pub use policy::{policy, policy_of, trust, trust_of};
 pub use preview::{preview, preview_of, previewed};
 pub use scope::{network, network_of, networks, networks_of, scope, scope_of};
 
-use meridian_domain::access::change::{Explanation, Holder, HolderList, TokenInfo, UserInfo};
-use meridian_domain::access::principal::Subject;
-use meridian_domain::rejection::Rejection;
+use meridian_access::change::{Explanation, Holder, HolderList, TokenInfo, UserInfo};
+use meridian_access::identity::Subject;
+use meridian_core::rejection::Rejection;
 
 use super::v1;
 

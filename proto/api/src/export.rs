@@ -23,8 +23,8 @@
 
 use std::io::{self, Read};
 
-use meridian_domain::audit::tree::Hash;
-use meridian_domain::name::TenantId;
+use meridian_audit::tree::Hash;
+use meridian_core::name::TenantId;
 use sha2::{Digest, Sha256};
 
 /// The first bytes of a file of this version.
@@ -206,7 +206,7 @@ impl Writer {
     }
 }
 
-/// Reads frames. It does not verify the order of records and their hashes: [`meridian_domain::audit::verify`] does.
+/// Reads frames. It does not verify the order of records and their hashes: [`meridian_audit::verify`] does.
 #[derive(Debug)]
 pub struct Reader<R> {
     from: R,
@@ -380,7 +380,7 @@ fn take<const N: usize>(from: &mut &[u8]) -> Option<[u8; N]> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use meridian_domain::hex::hex;
+    use meridian_core::hex::hex;
 
     use super::*;
 

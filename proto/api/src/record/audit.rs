@@ -4,14 +4,14 @@
 //! once.
 
 use bytes::Bytes;
-use meridian_domain::access::grant::{Address, AuthMethod};
-use meridian_domain::access::verb::Verb;
-use meridian_domain::audit::record::{AuditAction, JournalPosition, Origin, Outcome, Record, Row};
-use meridian_domain::audit::tree::Hash;
-use meridian_domain::key::Space;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
-use meridian_domain::stamp::Stamp;
+use meridian_access::grant::{Address, AuthMethod};
+use meridian_audit::record::{AuditAction, JournalPosition, Origin, Outcome, Record, Row};
+use meridian_audit::tree::Hash;
+use meridian_core::key::Space;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
+use meridian_core::stamp::Stamp;
+use meridian_core::verb::Verb;
 
 use super::{Unreadable, decode_versioned, encode_versioned, required, schema};
 
@@ -94,7 +94,7 @@ pub fn decode(record: &[u8]) -> Result<Record, Unreadable> {
     })
 }
 
-pub(super) fn write_origin(origin: &Origin) -> schema::AuditOrigin {
+pub fn write_origin(origin: &Origin) -> schema::AuditOrigin {
     schema::AuditOrigin {
         proof: origin.proof.map_or(0, |proof| proof as u32 + 1),
         address: origin.address.map_or_else(Bytes::new, |at| Bytes::copy_from_slice(&at.0)),
@@ -106,7 +106,7 @@ pub(super) fn write_origin(origin: &Origin) -> schema::AuditOrigin {
     }
 }
 
-pub(super) fn read_origin(origin: schema::AuditOrigin) -> Result<Origin, Unreadable> {
+pub fn read_origin(origin: schema::AuditOrigin) -> Result<Origin, Unreadable> {
     let address = match origin.address.len() {
         0 => None,
         _ => {

@@ -1,0 +1,19 @@
+//! What a running program reports about itself: its name, the content that it uses, and the latency of its requests.
+//!
+//! Clients write these reports and members read them. They are in a crate of their own so that a client does not compile the rules of
+//! drift and service levels.
+
+pub mod latency;
+pub mod rejection;
+
+mod digest;
+mod name;
+
+pub use digest::ContentDigest;
+pub use name::{InstanceName, NAME_BYTES_MAX};
+
+/// The maximum number of documents in one report. Programs follow a few.
+pub const DOCUMENTS_MAX: usize = 64;
+
+/// The longest place of a problem, in bytes.
+pub const PLACE_BYTES_MAX: usize = 256;
