@@ -23,7 +23,7 @@ use meridian_api::v1::access_service_client::AccessServiceClient;
 use meridian_core::rejection::Rejection;
 pub use meridian_core::verb::{Verb, Verbs};
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::{Error, Kind, Result};
 
 /// The former name of [`Explanation`].
@@ -174,16 +174,6 @@ pub struct HeldRole {
     pub assignment: Assignment,
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(AccessServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(AccessServiceClient, $($arguments)*) };
-}
-
 /// Reads all pages of a list.
 macro_rules! pages {
     ($client:expr, $operation:literal, $method:ident, $request:ident, $field:ident, $read:expr) => {{
@@ -192,7 +182,8 @@ macro_rules! pages {
         loop {
             let page = Some(api::PageRequest { after, ..api::PageRequest::default() });
             let request = api::$request { page };
-            let answer = call!($client, Call::read($operation), request, $method)?;
+            let answer =
+                call!($client, Call::read($operation), request, AccessServiceClient.$method)?;
             for row in answer.$field {
                 all.push($read(row).map_err(|rejection| decode_error($operation, &rejection))?);
             }
@@ -225,14 +216,14 @@ impl Client {
     /// Returns whether authentication is enabled.
     pub async fn auth_status(&self) -> Result<AuthStatus> {
         let call = Call::read("auth status");
-        let answer = service_call!(AuthClient, self, call, AuthStatusRequest {}, auth_status)?;
+        let answer = call!(self, call, AuthStatusRequest {}, AuthClient.auth_status)?;
         Ok(AuthStatus { enabled: answer.enabled, revision: answer.auth_revision })
     }
 
     /// Enables authentication. As in etcd, a user `root` with the role `root` must exist.
     pub async fn auth_enable(&self) -> Result<()> {
         let call = Call::write("auth enable");
-        let answer = service_call!(AuthClient, self, call, AuthEnableRequest {}, auth_enable)?;
+        let answer = call!(self, call, AuthEnableRequest {}, AuthClient.auth_enable)?;
         self.record_change(answer.header.map_or(0, |header| header.revision));
         Ok(())
     }
@@ -240,7 +231,7 @@ impl Client {
     /// Disables authentication: all callers then have all permissions.
     pub async fn auth_disable(&self) -> Result<()> {
         let call = Call::write("auth disable");
-        let answer = service_call!(AuthClient, self, call, AuthDisableRequest {}, auth_disable)?;
+        let answer = call!(self, call, AuthDisableRequest {}, AuthClient.auth_disable)?;
         self.record_change(answer.header.map_or(0, |header| header.revision));
         Ok(())
     }
@@ -254,7 +245,7 @@ impl Client {
     pub async fn access_role(&self, name: &str) -> Result<AccessRole> {
         let name = name.to_owned();
         let request = api::GetRoleRequest { name };
-        let answer = call!(self, Call::read("role show"), request, get_role)?;
+        let answer = call!(self, Call::read("role show"), request, AccessServiceClient.get_role)?;
         role(answer.role.unwrap_or_default())
             .map_err(|rejection| decode_error("role show", &rejection))
     }
@@ -274,7 +265,7 @@ impl Client {
             ..api::AccessRole::default()
         });
         let request = api::PutRoleRequest { role };
-        let answer = change!(self, Call::write("role put"), request, put_role)?;
+        let answer = change!(self, Call::write("role put"), request, AccessServiceClient.put_role)?;
         Ok(answer.revision)
     }
 
@@ -282,7 +273,8 @@ impl Client {
     pub async fn access_role_delete(&self, name: &str) -> Result<i64> {
         let name = name.to_owned();
         let request = api::DeleteRoleRequest { name };
-        let answer = change!(self, Call::write("role delete"), request, delete_role)?;
+        let answer =
+            change!(self, Call::write("role delete"), request, AccessServiceClient.delete_role)?;
         Ok(answer.revision)
     }
 
@@ -292,7 +284,8 @@ impl Client {
             role: role.to_owned(),
             grant: Some(wire::grant(&granted.into_grant(0))),
         };
-        let answer = change!(self, Call::write("grant add"), request, add_grant)?;
+        let answer =
+            change!(self, Call::write("grant add"), request, AccessServiceClient.add_grant)?;
         Ok(answer.revision)
     }
 
@@ -300,7 +293,8 @@ impl Client {
     pub async fn access_grant_remove(&self, role: &str, number: u32) -> Result<i64> {
         let role = role.to_owned();
         let request = api::RemoveGrantRequest { role, number };
-        let answer = change!(self, Call::write("grant remove"), request, remove_grant)?;
+        let answer =
+            change!(self, Call::write("grant remove"), request, AccessServiceClient.remove_grant)?;
         Ok(answer.revision)
     }
 
@@ -315,7 +309,7 @@ impl Client {
             subject: Some(wire::subject(subject)),
             assignment: Some(wire::assignment(assignment)),
         };
-        let answer = change!(self, Call::write("bind"), request, bind)?;
+        let answer = change!(self, Call::write("bind"), request, AccessServiceClient.bind)?;
         Ok(answer.revision)
     }
 
@@ -331,7 +325,7 @@ impl Client {
             role: role.to_owned(),
             scope: scope.map(wire::scope),
         };
-        let answer = change!(self, Call::write("unbind"), request, unbind)?;
+        let answer = change!(self, Call::write("unbind"), request, AccessServiceClient.unbind)?;
         Ok(answer.revision)
     }
 
@@ -346,7 +340,8 @@ impl Client {
             name: name.to_owned(),
             password: password.unwrap_or_default().to_owned(),
         };
-        let answer = change!(self, Call::write("user create"), request, create_user)?;
+        let answer =
+            change!(self, Call::write("user create"), request, AccessServiceClient.create_user)?;
         Ok(answer.revision)
     }
 
@@ -354,14 +349,16 @@ impl Client {
     pub async fn access_user_delete(&self, name: &str) -> Result<i64> {
         let name = name.to_owned();
         let request = api::DeleteUserRequest { name };
-        let answer = change!(self, Call::write("user delete"), request, delete_user)?;
+        let answer =
+            change!(self, Call::write("user delete"), request, AccessServiceClient.delete_user)?;
         Ok(answer.revision)
     }
 
     /// Disables or enables a user.
     pub async fn access_user_disable(&self, name: &str, disabled: bool) -> Result<i64> {
         let request = api::DisableUserRequest { name: name.to_owned(), enable: !disabled };
-        let answer = change!(self, Call::write("user disable"), request, disable_user)?;
+        let answer =
+            change!(self, Call::write("user disable"), request, AccessServiceClient.disable_user)?;
         Ok(answer.revision)
     }
 
@@ -371,7 +368,8 @@ impl Client {
             name: name.to_owned(),
             password: password.unwrap_or_default().to_owned(),
         };
-        let answer = change!(self, Call::write("password set"), request, set_password)?;
+        let answer =
+            change!(self, Call::write("password set"), request, AccessServiceClient.set_password)?;
         Ok(answer.revision)
     }
 
@@ -382,7 +380,7 @@ impl Client {
             new_password: new.to_owned(),
         };
         let call = Call::change("password change");
-        let answer = change!(self, call, request, change_password)?;
+        let answer = change!(self, call, request, AccessServiceClient.change_password)?;
         Ok(answer.revision)
     }
 
@@ -396,7 +394,8 @@ impl Client {
             bound_to: issue.bound_to.clone().unwrap_or_default(),
         };
         let operation = "token issue";
-        let answer = change!(self, Call::change(operation), request, issue_token)?;
+        let answer =
+            change!(self, Call::change(operation), request, AccessServiceClient.issue_token)?;
         let token = wire::token_of(answer.token.unwrap_or_default());
         Ok(Issued {
             secret: answer.secret,
@@ -412,14 +411,20 @@ impl Client {
     /// Lets an API token have permissions that its issuer does not have. The caller must be a second person.
     pub async fn access_token_confirm(&self, id: &str) -> Result<i64> {
         let request = api::ConfirmTokenRequest { id: id.to_owned() };
-        let answer = change!(self, Call::write("token confirm"), request, confirm_token)?;
+        let answer = change!(
+            self,
+            Call::write("token confirm"),
+            request,
+            AccessServiceClient.confirm_token
+        )?;
         Ok(answer.revision)
     }
 
     /// Revokes an API token by its public id.
     pub async fn access_token_revoke(&self, id: &str) -> Result<i64> {
         let request = api::RevokeTokenRequest { id: id.to_owned() };
-        let answer = change!(self, Call::write("token revoke"), request, revoke_token)?;
+        let answer =
+            change!(self, Call::write("token revoke"), request, AccessServiceClient.revoke_token)?;
         Ok(answer.revision)
     }
 
@@ -432,7 +437,7 @@ impl Client {
     pub async fn access_policy_status(&self) -> Result<PolicyStatus> {
         let operation = "policy show";
         let request = api::GetPolicyRequest {};
-        let answer = call!(self, Call::read(operation), request, get_policy)?;
+        let answer = call!(self, Call::read(operation), request, AccessServiceClient.get_policy)?;
         let policy = wire::policy_of(answer.policy);
         let policy = policy.map_err(|rejection| decode_error(operation, &rejection))?;
         let enforced_password_chars_min = match answer.enforced_password_chars_min {
@@ -451,14 +456,20 @@ impl Client {
     pub async fn access_policy_set(&self, policy: &Policy) -> Result<i64> {
         let policy = Some(wire::policy(policy));
         let request = api::SetPolicyRequest { policy };
-        let answer = change!(self, Call::write("policy set"), request, set_policy)?;
+        let answer =
+            change!(self, Call::write("policy set"), request, AccessServiceClient.set_policy)?;
         Ok(answer.revision)
     }
 
     /// Sets whether administrators need a second person for credentials with more permissions than their own.
     pub async fn access_second_person_set(&self, required: bool) -> Result<i64> {
         let request = api::SetSecondPersonRequest { required };
-        let answer = change!(self, Call::write("policy set"), request, set_second_person)?;
+        let answer = change!(
+            self,
+            Call::write("policy set"),
+            request,
+            AccessServiceClient.set_second_person
+        )?;
         Ok(answer.revision)
     }
 
@@ -466,7 +477,7 @@ impl Client {
     pub async fn access_trust(&self) -> Result<Trust> {
         let operation = "trust show";
         let request = api::GetTrustRequest {};
-        let answer = call!(self, Call::read(operation), request, get_trust)?;
+        let answer = call!(self, Call::read(operation), request, AccessServiceClient.get_trust)?;
         wire::trust_of(answer.trust).map_err(|rejection| decode_error(operation, &rejection))
     }
 
@@ -474,7 +485,8 @@ impl Client {
     pub async fn access_trust_set(&self, trust: &Trust) -> Result<i64> {
         let trust = Some(wire::trust(trust));
         let request = api::SetTrustRequest { trust };
-        let answer = change!(self, Call::write("trust set"), request, set_trust)?;
+        let answer =
+            change!(self, Call::write("trust set"), request, AccessServiceClient.set_trust)?;
         Ok(answer.revision)
     }
 
@@ -486,7 +498,8 @@ impl Client {
         let change = change
             .map_err(|rejection| Error::of(Kind::Misuse, operation, rejection.to_string()))?;
         let request = api::PreviewChangeRequest { change: Some(change) };
-        let answer = call!(self, Call::read(operation), request, preview_change)?;
+        let answer =
+            call!(self, Call::read(operation), request, AccessServiceClient.preview_change)?;
         wire::preview_of(answer).map_err(|rejection| decode_error(operation, &rejection))
     }
 
@@ -501,7 +514,7 @@ impl Client {
             verbs: verbs.iter().map(|verb| verb.name().to_owned()).collect(),
             scope: scope.map(wire::scope),
         };
-        let answer = call!(self, Call::read(operation), request, list_holders)?;
+        let answer = call!(self, Call::read(operation), request, AccessServiceClient.list_holders)?;
         wire::holder_list_of(answer).map_err(|rejection| decode_error(operation, &rejection))
     }
 
@@ -517,7 +530,7 @@ impl Client {
             from: can.from.clone().unwrap_or_default(),
             somewhere: false,
         };
-        let answer = call!(self, Call::read(operation), request, can)?;
+        let answer = call!(self, Call::read(operation), request, AccessServiceClient.can)?;
         wire::explained_of(answer).map_err(|rejection| decode_error(operation, &rejection))
     }
 
@@ -525,7 +538,7 @@ impl Client {
     pub async fn access_whoami(&self) -> Result<Whoami> {
         let operation = "whoami";
         let request = api::WhoAmIRequest {};
-        let me = call!(self, Call::read(operation), request, who_am_i)?;
+        let me = call!(self, Call::read(operation), request, AccessServiceClient.who_am_i)?;
         let read = |held: api::HeldRole| {
             Ok(HeldRole {
                 subject: wire::subject_of(held.subject)?,

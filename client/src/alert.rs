@@ -25,7 +25,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use meridian_api::v1 as api;
 use meridian_api::v1::alert_service_client::AlertServiceClient;
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::Result;
 use crate::time::{optional_time, time};
 
@@ -164,16 +164,6 @@ pub struct OnCallShift {
     pub next_user: String,
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(AlertServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(AlertServiceClient, $($arguments)*) };
-}
-
 impl Client {
     /// Returns the alerts of an application (empty: all) in a state (empty: all that are not resolved).
     pub async fn alerts(
@@ -183,7 +173,7 @@ impl Client {
     ) -> Result<AlertList> {
         let request =
             api::ListAlertsRequest { application: application.into(), state: state.into() };
-        let answer = call!(self, Call::read("alert list"), request, list)?;
+        let answer = call!(self, Call::read("alert list"), request, AlertServiceClient.list)?;
         Ok(AlertList {
             alerts: answer.alerts.into_iter().map(read_alert).collect(),
             problems: answer.problems,
@@ -193,7 +183,7 @@ impl Client {
     /// Returns an alert by its id or the beginning of its id.
     pub async fn alert(&self, id: impl Into<String>) -> Result<AlertDetails> {
         let request = api::ShowAlertRequest { id: id.into() };
-        let answer = call!(self, Call::read("alert show"), request, show)?;
+        let answer = call!(self, Call::read("alert show"), request, AlertServiceClient.show)?;
         let undelivered = answer.undelivered.into_iter();
         Ok(AlertDetails {
             alert: read_alert(answer.alert.unwrap_or_default()),
@@ -213,7 +203,7 @@ impl Client {
             remind_after_seconds: remind_after.map(seconds).unwrap_or_default(),
         };
         let call = Call::write("alert acknowledge");
-        change!(self, call, request, acknowledge).map(drop)
+        change!(self, call, request, AlertServiceClient.acknowledge).map(drop)
     }
 
     /// Creates a silence. Returns its id.
@@ -227,27 +217,30 @@ impl Client {
             duration_seconds: seconds(silence.duration),
             comment: silence.comment,
         };
-        let answer = change!(self, Call::change("alert silence"), request, silence)?;
+        let answer =
+            change!(self, Call::change("alert silence"), request, AlertServiceClient.silence)?;
         Ok(answer.id)
     }
 
     /// Ends a silence now.
     pub async fn silence_end(&self, id: impl Into<String>) -> Result<()> {
         let request = api::EndSilenceRequest { id: id.into() };
-        change!(self, Call::write("alert silence"), request, end_silence).map(drop)
+        change!(self, Call::write("alert silence"), request, AlertServiceClient.end_silence)
+            .map(drop)
     }
 
     /// Returns the silences that have not ended.
     pub async fn silences(&self) -> Result<Vec<Silence>> {
         let call = Call::read("alert silences");
-        let answer = call!(self, call, api::ListSilencesRequest {}, list_silences)?;
+        let answer =
+            call!(self, call, api::ListSilencesRequest {}, AlertServiceClient.list_silences)?;
         Ok(answer.silences.into_iter().map(read_silence).collect())
     }
 
     /// Returns the notifications that were not delivered yet, or not at all.
     pub async fn notifications_undelivered(&self) -> Result<Vec<UndeliveredNotification>> {
         let call = Call::read("alert undelivered");
-        let answer = call!(self, call, api::UndeliveredRequest {}, undelivered)?;
+        let answer = call!(self, call, api::UndeliveredRequest {}, AlertServiceClient.undelivered)?;
         let notifications = answer.notifications.into_iter();
         Ok(notifications.map(read_notification).collect())
     }
@@ -255,7 +248,7 @@ impl Client {
     /// Sends an undelivered notification again now.
     pub async fn notification_resend(&self, id: impl Into<String>) -> Result<()> {
         let request = api::ResendRequest { id: id.into() };
-        change!(self, Call::write("alert resend"), request, resend).map(drop)
+        change!(self, Call::write("alert resend"), request, AlertServiceClient.resend).map(drop)
     }
 
     /// Sends a test notification to a receiver of an application (empty: that of the default route). Returns its id; while it is
@@ -271,7 +264,7 @@ impl Client {
             environment: environment.into(),
             receiver: receiver.into(),
         };
-        let answer = change!(self, Call::change("alert test"), request, test)?;
+        let answer = change!(self, Call::change("alert test"), request, AlertServiceClient.test)?;
         Ok(answer.id)
     }
 
@@ -279,7 +272,7 @@ impl Client {
     pub async fn on_call(&self, application: impl Into<String>) -> Result<Vec<OnCallShift>> {
         let application = application.into();
         let request = api::OnCallRequest { application };
-        let answer = call!(self, Call::read("alert on-call"), request, on_call)?;
+        let answer = call!(self, Call::read("alert on-call"), request, AlertServiceClient.on_call)?;
         let shifts = answer.shifts.into_iter().map(|shift| OnCallShift {
             application: shift.application,
             environment: shift.environment,

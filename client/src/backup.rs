@@ -6,7 +6,7 @@ use meridian_api::v1 as api;
 use meridian_api::v1::backup_service_client::BackupServiceClient;
 use meridian_backup::{Change, Retention, Setting};
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::{Error, Kind, Result};
 use crate::time::{optional_time, time};
 
@@ -83,21 +83,11 @@ pub struct BackupList {
     pub unreadable: Vec<String>,
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(BackupServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(BackupServiceClient, $($arguments)*) };
-}
-
 impl Client {
     /// Returns the setting and the progress of backups.
     pub async fn backup_status(&self) -> Result<BackupStatus> {
         let request = api::BackupStatusRequest {};
-        let answer = call!(self, Call::read("backup status"), request, status)?;
+        let answer = call!(self, Call::read("backup status"), request, BackupServiceClient.status)?;
         let writer = (answer.writer_id != 0).then_some((answer.writer_id, answer.writer));
         Ok(BackupStatus {
             setting: setting("backup status", answer.setting)?,
@@ -134,14 +124,14 @@ impl Client {
             }),
             paused: is_paused,
         };
-        let answer = change!(self, Call::write("backup set"), request, set)?;
+        let answer = change!(self, Call::write("backup set"), request, BackupServiceClient.set)?;
         setting("backup set", answer.setting)
     }
 
     /// Lists the full backups. The member that receives the request needs access to the storage.
     pub async fn backups(&self) -> Result<BackupList> {
         let call = Call::read("backup list").within(LIST_TIMEOUT);
-        let answer = call!(self, call, api::ListBackupsRequest {}, list)?;
+        let answer = call!(self, call, api::ListBackupsRequest {}, BackupServiceClient.list)?;
         let backup = |backup: api::FullBackup| FullBackup {
             point: point(backup.point.unwrap_or_default()),
             stored_bytes: backup.stored_bytes,
@@ -160,7 +150,7 @@ impl Client {
     /// Requests a full backup. Returns the log index that it will contain at least; see [`BackupStatus::full_tried`].
     pub async fn backup_create(&self) -> Result<u64> {
         let request = api::CreateBackupRequest {};
-        let answer = change!(self, Call::write("backup now"), request, create)?;
+        let answer = change!(self, Call::write("backup now"), request, BackupServiceClient.create)?;
         Ok(answer.index)
     }
 
@@ -168,7 +158,8 @@ impl Client {
     /// [`BackupStatus::verification_tried`].
     pub async fn backup_verify(&self) -> Result<u64> {
         let request = api::VerifyBackupRequest {};
-        let answer = change!(self, Call::write("backup verify"), request, verify)?;
+        let answer =
+            change!(self, Call::write("backup verify"), request, BackupServiceClient.verify)?;
         Ok(answer.index)
     }
 }

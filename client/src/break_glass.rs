@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use meridian_api::v1 as api;
 use meridian_api::v1::break_glass_service_client::BreakGlassServiceClient;
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::Result;
 use crate::time::time;
 
@@ -37,29 +37,20 @@ impl std::fmt::Debug for BreakGlassSession {
     }
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(BreakGlassServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(BreakGlassServiceClient, $($arguments)*) };
-}
-
 impl Client {
     /// Creates `made` shares, of which `needed` are required for access. The server does not store the shares; earlier
     /// shares become invalid.
     pub async fn break_glass_make(&self, needed: u32, made: u32) -> Result<Vec<String>> {
         let request = api::MakeSharesRequest { needed, made };
         let call = Call::change("break-glass make");
-        Ok(change!(self, call, request, make_shares)?.shares)
+        Ok(change!(self, call, request, BreakGlassServiceClient.make_shares)?.shares)
     }
 
     /// Returns the status of the current shares.
     pub async fn break_glass_status(&self) -> Result<SharesStatus> {
         let call = Call::read("break-glass status");
-        let answer = call!(self, call, api::ShowSharesRequest {}, show_shares)?;
+        let answer =
+            call!(self, call, api::ShowSharesRequest {}, BreakGlassServiceClient.show_shares)?;
         Ok(SharesStatus { needed: answer.needed, made: answer.made, generation: answer.generation })
     }
 
@@ -72,7 +63,7 @@ impl Client {
     ) -> Result<BreakGlassSession> {
         let request = api::OpenRequest { shares, reason: reason.to_owned() };
         let call = Call::change("break-glass open");
-        let answer = call!(self, call, request, open)?;
+        let answer = call!(self, call, request, BreakGlassServiceClient.open)?;
         Ok(BreakGlassSession { token: answer.token, expires: time(answer.expires_unix_ms) })
     }
 }

@@ -20,8 +20,7 @@ use meridian_audit::signed::report::{is_about, is_about_report, key};
 use meridian_audit::verifier_key::{VerifierKey, signers_of_text};
 
 use crate::audit::verify::signature_is_valid;
-use crate::config::calls;
-use crate::connect::{Call, Client};
+use crate::connect::{Call, Client, calls};
 use crate::error::Result;
 
 /// Request and response messages.

@@ -12,8 +12,7 @@
 
 use meridian_api::v1::cost_service_client::CostServiceClient;
 
-use crate::config::calls;
-use crate::connect::{Call, Client};
+use crate::connect::{Call, Client, calls};
 use crate::error::Result;
 
 /// Request and response messages.

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use meridian_api::v1 as api;
 use meridian_api::v1::secret_service_client::SecretServiceClient;
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::Result;
 use crate::secret::SecretWritten;
 use crate::time::time;
@@ -24,16 +24,6 @@ pub struct DeletedSecret {
     pub until: SystemTime,
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(SecretServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(SecretServiceClient, $($arguments)*) };
-}
-
 impl Client {
     /// Returns the deleted secrets of an application, or all if the name is empty, that can be restored.
     pub async fn secrets_deleted(
@@ -42,7 +32,8 @@ impl Client {
     ) -> Result<Vec<DeletedSecret>> {
         let application = application.into();
         let request = api::ListDeletedSecretsRequest { application };
-        let answer = call!(self, Call::read("secret list"), request, list_deleted)?;
+        let answer =
+            call!(self, Call::read("secret list"), request, SecretServiceClient.list_deleted)?;
         let secrets = answer.secrets.into_iter().map(|secret| DeletedSecret {
             name: secret.name,
             versions: secret.versions.iter().map(|version| version.number).collect(),
@@ -55,14 +46,16 @@ impl Client {
     /// Restores the deleted versions of a secret. A version that was stored after the deletion stays CURRENT.
     pub async fn secret_undelete(&self, name: impl Into<String>) -> Result<SecretWritten> {
         let request = api::UndeleteSecretRequest { name: name.into() };
-        let answer = change!(self, Call::write("secret restore"), request, undelete)?;
+        let answer =
+            change!(self, Call::write("secret restore"), request, SecretServiceClient.undelete)?;
         Ok(SecretWritten { version: answer.version, revision: answer.revision })
     }
 
     /// Deletes a secret with all versions for good, also if it was deleted before. Rejected while a document refers to it.
     pub async fn secret_destroy(&self, name: impl Into<String>) -> Result<i64> {
         let request = api::DestroySecretRequest { name: name.into() };
-        let answer = change!(self, Call::write("secret delete"), request, destroy)?;
+        let answer =
+            change!(self, Call::write("secret delete"), request, SecretServiceClient.destroy)?;
         Ok(answer.revision)
     }
 
@@ -71,13 +64,13 @@ impl Client {
     pub async fn secret_keys_undelete(&self, replace: bool) -> Result<i64> {
         let request = api::UndeleteSecretKeysRequest { replace };
         let call = Call::change("secret key restore");
-        Ok(change!(self, call, request, undelete_keys)?.revision)
+        Ok(change!(self, call, request, SecretServiceClient.undelete_keys)?.revision)
     }
 
     /// Destroys the keys of the tenant `tenant` for good, also those that were destroyed before.
     pub async fn secret_keys_purge(&self, tenant: impl Into<String>) -> Result<i64> {
         let request = api::PurgeSecretKeysRequest { tenant: tenant.into() };
         let call = Call::change("secret key destroy");
-        Ok(change!(self, call, request, purge_keys)?.revision)
+        Ok(change!(self, call, request, SecretServiceClient.purge_keys)?.revision)
     }
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use meridian_api::v1 as api;
 use meridian_api::v1::encryption_service_client::EncryptionServiceClient;
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::Result;
 use crate::time::time;
 
@@ -151,21 +151,12 @@ impl std::fmt::Debug for KeySecret {
     }
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(EncryptionServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(EncryptionServiceClient, $($arguments)*) };
-}
-
 impl Client {
     /// Returns the slots of the cluster, and the keys and the progress of the member that receives the request.
     pub async fn encryption_status(&self) -> Result<EncryptionStatus> {
         let request = api::EncryptionStatusRequest {};
-        let answer = call!(self, Call::read("keys status"), request, status)?;
+        let answer =
+            call!(self, Call::read("keys status"), request, EncryptionServiceClient.status)?;
         let created = time(answer.storage_key_unix_ms);
         Ok(EncryptionStatus {
             slots: answer.slots.into_iter().map(slot).collect(),
@@ -198,7 +189,7 @@ impl Client {
         };
         let request = api::AddKeySlotRequest { secret: Some(secret) };
         let call = Call::write("keys slot add").within(CHANGE_TIMEOUT);
-        let answer = change!(self, call, request, add_slot)?;
+        let answer = change!(self, call, request, EncryptionServiceClient.add_slot)?;
         Ok((slot(answer.slot.unwrap_or_default()), answer.shares))
     }
 
@@ -206,14 +197,14 @@ impl Client {
     pub async fn remove_key_slot(&self, id: u32) -> Result<()> {
         let request = api::RemoveKeySlotRequest { id };
         let call = Call::write("keys slot remove").within(CHANGE_TIMEOUT);
-        change!(self, call, request, remove_slot).map(drop)
+        change!(self, call, request, EncryptionServiceClient.remove_slot).map(drop)
     }
 
     /// Replaces the keys for the files of every member, within some seconds.
     pub async fn rotate_storage_keys(&self) -> Result<()> {
         let request = api::RotateStorageKeysRequest {};
         let call = Call::write("keys rotate");
-        change!(self, call, request, rotate).map(drop)
+        change!(self, call, request, EncryptionServiceClient.rotate).map(drop)
     }
 
     /// Replaces the root key of the cluster. Needs the secrets of all slots that the member cannot open by itself.
@@ -221,7 +212,7 @@ impl Client {
         let secrets = secrets.into_iter().map(unseal_request).collect();
         let request = api::RotateRootKeyRequest { secrets };
         let call = Call::write("keys rotate --root").within(CHANGE_TIMEOUT);
-        change!(self, call, request, rotate_root).map(drop)
+        change!(self, call, request, EncryptionServiceClient.rotate_root).map(drop)
     }
 
     /// Opens the keys on the member that receives the request. Use a client with one endpoint.
@@ -233,7 +224,7 @@ impl Client {
     pub async fn unseal_member(&self, secret: KeySecret) -> Result<Unsealed> {
         let request = unseal_request(secret);
         let call = Call::write("keys unseal").within(CHANGE_TIMEOUT);
-        let answer = change!(self, call, request, unseal)?;
+        let answer = change!(self, call, request, EncryptionServiceClient.unseal)?;
         let problem = Some(answer.problem).filter(|problem| !problem.is_empty());
         Ok(Unsealed { problem, is_pending: answer.pending })
     }
@@ -241,7 +232,7 @@ impl Client {
     /// Returns the slots of a cluster whose keys are lost, and what would be lost with them. Changes nothing.
     pub async fn lost_keys(&self) -> Result<LostKeys> {
         let request = api::ResetKeysRequest { version: 0 };
-        let answer = call!(self, Call::read("keys reset"), request, reset)?;
+        let answer = call!(self, Call::read("keys reset"), request, EncryptionServiceClient.reset)?;
         Ok(lost_keys(answer))
     }
 
@@ -250,7 +241,7 @@ impl Client {
     pub async fn reset_keys(&self, version: u64) -> Result<LostKeys> {
         let request = api::ResetKeysRequest { version };
         let call = Call::write("keys reset").within(CHANGE_TIMEOUT);
-        let answer = change!(self, call, request, reset)?;
+        let answer = change!(self, call, request, EncryptionServiceClient.reset)?;
         Ok(lost_keys(answer))
     }
 }

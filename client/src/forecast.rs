@@ -13,7 +13,7 @@ use std::time::SystemTime;
 use meridian_api::v1 as api;
 use meridian_api::v1::forecast_service_client::ForecastServiceClient;
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::Result;
 use crate::time::time;
 
@@ -110,7 +110,7 @@ impl Client {
     pub async fn forecasts(&self, application: impl Into<String>) -> Result<Forecasts> {
         let request = api::ListForecastsRequest { application: application.into() };
         let call = Call::read("forecast list");
-        let answer = service_call!(ForecastServiceClient, self, call, request, list)?;
+        let answer = call!(self, call, request, ForecastServiceClient.list)?;
         Ok(Forecasts {
             forecasts: answer.forecasts.into_iter().map(read_forecast).collect(),
             problems: answer.problems,
@@ -121,7 +121,7 @@ impl Client {
     pub async fn forecast(&self, name: impl Into<String>, days: u32) -> Result<ForecastDetails> {
         let request = api::ShowForecastRequest { name: name.into(), days };
         let call = Call::read("forecast show");
-        let answer = service_call!(ForecastServiceClient, self, call, request, show)?;
+        let answer = call!(self, call, request, ForecastServiceClient.show)?;
         let points = answer.points.into_iter().map(|point| ForecastPoint {
             start: time(point.start_unix_ms),
             measured: point.measured,
@@ -144,14 +144,14 @@ impl Client {
     ) -> Result<()> {
         let request = api::GrantForecastRequest { name: name.into(), min, max, propose: proposes };
         let call = Call::write("forecast grant");
-        service_change!(ForecastServiceClient, self, call, request, grant).map(drop)
+        change!(self, call, request, ForecastServiceClient.grant).map(drop)
     }
 
     /// Ends this permission of the cluster. The value stays as it is.
     pub async fn forecast_revoke(&self, name: impl Into<String>) -> Result<()> {
         let request = api::RevokeForecastRequest { name: name.into() };
         let call = Call::write("forecast revoke");
-        service_change!(ForecastServiceClient, self, call, request, revoke).map(drop)
+        change!(self, call, request, ForecastServiceClient.revoke).map(drop)
     }
 }
 

@@ -22,8 +22,7 @@
 use meridian_api::v1::incident_service_client::IncidentServiceClient;
 use meridian_api::v1::run_service_client::RunServiceClient;
 
-use crate::config::calls;
-use crate::connect::{Call, Client};
+use crate::connect::{Call, Client, calls};
 use crate::error::Result;
 
 /// Request and response messages.

@@ -6,7 +6,7 @@ use meridian_api::placement as wire;
 use meridian_api::v1 as api;
 use meridian_api::v1::placement_service_client::PlacementServiceClient;
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::{Error, Kind, Result};
 
 pub use meridian_placement::{FailureDomain, UncheckedPolicy as PlacementPolicy};
@@ -74,22 +74,12 @@ pub struct PlacementStep {
     pub error: Option<String>,
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(PlacementServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(PlacementServiceClient, $($arguments)*) };
-}
-
 impl Client {
     /// Returns the placement policy and what the controller does now.
     pub async fn placement(&self) -> Result<Placement> {
         const OPERATION: &str = "placement show";
         let call = Call::read(OPERATION);
-        let answer = call!(self, call, api::GetPlacementRequest {}, get)?;
+        let answer = call!(self, call, api::GetPlacementRequest {}, PlacementServiceClient.get)?;
         let policy = answer.policy.as_ref();
         let policy = policy.map(|policy| wire::policy(Some(policy))).transpose();
         let policy =
@@ -101,13 +91,14 @@ impl Client {
     pub async fn placement_set(&self, policy: &PlacementPolicy) -> Result<()> {
         let request = api::SetPlacementRequest { policy: Some(wire::policy_message(policy)) };
         let call = Call::change("placement set");
-        change!(self, call, request, set).map(drop)
+        change!(self, call, request, PlacementServiceClient.set).map(drop)
     }
 
     /// Returns the steps that a policy would cause, in order, without setting it.
     pub async fn placement_plan(&self, policy: &PlacementPolicy) -> Result<Vec<PlannedStep>> {
         let request = api::PlanPlacementRequest { policy: Some(wire::policy_message(policy)) };
-        let answer = call!(self, Call::read("placement plan"), request, plan)?;
+        let answer =
+            call!(self, Call::read("placement plan"), request, PlacementServiceClient.plan)?;
         let planned =
             |step: api::PlannedPlacementStep| PlannedStep { step: step.step, reason: step.reason };
         Ok(answer.steps.into_iter().map(planned).collect())
@@ -116,19 +107,22 @@ impl Client {
     /// Pauses the controller: votes and leadership stay where they are.
     pub async fn placement_pause(&self) -> Result<()> {
         let request = api::PausePlacementRequest {};
-        change!(self, Call::change("placement pause"), request, pause).map(drop)
+        change!(self, Call::change("placement pause"), request, PlacementServiceClient.pause)
+            .map(drop)
     }
 
     /// Resumes the controller.
     pub async fn placement_resume(&self) -> Result<()> {
         let request = api::ResumePlacementRequest {};
-        change!(self, Call::change("placement resume"), request, resume).map(drop)
+        change!(self, Call::change("placement resume"), request, PlacementServiceClient.resume)
+            .map(drop)
     }
 
     /// Returns the last steps of the controller, oldest first.
     pub async fn placement_history(&self) -> Result<Vec<PlacementStep>> {
         let request = api::PlacementHistoryRequest {};
-        let answer = call!(self, Call::read("placement history"), request, history)?;
+        let answer =
+            call!(self, Call::read("placement history"), request, PlacementServiceClient.history)?;
         Ok(answer.steps.into_iter().map(step).collect())
     }
 }

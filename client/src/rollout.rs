@@ -22,7 +22,7 @@
 use meridian_api::v1::rollout_service_client::RolloutServiceClient;
 
 use self::api::Rollout;
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::Result;
 
 /// The messages of the API.
@@ -35,16 +35,6 @@ pub mod api {
     };
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(RolloutServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(RolloutServiceClient, $($arguments)*) };
-}
-
 fn last_transition(of: &Rollout) -> u64 {
     of.transitions.last().map_or(0, |last| last.unix_ms)
 }
@@ -52,21 +42,21 @@ fn last_transition(of: &Rollout) -> u64 {
 impl Client {
     /// Starts the rollout of a waiting change. It must have all approvals that committing it needs.
     pub async fn rollout_start(&self, request: api::StartRolloutRequest) -> Result<()> {
-        change!(self, Call::write("rollout start"), request, start).map(drop)
+        change!(self, Call::write("rollout start"), request, RolloutServiceClient.start).map(drop)
     }
 
     /// Returns the active rollout of a change, or else the last one.
     pub async fn rollout(&self, change: impl Into<String>) -> Result<Rollout> {
         let change = change.into();
         let request = api::ShowRolloutRequest { change };
-        let answer = call!(self, Call::read("rollout show"), request, show)?;
+        let answer = call!(self, Call::read("rollout show"), request, RolloutServiceClient.show)?;
         Ok(answer.rollout.unwrap_or_default())
     }
 
     /// Returns all visible rollouts that are active or, with `all`, also those that have ended.
     pub async fn rollouts(&self, all: bool) -> Result<Vec<Rollout>> {
         let request = api::ListRolloutsRequest { all };
-        let answer = call!(self, Call::read("rollout list"), request, list)?;
+        let answer = call!(self, Call::read("rollout list"), request, RolloutServiceClient.list)?;
         Ok(answer.rollouts)
     }
 
@@ -74,7 +64,7 @@ impl Client {
     pub async fn rollout_pause(&self, change: impl Into<String>) -> Result<()> {
         let change = change.into();
         let request = api::PauseRolloutRequest { change };
-        change!(self, Call::write("rollout pause"), request, pause).map(drop)
+        change!(self, Call::write("rollout pause"), request, RolloutServiceClient.pause).map(drop)
     }
 
     /// Continues a paused rollout.
@@ -91,7 +81,7 @@ impl Client {
 
     async fn resume_since(&self, change: String, seen_unix_ms: u64) -> Result<()> {
         let request = api::ResumeRolloutRequest { change, seen_unix_ms };
-        change!(self, Call::write("rollout resume"), request, resume).map(drop)
+        change!(self, Call::write("rollout resume"), request, RolloutServiceClient.resume).map(drop)
     }
 
     /// Approves the next step, if it needs an approval.
@@ -107,20 +97,21 @@ impl Client {
 
     async fn approve_since(&self, change: String, seen_unix_ms: u64) -> Result<()> {
         let request = api::ApproveRolloutRequest { change, seen_unix_ms };
-        change!(self, Call::write("rollout approve"), request, approve).map(drop)
+        change!(self, Call::write("rollout approve"), request, RolloutServiceClient.approve)
+            .map(drop)
     }
 
     /// Aborts a rollout: all instances use the committed values again.
     pub async fn rollout_abort(&self, change: impl Into<String>) -> Result<()> {
         let change = change.into();
         let request = api::AbortRolloutRequest { change };
-        change!(self, Call::write("rollout abort"), request, abort).map(drop)
+        change!(self, Call::write("rollout abort"), request, RolloutServiceClient.abort).map(drop)
     }
 
     /// Commits the change now, without the remaining steps.
     pub async fn rollout_finish(&self, change: impl Into<String>) -> Result<()> {
         let change = change.into();
         let request = api::FinishRolloutRequest { change };
-        change!(self, Call::write("rollout finish"), request, finish).map(drop)
+        change!(self, Call::write("rollout finish"), request, RolloutServiceClient.finish).map(drop)
     }
 }

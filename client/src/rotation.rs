@@ -22,7 +22,7 @@ use bytes::Bytes;
 use meridian_api::v1 as api;
 use meridian_api::v1::rotation_service_client::RotationServiceClient;
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::Result;
 use crate::time::{optional_time, time};
 
@@ -114,16 +114,6 @@ pub struct ShortLivedAccount {
     pub needs_operator: bool,
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(RotationServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(RotationServiceClient, $($arguments)*) };
-}
-
 impl Client {
     /// Creates the rotation of a secret, or replaces its policy.
     pub async fn rotation_set(
@@ -133,28 +123,29 @@ impl Client {
     ) -> Result<()> {
         let request =
             api::SetRotationRequest { secret: secret.into(), policy: Some(write_policy(policy)) };
-        change!(self, Call::write("rotation set"), request, set).map(drop)
+        change!(self, Call::write("rotation set"), request, RotationServiceClient.set).map(drop)
     }
 
     /// Removes the rotation of a secret. The secret keeps its value.
     pub async fn rotation_remove(&self, secret: impl Into<String>) -> Result<()> {
         let secret = secret.into();
         let request = api::RemoveRotationRequest { secret };
-        change!(self, Call::write("rotation remove"), request, remove).map(drop)
+        change!(self, Call::write("rotation remove"), request, RotationServiceClient.remove)
+            .map(drop)
     }
 
     /// Returns the rotation of a secret.
     pub async fn rotation(&self, secret: impl Into<String>) -> Result<Rotation> {
         let secret = secret.into();
         let request = api::ShowRotationRequest { secret };
-        let answer = call!(self, Call::read("rotation show"), request, show)?;
+        let answer = call!(self, Call::read("rotation show"), request, RotationServiceClient.show)?;
         Ok(read_rotation(answer.rotation.unwrap_or_default()))
     }
 
     /// Returns the rotations of all visible secrets, or only those that need an operator.
     pub async fn rotations(&self, needs_operator: bool) -> Result<Vec<Rotation>> {
         let request = api::ListRotationsRequest { needs_operator };
-        let answer = call!(self, Call::read("rotation list"), request, list)?;
+        let answer = call!(self, Call::read("rotation list"), request, RotationServiceClient.list)?;
         Ok(answer.rotations.into_iter().map(read_rotation).collect())
     }
 
@@ -163,14 +154,14 @@ impl Client {
     pub async fn rotation_run(&self, secret: impl Into<String>, end_grace: bool) -> Result<()> {
         let secret = secret.into();
         let request = api::RunRotationRequest { secret, end_grace };
-        change!(self, Call::write("rotation run"), request, run).map(drop)
+        change!(self, Call::write("rotation run"), request, RotationServiceClient.run).map(drop)
     }
 
     /// Pauses or resumes the schedule. A rotation in progress is finished.
     pub async fn rotation_pause(&self, secret: impl Into<String>, paused: bool) -> Result<()> {
         let secret = secret.into();
         let request = api::PauseRotationRequest { secret, paused };
-        change!(self, Call::write("rotation pause"), request, pause).map(drop)
+        change!(self, Call::write("rotation pause"), request, RotationServiceClient.pause).map(drop)
     }
 
     /// Continues a rotation that needs an operator.
@@ -186,7 +177,8 @@ impl Client {
         };
         let request =
             api::ResolveRotationRequest { secret: secret.into(), resolution: resolution.into() };
-        change!(self, Call::write("rotation resolve"), request, resolve).map(drop)
+        change!(self, Call::write("rotation resolve"), request, RotationServiceClient.resolve)
+            .map(drop)
     }
 
     /// Creates a short-lived account at a target. Returns it with its credential, which nothing stores.
@@ -198,7 +190,7 @@ impl Client {
         let request =
             api::CreateAccountRequest { target: target.into(), ttl_seconds: seconds(ttl) };
         let call = Call::change("rotation account create");
-        let answer = change!(self, call, request, create_account)?;
+        let answer = change!(self, call, request, RotationServiceClient.create_account)?;
         let account = read_account(answer.account.unwrap_or_default());
         Ok((account, answer.value))
     }
@@ -206,7 +198,8 @@ impl Client {
     /// Returns the short-lived accounts at all targets that the caller may use.
     pub async fn accounts(&self) -> Result<Vec<ShortLivedAccount>> {
         let call = Call::read("rotation account list");
-        let answer = call!(self, call, api::ListAccountsRequest {}, list_accounts)?;
+        let answer =
+            call!(self, call, api::ListAccountsRequest {}, RotationServiceClient.list_accounts)?;
         Ok(answer.accounts.into_iter().map(read_account).collect())
     }
 
@@ -214,7 +207,7 @@ impl Client {
     pub async fn account_revoke(&self, name: impl Into<String>) -> Result<()> {
         let request = api::RevokeAccountRequest { name: name.into() };
         let call = Call::write("rotation account revoke");
-        change!(self, call, request, revoke_account).map(drop)
+        change!(self, call, request, RotationServiceClient.revoke_account).map(drop)
     }
 }
 

@@ -21,7 +21,7 @@ use meridian_api::v1::secret_service_client::SecretServiceClient;
 pub use meridian_api::v1::PutSecretRequest;
 pub use meridian_secret_value::SecretRow;
 
-use crate::connect::{Call, Client, Destination, service_call, service_change};
+use crate::connect::{Call, Client, Destination, call, change};
 use crate::error::Result;
 use crate::time::time;
 
@@ -160,11 +160,6 @@ pub struct RotatedSecretKeys {
     pub destroyed: u32,
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(SecretServiceClient, $($arguments)*) };
-}
-
 /// Calls a method that changes something.
 /// How [`Client::secret_replace`] gets the new CURRENT version.
 #[derive(Clone, Debug)]
@@ -186,10 +181,6 @@ pub enum Replacement {
         /// The number of the version; zero: the PREVIOUS one.
         version: u32,
     },
-}
-
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(SecretServiceClient, $($arguments)*) };
 }
 
 fn put_request(name: impl Into<String>, value: impl Into<Bytes>) -> PutSecretRequest {
@@ -241,17 +232,28 @@ impl Client {
     pub async fn secret_replace(&self, how: Replacement) -> Result<(SecretWritten, Vec<String>)> {
         let (version, revision, environments) = match how {
             Replacement::Put(request) => {
-                let answer = change!(self, Call::write("secret put"), request, put)?;
+                let answer =
+                    change!(self, Call::write("secret put"), request, SecretServiceClient.put)?;
                 (answer.version, answer.revision, answer.environments)
             }
             Replacement::Rotate { name, length } => {
                 let request = api::RotateSecretRequest { name, length };
-                let answer = change!(self, Call::write("secret rotate"), request, rotate)?;
+                let answer = change!(
+                    self,
+                    Call::write("secret rotate"),
+                    request,
+                    SecretServiceClient.rotate
+                )?;
                 (answer.version, answer.revision, answer.environments)
             }
             Replacement::Rollback { name, version } => {
                 let request = api::RollbackSecretRequest { name, version };
-                let answer = change!(self, Call::write("secret rollback"), request, rollback)?;
+                let answer = change!(
+                    self,
+                    Call::write("secret rollback"),
+                    request,
+                    SecretServiceClient.rollback
+                )?;
                 (answer.version, answer.revision, answer.environments)
             }
         };
@@ -304,14 +306,14 @@ impl Client {
     }
 
     async fn get_secret(&self, request: api::GetSecretRequest) -> Result<SecretValue> {
-        let answer = call!(self, Call::read("secret get"), request, get)?;
+        let answer = call!(self, Call::read("secret get"), request, SecretServiceClient.get)?;
         Ok(SecretValue { value: answer.value, version: answer.version, name: answer.name })
     }
 
     /// Returns the versions of a secret without their values, and the documents that refer to it.
     pub async fn secret_show(&self, name: impl Into<String>) -> Result<SecretDescription> {
         let request = api::ShowSecretRequest { name: name.into() };
-        let answer = call!(self, Call::read("secret show"), request, show)?;
+        let answer = call!(self, Call::read("secret show"), request, SecretServiceClient.show)?;
         Ok(SecretDescription {
             secret: secret(answer.secret.unwrap_or_default()),
             used_by: answer.used_by,
@@ -322,7 +324,7 @@ impl Client {
     pub async fn secrets(&self, application: impl Into<String>) -> Result<Vec<Secret>> {
         let application = application.into();
         let request = api::ListSecretsRequest { application };
-        let answer = call!(self, Call::read("secret list"), request, list)?;
+        let answer = call!(self, Call::read("secret list"), request, SecretServiceClient.list)?;
         Ok(answer.secrets.into_iter().map(secret).collect())
     }
 
@@ -347,7 +349,8 @@ impl Client {
     /// Deletes a secret with all versions. Rejected while a document refers to it.
     pub async fn secret_delete(&self, name: impl Into<String>) -> Result<i64> {
         let request = api::DeleteSecretRequest { name: name.into() };
-        let answer = change!(self, Call::write("secret delete"), request, delete)?;
+        let answer =
+            change!(self, Call::write("secret delete"), request, SecretServiceClient.delete)?;
         Ok(answer.revision)
     }
 
@@ -373,7 +376,7 @@ impl Client {
     ) -> Result<Tokens> {
         let request = api::TokenizeRequest { name: kind.into(), mode: mode.into(), values };
         let call = Call::change("secret tokenize");
-        let answer = call!(self, call, request, tokenize)?;
+        let answer = call!(self, call, request, SecretServiceClient.tokenize)?;
         Ok(Tokens { tokens: answer.tokens, key: answer.key })
     }
 
@@ -405,7 +408,7 @@ impl Client {
             masked,
         };
         let call = Call::read("secret detokenize");
-        Ok(call!(self, call, request, detokenize)?.values)
+        Ok(call!(self, call, request, SecretServiceClient.detokenize)?.values)
     }
 
     /// Replaces up to 256 tokens by new ones with the present key. The caller does not see the values.
@@ -422,14 +425,14 @@ impl Client {
             key: tokens.key,
         };
         let call = Call::change("secret retokenize");
-        let answer = call!(self, call, request, retokenize)?;
+        let answer = call!(self, call, request, SecretServiceClient.retokenize)?;
         Ok(Tokens { tokens: answer.tokens, key: answer.key })
     }
 
     /// Returns what callers see who may read masked values only. Values that are not listed are masked completely.
     pub async fn secret_masks(&self) -> Result<Vec<SecretMask>> {
         let call = Call::read("secret mask");
-        let answer = call!(self, call, api::SecretMasksRequest {}, masks)?;
+        let answer = call!(self, call, api::SecretMasksRequest {}, SecretServiceClient.masks)?;
         let mask = |mask: api::SecretMask| SecretMask {
             name: mask.name,
             is_for_tokens: mask.tokens,
@@ -448,7 +451,7 @@ impl Client {
             }),
         };
         let call = Call::write("secret mask");
-        change!(self, call, request, set_mask).map(drop)
+        change!(self, call, request, SecretServiceClient.set_mask).map(drop)
     }
 
     /// Replaces the values of a secret by references in the history of changes. Returns the number of changes, and the documents
@@ -459,7 +462,7 @@ impl Client {
     ) -> Result<(u64, Vec<String>)> {
         let request = api::CleanHistoryRequest { name: name.into() };
         let call = Call::change("secret clean-history");
-        let answer = change!(self, call, request, clean_history)?;
+        let answer = change!(self, call, request, SecretServiceClient.clean_history)?;
         Ok((answer.changes, answer.documents))
     }
 
@@ -467,7 +470,8 @@ impl Client {
     /// `seal`). The first one has an empty name and is for all environments without a setting.
     pub async fn secret_detection(&self) -> Result<Vec<(String, String)>> {
         let call = Call::read("secret detection");
-        let answer = call!(self, call, api::SecretDetectionRequest {}, detection)?;
+        let answer =
+            call!(self, call, api::SecretDetectionRequest {}, SecretServiceClient.detection)?;
         let settings = answer.settings.into_iter();
         Ok(settings.map(|one| (one.environment, one.mode)).collect())
     }
@@ -482,13 +486,13 @@ impl Client {
         let request =
             api::SetSecretDetectionRequest { environment: environment.into(), mode: mode.into() };
         let call = Call::write("secret detection");
-        change!(self, call, request, set_detection).map(drop)
+        change!(self, call, request, SecretServiceClient.set_detection).map(drop)
     }
 
     /// Returns the keys of the tenant that encrypt its secrets.
     pub async fn secret_keys(&self) -> Result<SecretKeys> {
         let call = Call::read("secret key show");
-        let answer = call!(self, call, api::SecretKeysRequest {}, keys)?;
+        let answer = call!(self, call, api::SecretKeysRequest {}, SecretServiceClient.keys)?;
         let key = |key: api::SecretDataKey| SecretKey {
             number: key.number,
             purpose: key.purpose,
@@ -506,7 +510,7 @@ impl Client {
     pub async fn secret_keys_rotate(&self) -> Result<RotatedSecretKeys> {
         let call = Call::change("secret key rotate");
         let request = api::RotateSecretKeysRequest { tokens: false };
-        let answer = change!(self, call, request, rotate_keys)?;
+        let answer = change!(self, call, request, SecretServiceClient.rotate_keys)?;
         Ok(RotatedSecretKeys {
             key: answer.key,
             resealed: answer.resealed,
@@ -518,14 +522,14 @@ impl Client {
     pub async fn token_key_rotate(&self) -> Result<u32> {
         let call = Call::change("secret key rotate");
         let request = api::RotateSecretKeysRequest { tokens: true };
-        Ok(change!(self, call, request, rotate_keys)?.key)
+        Ok(change!(self, call, request, SecretServiceClient.rotate_keys)?.key)
     }
 
     /// Destroys a former key for tokens. Tokens with the mode `format` and this key cannot be resolved any more.
     pub async fn token_key_destroy(&self, key: u32) -> Result<()> {
         let call = Call::change("secret key destroy-token-key");
         let request = api::DestroyTokenKeyRequest { key };
-        change!(self, call, request, destroy_token_key).map(drop)
+        change!(self, call, request, SecretServiceClient.destroy_token_key).map(drop)
     }
 
     /// Locks the secrets of the tenant with keys of 32 random bytes, of which each can open them. Without keys, the cluster can
@@ -533,7 +537,7 @@ impl Client {
     pub async fn secret_keys_lock(&self, keys: Vec<Bytes>) -> Result<()> {
         let call = Call::change("secret key lock");
         let request = api::LockSecretKeysRequest { keys };
-        change!(self, call, request, lock_keys).map(drop)
+        change!(self, call, request, SecretServiceClient.lock_keys).map(drop)
     }
 
     /// Gives one member a key with which the tenant locked its secrets. The member keeps it until it stops.
@@ -541,7 +545,8 @@ impl Client {
         const OPERATION: &str = "secret key unlock";
         let to = Destination::Member(self.member_at(OPERATION, endpoint)?);
         let request = api::UnlockSecretKeysRequest { key };
-        call!(self, Call::read(OPERATION).to(to), request, unlock_keys).map(drop)
+        call!(self, Call::read(OPERATION).to(to), request, SecretServiceClient.unlock_keys)
+            .map(drop)
     }
 
     /// Writes the secrets of a backup into a tenant without secrets, as they are stored: sealed, with the encrypted keys.
@@ -560,7 +565,7 @@ impl Client {
             rows: rows.into_iter().map(row).collect(),
         };
         let call = Call::change("tenant restore");
-        change!(self, call, request, restore).map(drop)
+        change!(self, call, request, SecretServiceClient.restore).map(drop)
     }
 
     /// Destroys the keys of the tenant `tenant`: nobody can read its secrets any more. Returns their number.
@@ -568,7 +573,7 @@ impl Client {
         let tenant = tenant.into();
         let request = api::DestroySecretKeysRequest { tenant };
         let call = Call::change("secret key destroy");
-        Ok(change!(self, call, request, destroy_keys)?.secrets)
+        Ok(change!(self, call, request, SecretServiceClient.destroy_keys)?.secrets)
     }
 }
 

@@ -30,7 +30,7 @@ use meridian_flags::DOCUMENT;
 use meridian_flags::hashed_keys::{Chunk, Sum, chunk_sums};
 pub use meridian_flags::{HashedKeys, StoredKeys};
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::{Error, Kind, Result};
 
 const OPERATION: &str = "segment keys";
@@ -41,16 +41,6 @@ const KEYS_PER_REQUEST: usize = 5_000;
 
 /// How long loaded keys are kept without flags that use them. Opening flags takes less time.
 const UNUSED_KEPT: Duration = Duration::from_mins(5);
-
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(SegmentServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(SegmentServiceClient, $($arguments)*) };
-}
 
 impl Client {
     /// Selects the stored keys of the segments in a layer with feature flags. `place` is `defaults`, `environment/NAME`,
@@ -77,7 +67,7 @@ impl Client {
         &self,
         request: api::ReadSegmentKeysRequest,
     ) -> Result<api::ReadSegmentKeysResponse> {
-        call!(self, Call::read(OPERATION), request, read)
+        call!(self, Call::read(OPERATION), request, SegmentServiceClient.read)
     }
 }
 
@@ -164,7 +154,8 @@ impl SegmentKeys {
             when,
             search,
         };
-        let answer = call!(self.client, Call::read(OPERATION), request, check)?;
+        let answer =
+            call!(self.client, Call::read(OPERATION), request, SegmentServiceClient.check)?;
         Ok(answer.contained)
     }
 
@@ -175,14 +166,16 @@ impl SegmentKeys {
             keys: keys.to_string(),
             chunks: vec![],
         };
-        let answer = call!(self.client, Call::read(OPERATION), request.clone(), read)?;
+        let answer =
+            call!(self.client, Call::read(OPERATION), request.clone(), SegmentServiceClient.read)?;
         let head = answer.head;
         let mut known = LoadedKeys::of(&self.client).chunks();
         let missing: Vec<Sum> = chunk_sums(&head).filter(|sum| !known.contains_key(sum)).collect();
         for sums in missing.chunks(CHUNKS_MAX) {
             let sums = sums.iter().map(|sum| Bytes::copy_from_slice(sum));
             let request = api::ReadSegmentKeysRequest { chunks: sums.collect(), ..request.clone() };
-            let answer = call!(self.client, Call::read(OPERATION), request, read)?;
+            let answer =
+                call!(self.client, Call::read(OPERATION), request, SegmentServiceClient.read)?;
             // Copies, so that a chunk does not keep the memory of the whole answer.
             let received = answer.chunks.iter().map(|hashes| Chunk::new(hashes.to_vec()));
             known.extend(received.map(|chunk| (chunk.sum, chunk.hashes)));
@@ -225,7 +218,8 @@ impl SegmentKeys {
                 obsolete: earlier,
                 ..request
             };
-            let answer = change!(self.client, Call::write(OPERATION), request, edit)?;
+            let answer =
+                change!(self.client, Call::write(OPERATION), request, SegmentServiceClient.edit)?;
             added += answer.added;
             removed += answer.removed;
             earlier = std::mem::replace(&mut last, answer.keys);

@@ -15,7 +15,7 @@ use std::time::{Duration, SystemTime};
 use meridian_api::v1 as api;
 use meridian_api::v1::service_level_service_client::ServiceLevelServiceClient;
 
-use crate::connect::{Call, Client, service_call};
+use crate::connect::{Call, Client, call};
 use crate::error::Result;
 use crate::time::{optional_time, time};
 
@@ -215,7 +215,7 @@ impl Client {
     pub async fn service_levels(&self, application: impl Into<String>) -> Result<ServiceLevels> {
         let request = api::ListServiceLevelsRequest { application: application.into() };
         let call = Call::read("slo list");
-        let answer = service_call!(ServiceLevelServiceClient, self, call, request, list)?;
+        let answer = call!(self, call, request, ServiceLevelServiceClient.list)?;
         Ok(ServiceLevels {
             levels: answer.service_levels.into_iter().map(read_level).collect(),
             problems: answer.problems,
@@ -226,7 +226,7 @@ impl Client {
     pub async fn service_level(&self, name: impl Into<String>) -> Result<ServiceLevelDetails> {
         let request = api::ShowServiceLevelRequest { name: name.into() };
         let call = Call::read("slo show");
-        let answer = service_call!(ServiceLevelServiceClient, self, call, request, show)?;
+        let answer = call!(self, call, request, ServiceLevelServiceClient.show)?;
         let alerts = answer.alerts.into_iter().map(|alert| ServiceLevelAlert {
             severity: alert.severity,
             rate: alert.rate,
@@ -263,8 +263,7 @@ impl Client {
     ) -> Result<(Vec<KeyFigure>, Vec<String>)> {
         let request = api::ListKeyFiguresRequest { application: application.into() };
         let call = Call::read("slo kpi");
-        let answer =
-            service_call!(ServiceLevelServiceClient, self, call, request, list_key_figures)?;
+        let answer = call!(self, call, request, ServiceLevelServiceClient.list_key_figures)?;
         let figures = answer.figures.into_iter().map(|figure| KeyFigure {
             application: figure.application,
             environment: figure.environment,
@@ -288,7 +287,7 @@ impl Client {
             format: query.format,
         };
         let call = Call::read("slo report");
-        let answer = service_call!(ServiceLevelServiceClient, self, call, request, get_report)?;
+        let answer = call!(self, call, request, ServiceLevelServiceClient.get_report)?;
         let results = answer.results.into_iter().map(|result| ServiceLevelResult {
             tenant: result.tenant,
             is_deleted: result.deleted_unix_ms > 0,

@@ -17,7 +17,7 @@ use meridian_audit::signed::erasure::{is_about, is_certificate};
 use meridian_audit::verifier_key::{VerifierKey, signers_of_text};
 
 use crate::audit::verify::signature_is_valid;
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::Result;
 use crate::time::time;
 
@@ -102,21 +102,11 @@ pub fn verify<'n>(
     Ok(text)
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(SubjectServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(SubjectServiceClient, $($arguments)*) };
-}
-
 impl Client {
     /// Returns the names of all data subjects.
     pub async fn subjects(&self) -> Result<Vec<String>> {
         let request = api::ListSubjectsRequest {};
-        let answer = call!(self, Call::read("subject list"), request, list)?;
+        let answer = call!(self, Call::read("subject list"), request, SubjectServiceClient.list)?;
         Ok(answer.subjects)
     }
 
@@ -124,7 +114,7 @@ impl Client {
     pub async fn subject_secrets(&self, subject: impl Into<String>) -> Result<Vec<String>> {
         let subject = subject.into();
         let request = api::ShowSubjectRequest { subject };
-        let answer = call!(self, Call::read("subject show"), request, show)?;
+        let answer = call!(self, Call::read("subject show"), request, SubjectServiceClient.show)?;
         Ok(answer.secrets)
     }
 
@@ -133,7 +123,7 @@ impl Client {
         let subject = subject.into();
         let request = api::EraseSubjectRequest { subject };
         let call = Call::change("subject erase").within(ERASE_TIMEOUT);
-        let answer = change!(self, call, request, erase)?;
+        let answer = change!(self, call, request, SubjectServiceClient.erase)?;
         Ok(certificate(answer.certificate))
     }
 
@@ -150,7 +140,7 @@ impl Client {
             wait_seconds: wait.map(|wait| wait.as_secs()),
         };
         let call = Call::change("tenant shred");
-        let answer = change!(self, call, request, shred_tenant)?;
+        let answer = change!(self, call, request, SubjectServiceClient.shred_tenant)?;
         Ok(shred(answer.shred.unwrap_or_default()))
     }
 
@@ -164,7 +154,7 @@ impl Client {
         let request =
             api::ConfirmShredRequest { tenant: tenant.into(), wait_seconds: wait.as_secs() };
         let call = Call::change("tenant shred").within(ERASE_TIMEOUT);
-        let answer = change!(self, call, request, confirm_shred)?;
+        let answer = change!(self, call, request, SubjectServiceClient.confirm_shred)?;
         let issued = answer.certificate.map(|issued| certificate(Some(issued)));
         Ok((answer.shred.map(shred), issued))
     }
@@ -172,14 +162,16 @@ impl Client {
     /// Cancels the deletion of the tenant's data, as long as it has not begun.
     pub async fn tenant_shred_cancel(&self) -> Result<()> {
         let call = Call::change("tenant shred");
-        let answer = change!(self, call, api::CancelShredRequest {}, cancel_shred);
+        let answer =
+            change!(self, call, api::CancelShredRequest {}, SubjectServiceClient.cancel_shred);
         answer.map(drop)
     }
 
     /// Returns the requested deletion of the tenant's data.
     pub async fn tenant_scheduled_shred(&self) -> Result<Option<Shred>> {
         let call = Call::read("tenant shred");
-        let answer = call!(self, call, api::ScheduledShredRequest {}, scheduled_shred)?;
+        let answer =
+            call!(self, call, api::ScheduledShredRequest {}, SubjectServiceClient.scheduled_shred)?;
         Ok(answer.shred.map(shred))
     }
 
@@ -187,13 +179,13 @@ impl Client {
     pub async fn tenant_protect(&self, is_protected: bool) -> Result<()> {
         let request = api::ProtectTenantRequest { protected: is_protected };
         let call = Call::change("tenant protect");
-        change!(self, call, request, protect_tenant).map(drop)
+        change!(self, call, request, SubjectServiceClient.protect_tenant).map(drop)
     }
 
     /// Returns the newest erasures, newest first.
     pub async fn erasures(&self) -> Result<Vec<Erasure>> {
         let call = Call::read("subject certificates");
-        let answer = call!(self, call, api::ListErasuresRequest {}, erasures)?;
+        let answer = call!(self, call, api::ListErasuresRequest {}, SubjectServiceClient.erasures)?;
         let erasure = |erasure: api::Erasure| Erasure {
             number: erasure.number,
             is_tenant: erasure.tenant,
@@ -213,7 +205,7 @@ impl Client {
     ) -> Result<ErasureCertificate> {
         let request = api::ErasureCertificateRequest { number, purge };
         let call = Call::change("subject certificate").within(ERASE_TIMEOUT);
-        let answer = call!(self, call, request, certificate)?;
+        let answer = call!(self, call, request, SubjectServiceClient.certificate)?;
         Ok(certificate(answer.certificate))
     }
 }

@@ -27,7 +27,7 @@ pub use meridian_audit::checkpoint::Checkpoint;
 pub use meridian_audit::verifier_key::VerifierKey;
 pub use tail::Tail;
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::{Error, Kind, Result};
 use crate::retry::Effect;
 
@@ -174,22 +174,12 @@ impl Export {
     }
 }
 
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(AuditServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(AuditServiceClient, $($arguments)*) };
-}
-
 impl Client {
     /// Searches the audit trail and returns one page. Repeat the call with the returned cursor until [`Page::done`] is
     /// true; pages before that may be empty.
     pub async fn audit_search(&self, search: &Search) -> Result<Page> {
         const OPERATION: &str = "audit search";
-        let page = call!(self, Call::read(OPERATION), search.clone(), search)?;
+        let page = call!(self, Call::read(OPERATION), search.clone(), AuditServiceClient.search)?;
         Ok(Page {
             entries: entries(OPERATION, page.entries)?,
             cursor: page.cursor,
@@ -209,7 +199,7 @@ impl Client {
     ) -> Result<InclusionProof> {
         const OPERATION: &str = "audit prove";
         let request = api::AuditProveRequest { index, size, cluster };
-        let proof = call!(self, Call::read(OPERATION), request, prove)?;
+        let proof = call!(self, Call::read(OPERATION), request, AuditServiceClient.prove)?;
         Ok(InclusionProof {
             index: proof.index,
             size: proof.size,
@@ -226,7 +216,7 @@ impl Client {
     pub async fn audit_grown(&self, from: u64, to: u64, cluster: bool) -> Result<ConsistencyProof> {
         const OPERATION: &str = "audit consistency";
         let request = api::AuditConsistencyRequest { from, to, cluster };
-        let proof = call!(self, Call::read(OPERATION), request, consistency)?;
+        let proof = call!(self, Call::read(OPERATION), request, AuditServiceClient.consistency)?;
         Ok(ConsistencyProof {
             from: proof.from,
             to: proof.to,
@@ -239,7 +229,7 @@ impl Client {
     pub async fn audit_checkpoints(&self, from: u64, cluster: bool) -> Result<TrailState> {
         const OPERATION: &str = "audit checkpoints";
         let request = api::AuditCheckpointsRequest { from, cluster };
-        let response = call!(self, Call::read(OPERATION), request, checkpoints)?;
+        let response = call!(self, Call::read(OPERATION), request, AuditServiceClient.checkpoints)?;
         Ok(TrailState {
             origin: response.origin,
             size: response.size,
@@ -270,14 +260,14 @@ impl Client {
     /// body.
     pub async fn audit_prune(&self, before: u64, cluster: bool) -> Result<u64> {
         let request = api::AuditPruneRequest { before, cluster };
-        let pruned = change!(self, Call::write("audit prune"), request, prune)?;
+        let pruned = change!(self, Call::write("audit prune"), request, AuditServiceClient.prune)?;
         Ok(pruned.oldest)
     }
 
     /// Returns the gaps of the audit trail and the records that are not replicated yet.
     pub async fn audit_gaps(&self, cluster: bool) -> Result<api::AuditGapsResponse> {
         let request = api::AuditGapsRequest { cluster };
-        call!(self, Call::read("audit gaps"), request, gaps)
+        call!(self, Call::read("audit gaps"), request, AuditServiceClient.gaps)
     }
 
     /// Opens a stream at the first member that accepts it. Returns it with the URL of the member and the generation of its

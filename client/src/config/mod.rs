@@ -28,7 +28,7 @@ use meridian_api::v1::drift_service_client::DriftServiceClient;
 use meridian_api::v1::instance_service_client::InstanceServiceClient;
 use meridian_api::v1::schema_service_client::SchemaServiceClient;
 
-use crate::connect::{Call, Client, service_change};
+use crate::connect::{Call, Client, calls, change};
 use crate::error::Result;
 
 /// Why a watch has no document, for people. `problem` is the code of the response.
@@ -102,28 +102,6 @@ pub mod api {
     pub struct WithdrawChangeResponse {}
 }
 
-/// Declares methods of `Client` for calls of a service: request, response, service, method, constructor of [`Call`], and the
-/// operation name for errors.
-macro_rules! calls {
-    ($($(#[$doc:meta])* $name:ident($request:ident) -> $response:ident = $service:ident.$method:ident $effect:ident $what:literal;)+) => {
-        impl Client {$(
-            $(#[$doc])*
-            pub async fn $name(&self, request: api::$request) -> Result<api::$response> {
-                $crate::config::send_call!($effect, $service, self, Call::$effect($what), request, $method)
-            }
-        )+}
-    };
-}
-pub(crate) use calls;
-
-/// Sends a call of [`calls!`]. The response of a write has a revision.
-macro_rules! send_call {
-    (write, $($arguments:tt)*) => { $crate::connect::service_change!($($arguments)*) };
-    (planned_write, $($arguments:tt)*) => { $crate::connect::service_change!($($arguments)*) };
-    ($effect:ident, $($arguments:tt)*) => { $crate::connect::service_call!($($arguments)*) };
-}
-pub(crate) use send_call;
-
 impl Client {
     /// Like [`Client::config_get`], but reads the state of one member, which may lack only changes of the last `age`. If the
     /// member does not know whether it has all earlier ones, it asks the leader.
@@ -151,7 +129,7 @@ impl Client {
         request: api::RebaseChangeRequest,
     ) -> Result<api::RebaseChangeResponse> {
         let call = Call::planned_write("change rebase");
-        service_change!(ChangeServiceClient, self, call, request, rebase)?;
+        change!(self, call, request, ChangeServiceClient.rebase)?;
         Ok(api::RebaseChangeResponse {})
     }
 
@@ -161,7 +139,7 @@ impl Client {
         request: api::ApproveChangeRequest,
     ) -> Result<api::ApproveChangeResponse> {
         let call = Call::write("change approve");
-        service_change!(ChangeServiceClient, self, call, request, approve)?;
+        change!(self, call, request, ChangeServiceClient.approve)?;
         Ok(api::ApproveChangeResponse {})
     }
 
@@ -171,7 +149,7 @@ impl Client {
         request: api::WithdrawChangeRequest,
     ) -> Result<api::WithdrawChangeResponse> {
         let call = Call::write("change withdraw");
-        service_change!(ChangeServiceClient, self, call, request, withdraw)?;
+        change!(self, call, request, ChangeServiceClient.withdraw)?;
         Ok(api::WithdrawChangeResponse {})
     }
 }

@@ -61,27 +61,6 @@ pub(crate) struct Answered<A> {
     pub(crate) staleness: Option<Duration>,
 }
 
-/// Sends a request to a method of a gRPC service: `service_call!(AlertServiceClient, client, Call::read("alert list"), request,
-/// list)`.
-macro_rules! service_call {
-    ($service:ident, $client:expr, $call:expr, $request:expr, $method:ident) => {{
-        let send = |channel, request| async move {
-            $service::new(channel).max_decoding_message_size(usize::MAX).$method(request).await
-        };
-        $client.call($call, $request, send).await
-    }};
-}
-pub(crate) use service_call;
-
-/// As `service_call!`, for methods whose response has the revision of a change. [`Client::last_revision`] returns it.
-macro_rules! service_change {
-    ($service:ident, $client:expr, $($arguments:tt)*) => {{
-        let answer = $crate::connect::service_call!($service, $client, $($arguments)*);
-        answer.inspect(|answer| $client.record_change(answer.revision))
-    }};
-}
-pub(crate) use service_change;
-
 /// What an attempt of a call adds to the request.
 #[derive(Clone)]
 pub(super) struct Attempt {

@@ -20,7 +20,8 @@ use meridian_api::v1::{CountRequestsRequest, CountRequestsResponse, CountedSpan,
 use meridian_instance::latency::{MINUTES_MAX, class_of};
 use tokio_util::sync::CancellationToken;
 
-use super::call::{Destination, service_call};
+use super::call::Destination;
+use super::methods::call;
 use super::pool::ServerKind;
 use super::{Call, Client, Member, WeakClient};
 use crate::error::{Error, Kind, Result};
@@ -279,7 +280,7 @@ async fn report(client: &Client) -> Duration {
         return INTERVAL;
     };
     let call = Call::read("count requests").to(Destination::Member(Arc::clone(&report.member)));
-    let sent = service_call!(ServiceLevelServiceClient, client, call, request, count_requests);
+    let sent = call!(client, call, request, ServiceLevelServiceClient.count_requests);
     counting.settle(report, sent)
 }
 

@@ -32,21 +32,11 @@ pub use meridian_api::v1::{
 use meridian_api::v1 as api;
 use meridian_api::v1::experiment_service_client::ExperimentServiceClient;
 
-use crate::connect::{Call, Client, service_call, service_change};
+use crate::connect::{Call, Client, call, change};
 use crate::error::Result;
 
 /// The time limit for reporting events.
 const TRACK_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// Calls a method of the service.
-macro_rules! call {
-    ($($arguments:tt)*) => { service_call!(ExperimentServiceClient, $($arguments)*) };
-}
-
-/// Calls a method that changes something.
-macro_rules! change {
-    ($($arguments:tt)*) => { service_change!(ExperimentServiceClient, $($arguments)*) };
-}
 
 impl Client {
     /// Creates an experiment, whose name has the form `application/name`. It does not count events yet.
@@ -58,7 +48,7 @@ impl Client {
         let request =
             api::CreateExperimentRequest { experiment: name.into(), definition: Some(definition) };
         let call = Call::write("experiment create");
-        change!(self, call, request, create).map(drop)
+        change!(self, call, request, ExperimentServiceClient.create).map(drop)
     }
 
     /// Enables the rule of an experiment and begins to count events.
@@ -66,14 +56,14 @@ impl Client {
         let experiment = name.into();
         let request = api::StartExperimentRequest { experiment };
         let call = Call::write("experiment start");
-        change!(self, call, request, start).map(drop)
+        change!(self, call, request, ExperimentServiceClient.start).map(drop)
     }
 
     /// Ends an experiment, and disables its rule unless `keep_rule` is set.
     pub async fn experiment_stop(&self, name: impl Into<String>, keep_rule: bool) -> Result<()> {
         let request = api::StopExperimentRequest { experiment: name.into(), keep_rule };
         let call = Call::write("experiment stop");
-        change!(self, call, request, stop).map(drop)
+        change!(self, call, request, ExperimentServiceClient.stop).map(drop)
     }
 
     /// Chooses a variant. The rule then serves it to all of its users, unless `keep_rule` is set.
@@ -89,7 +79,7 @@ impl Client {
             keep_rule,
         };
         let call = Call::write("experiment decide");
-        change!(self, call, request, decide).map(drop)
+        change!(self, call, request, ExperimentServiceClient.decide).map(drop)
     }
 
     /// Removes an experiment with its results. The rule stays as it is.
@@ -97,7 +87,7 @@ impl Client {
         let experiment = name.into();
         let request = api::RemoveExperimentRequest { experiment };
         let call = Call::write("experiment remove");
-        change!(self, call, request, remove).map(drop)
+        change!(self, call, request, ExperimentServiceClient.remove).map(drop)
     }
 
     /// Returns the visible experiments of an application, or of all if it is empty.
@@ -105,7 +95,7 @@ impl Client {
         let application = application.into();
         let request = api::ListExperimentsRequest { application };
         let call = Call::read("experiment list");
-        Ok(call!(self, call, request, list)?.experiments)
+        Ok(call!(self, call, request, ExperimentServiceClient.list)?.experiments)
     }
 
     /// Returns an experiment with its results, which are valid at any time.
@@ -116,7 +106,7 @@ impl Client {
         let experiment = name.into();
         let request = api::ExperimentStatusRequest { experiment };
         let call = Call::read("experiment status");
-        let answer = call!(self, call, request, status)?;
+        let answer = call!(self, call, request, ExperimentServiceClient.status)?;
         let experiment = answer.experiment.unwrap_or_default();
         Ok((experiment, answer.report.unwrap_or_default()))
     }
@@ -125,7 +115,7 @@ impl Client {
     pub async fn track_events(&self, request: TrackEventsRequest) -> Result<TrackEventsResponse> {
         // The answer waits for the next write of the experiment, so that an attempt must not end early.
         let call = Call::change("experiment events").within(TRACK_TIMEOUT);
-        call!(self, call, request, track)
+        call!(self, call, request, ExperimentServiceClient.track)
     }
 
     /// Returns a sender of events of an application in an environment. It never blocks the program.

@@ -3,7 +3,7 @@
 use meridian_api::v1::flag_service_client::FlagServiceClient;
 
 use crate::config::api;
-use crate::connect::{Call, Client, service_call};
+use crate::connect::{Call, Client, call};
 use crate::error::Result;
 
 impl Client {
@@ -12,6 +12,6 @@ impl Client {
         &self,
         request: api::FlagEditsRequest,
     ) -> Result<api::FlagEditsResponse> {
-        service_call!(FlagServiceClient, self, Call::read("flag edits"), request, edits)
+        call!(self, Call::read("flag edits"), request, FlagServiceClient.edits)
     }
 }
