@@ -2,7 +2,7 @@
 # Runs every target with cargo-fuzz for a short time: chaos/fuzz/short.sh [seconds for each target] [--unoptimized]
 # Optimising takes most of the time of a short run; without it, fewer inputs are tried in each second.
 # One binary contains all targets. Stops at the first crash, whose input is saved in chaos/fuzz/artifacts/<target>/.
-# Prints "not run" and succeeds if cargo-fuzz or a nightly compiler is missing and cannot be installed.
+# Installs cargo-fuzz and a nightly compiler if they are missing.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 seconds=${1:-5}
@@ -15,7 +15,7 @@ esac
 # CI compiles with clippy-driver, which belongs to another toolchain.
 unset RUSTC_WORKSPACE_WRAPPER RUSTC_WRAPPER
 
-not_run() { echo "fuzzing: not run: $1"; exit 0; }
+not_run() { echo "fuzzing: not run: $1" >&2; exit 1; }
 
 rustup toolchain list 2>/dev/null | grep -q '^nightly' \
   || rustup toolchain install nightly --profile minimal >/dev/null 2>&1 \

@@ -108,7 +108,7 @@ def repeat_failed(
 ) -> list[Outcome]:
     """The outcomes after a second attempt of the failed ones. What passes then is reported and must be repaired."""
     failed = [one for one in outcomes if one.verdict == "FAILED"]
-    if len(failed) > _REPEATED_MAX:
+    if len(failed) > _REPEATED_MAX or os.environ.get("ONE_ATTEMPT"):
         return outcomes
     result = [one for one in outcomes if one.verdict != "FAILED"]
     for before in failed:

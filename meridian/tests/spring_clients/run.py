@@ -123,8 +123,7 @@ def main():
         try:
             java = install((given.folder or scratch / "spring").resolve())
         except (OSError, subprocess.SubprocessError) as error:
-            print(f"skipped, because Spring cannot be installed: {error}")
-            return
+            raise SystemExit(f"Spring cannot be installed: {error}") from error
         try:
             reference, reference_port = start_reference(java, environment, log)
             processes.append(reference)

@@ -141,8 +141,8 @@ def main():
             try:
                 commands[name] = prepare(folder / name)
             except (OSError, subprocess.SubprocessError) as error:
-                print(f"{name}: skipped, because it cannot be installed: {error}")
                 shutil.rmtree(folder / name, ignore_errors=True)
+                raise SystemExit(f"{name} cannot be installed: {error}") from error
         member = Member(given.program.resolve(), scratch)
         try:
             token = member.prepare()
