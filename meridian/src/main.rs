@@ -37,6 +37,7 @@ fn main() -> ExitCode {
             return meridian_cli::report_usage(&error, &arguments);
         }
     };
+    #[cfg(target_os = "linux")]
     if matches!(matches.subcommand_name(), Some("server" | "dev")) {
         // Some systems give huge pages to all programs. A small member would need twice the memory. Old kernels cannot disable them.
         let _ = rustix::thread::disable_transparent_huge_pages(true);

@@ -22,9 +22,7 @@ fn on_low_priority_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     let done = std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().name("plan".into());
         let started = thread.spawn_scoped(scope, || {
-            if let Err(error) = rustix::process::nice(NICE) {
-                tracing::debug!(%error, "cannot lower the priority of a planning thread");
-            }
+            lower_priority(NICE);
             run()
         });
         match started.map(std::thread::ScopedJoinHandle::join) {
@@ -44,5 +42,14 @@ pub fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
         _ => work(),
+    }
+}
+
+/// Lowers the priority of the calling thread. Only on Linux: other systems would lower that of the whole member.
+pub(crate) fn lower_priority(steps: i32) {
+    if cfg!(target_os = "linux")
+        && let Err(error) = rustix::process::nice(steps)
+    {
+        tracing::debug!(%error, "cannot lower the priority of a thread");
     }
 }

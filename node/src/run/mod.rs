@@ -117,9 +117,7 @@ pub fn command() -> Command {
 /// Runs `meridian server` until the process is stopped.
 pub fn server(matches: &ArgMatches) -> ExitCode {
     if matches.get_flag(END_WITH_PARENT) {
-        // If the system does not support this, the parent stops its members itself.
-        let _ =
-            rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM));
+        end_with_parent();
     }
     let outcome = match settings(matches) {
         Ok(loaded) => {
@@ -228,11 +226,34 @@ fn end_the_process(fault: Fault) {
     std::process::exit(i32::from(failure.code()));
 }
 
+#[cfg(target_os = "linux")]
+fn end_with_parent() {
+    // If the kernel does not support this, the parent stops its members itself.
+    let _ = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM));
+}
+
+/// Other systems have no signal for it, but give an orphan another parent.
+#[cfg(not(target_os = "linux"))]
+fn end_with_parent() {
+    use rustix::process::{Signal, getpid, getppid, kill_process};
+    let parent = getppid();
+    let _ = std::thread::Builder::new().name("parent".into()).spawn(move || {
+        while getppid() == parent {
+            std::thread::sleep(std::time::Duration::from_secs(1));
+        }
+        let _ = kill_process(getpid(), Signal::TERM);
+    });
+}
+
 /// Raises the limit of open files to the hard limit, because each connection needs a file descriptor.
 fn raise_file_limit() {
     use rustix::process::{Resource, getrlimit, setrlimit};
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = limit.maximum;
+    if cfg!(target_os = "macos") {
+        // Its hard limit is infinite, but it rejects a soft one above `OPEN_MAX`.
+        limit.current = Some(limit.maximum.unwrap_or(u64::MAX).min(10_240));
+    }
     if let Err(error) = setrlimit(Resource::Nofile, limit) {
         tracing::warn!(%error, "cannot raise the limit of open files");
     }

@@ -153,12 +153,7 @@ fn names_tenants(family: &MetricFamily) -> bool {
     first.is_some_and(|metric| metric.get_label().iter().any(|label| label.name() == "tenant"))
 }
 
-/// The resident memory of this process in bytes; zero if the system does not report it.
-pub fn resident_bytes() -> u64 {
-    let text = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let pages = text.split_ascii_whitespace().nth(1).and_then(|pages| pages.parse::<u64>().ok());
-    pages.unwrap_or(0) * rustix::param::page_size() as u64
-}
+pub use meridian_member::metering::resident_bytes;
 
 fn update_cluster_metrics(pipeline: &Pipeline) {
     let status = pipeline.replica.status();

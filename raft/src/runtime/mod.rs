@@ -35,7 +35,12 @@ mod system {
 
     /// The time since the start of the machine, including the time during which it was suspended.
     pub fn uptime() -> std::time::Duration {
-        let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+        #[cfg(target_os = "linux")]
+        let clock = rustix::time::ClockId::Boottime;
+        // On macOS, this clock continues during sleep.
+        #[cfg(not(target_os = "linux"))]
+        let clock = rustix::time::ClockId::Monotonic;
+        let now = rustix::time::clock_gettime(clock);
         std::time::Duration::new(
             u64::try_from(now.tv_sec).unwrap_or(0),
             u32::try_from(now.tv_nsec).unwrap_or(0),

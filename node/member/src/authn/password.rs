@@ -311,9 +311,7 @@ fn start() -> Arc<Queues> {
 
 /// Runs until the member stops.
 fn serve(lines: &Queues) {
-    if let Err(error) = rustix::process::nice(NICE) {
-        tracing::debug!(%error, "cannot lower the priority of a thread for password hashing");
-    }
+    crate::threads::lower_priority(NICE);
     loop {
         let mut waiting = lines.waiting.lock();
         let job = loop {

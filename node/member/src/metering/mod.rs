@@ -349,7 +349,7 @@ fn used_time(clock: ClockId) -> Duration {
 }
 
 /// The resident memory of this process in bytes; zero if the system does not report it.
-fn resident_bytes() -> u64 {
+pub fn resident_bytes() -> u64 {
     let text = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     let pages = text.split_ascii_whitespace().nth(1).and_then(|pages| pages.parse::<u64>().ok());
     pages.unwrap_or(0) * rustix::param::page_size() as u64

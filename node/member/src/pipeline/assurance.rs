@@ -17,7 +17,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use meridian_domain::name::TenantName;
-use rustix::time::{ClockId, clock_gettime};
 
 use crate::pipeline::Pipeline;
 
@@ -55,9 +54,7 @@ impl Assurance {
 
 /// Milliseconds since the start of the machine, including the time during which it was suspended.
 fn now_ms() -> u64 {
-    let now = clock_gettime(ClockId::Boottime);
-    let (seconds, nanos) = (now.tv_sec, now.tv_nsec);
-    u64::try_from(seconds).unwrap_or(0) * 1000 + u64::try_from(nanos).unwrap_or(0) / 1_000_000
+    meridian_raft::runtime::uptime().as_millis() as u64
 }
 
 impl Pipeline {
