@@ -17,9 +17,13 @@
 use proc_macro::TokenStream;
 use quote::{format_ident, quote};
 use syn::visit_mut::VisitMut;
-use syn::{Error, FnArg, Ident, ImplItem, ImplItemFn, ItemImpl, ReturnType, Type, TypePath};
+use syn::{
+    Error, FnArg, GenericArgument, Ident, ImplItem, ImplItemFn, ItemImpl, PathArguments,
+    ReturnType, Type, TypePath,
+};
 
-/// Implements the trait of a gRPC service. Each method is an `async fn` with `&self` and the request.
+/// Implements the trait of a gRPC service. Each method is an `async fn` with `&self` and the request, and returns an
+/// `Answer`, whose error is converted to a status.
 #[proc_macro_attribute]
 pub fn async_service(_arguments: TokenStream, item: TokenStream) -> TokenStream {
     let expanded = syn::parse(item).and_then(expand);
@@ -70,9 +74,11 @@ fn split(method: &ImplItemFn) -> syn::Result<(proc_macro2::TokenStream, proc_mac
         let reason = "a method of a service is an `async fn` with `&self` and the request";
         return Err(Error::new_spanned(signature, reason));
     };
-    let ReturnType::Type(_, output) = &signature.output else {
-        return Err(Error::new_spanned(signature, "the response is missing"));
+    let Some((answer, response)) = answer(&signature.output) else {
+        let reason = "a method of a service returns `Answer<Response>`";
+        return Err(Error::new_spanned(signature, reason));
     };
+    let output = quote!(::std::result::Result<::tonic::Response<#response>, ::tonic::Status>);
     let (name, message, attributes) = (&signature.ident, &request.ty, &method.attrs);
     let future = format_ident!("{name}_future", span = name.span());
     let statements = &method.block.stmts;
@@ -94,15 +100,27 @@ fn split(method: &ImplItemFn) -> syn::Result<(proc_macro2::TokenStream, proc_mac
         #(#attributes)*
         fn #future<'a>(&'a self, #request) -> #result + 'a>> {
             ::std::boxed::Box::pin(async move {
-                // Tells the compiler the type of the result, into which `?` converts errors.
-                if let ::std::option::Option::Some(result) = ::std::option::Option::None::<#output> {
-                    return result;
-                }
-                #(#statements)*
+                let answer = async move {
+                    // Tells the compiler the type of the result, into which `?` converts errors.
+                    if let ::std::option::Option::Some(result) = ::std::option::Option::None::<#answer> {
+                        return result;
+                    }
+                    #(#statements)*
+                };
+                answer.await.map_err(::tonic::Status::from)
             })
         }
     };
     Ok((in_trait, in_type))
+}
+
+/// The type `Answer<T>`, and its `T`.
+fn answer(output: &ReturnType) -> Option<(&Type, &GenericArgument)> {
+    let ReturnType::Type(_, answer) = output else { return None };
+    let Type::Path(path) = &**answer else { return None };
+    let last = path.path.segments.last().filter(|last| last.ident == "Answer")?;
+    let PathArguments::AngleBracketed(arguments) = &last.arguments else { return None };
+    Some((answer, arguments.args.first()?))
 }
 
 /// Replaces `Self::WatchStream` with the type, because the functions that build futures are outside the trait.

@@ -11,7 +11,6 @@ use meridian_domain::hex::hex;
 use meridian_domain::limits::REASON_BYTES_MAX;
 use meridian_domain::name::TenantName;
 use meridian_domain::query::Call;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::stamp::RequestId;
 use meridian_domain::view::View;
 use meridian_raft::unavailable::Unavailable;
@@ -126,7 +125,7 @@ impl RequestContext {
             }
             None => format!("c-{:012x}", rand::random::<u64>() >> 16),
         };
-        Ok(ChangeId::new(&name).map_err(Rejection::from)?)
+        Ok(ChangeId::new(&name)?)
     }
 
     /// Whether the deadline is the caller's, and not the request timeout of this member.

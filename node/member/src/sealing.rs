@@ -14,7 +14,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_domain::secret::SecretRejection;
 use meridian_keyring::error::KeyringError;
@@ -141,7 +140,7 @@ pub fn keys_rejection(error: &KeyringError) -> RequestError {
             why: other.to_string().into(),
         },
     };
-    Rejection::from(rejection).into()
+    rejection.into()
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@
 //! an incident number; the log has the details under that number.
 
 mod codes;
+mod conversions;
 mod membership;
 pub mod problem;
 
@@ -19,9 +20,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use http::StatusCode;
-use meridian_domain::name::InvalidTenantName;
 use meridian_domain::rejection::Rejection;
-use meridian_domain::stamp::InvalidRequestId;
 use meridian_raft::unavailable::Unavailable;
 use meridian_storage::fault::Fault;
 use tonic::metadata::{Ascii, MetadataValue};
@@ -29,6 +28,7 @@ use tonic::{Code, Status};
 
 pub use self::codes::http_status;
 use self::codes::unavailable_codes;
+pub use self::conversions::Failure;
 
 /// The trailing metadata with the stable code of an error.
 pub const CODE_KEY: &str = "meridian-code";
@@ -506,18 +506,6 @@ impl RequestError {
             metadata.insert(RETRY_AFTER_KEY, MetadataValue::from(RETRY_AFTER_MS));
         }
         status
-    }
-}
-
-impl From<InvalidTenantName> for RequestError {
-    fn from(invalid: InvalidTenantName) -> Self {
-        Self::Rejection(invalid.into())
-    }
-}
-
-impl From<InvalidRequestId> for RequestError {
-    fn from(invalid: InvalidRequestId) -> Self {
-        Self::Rejection(invalid.into())
     }
 }
 

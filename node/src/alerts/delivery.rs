@@ -323,7 +323,7 @@ async fn key(
     let name = &notification.credential;
     let unusable = |why: &str| format!("the secret {name} cannot be used: {why}");
     let ctx = shared.pipeline.system_context(tenant.clone());
-    let found = shared.pipeline.tenant(&ctx, &mut true).await;
+    let found = shared.pipeline.known_tenant(&ctx);
     let found = found.map_err(|error| unusable(&error.to_string()))?;
     let name = credential.permitted(&found.view(), unix_ms())?;
     let read = ReadValue { name, selector: Selector::Label(Label::Current) };

@@ -97,7 +97,7 @@ impl TenantAlerts {
     async fn refresh(&mut self) -> Result<(), RequestError> {
         let pipeline = &self.shared.pipeline;
         let ctx = pipeline.system_context(self.name.clone());
-        let revision = pipeline.tenant(&ctx, &mut true).await?.view().revision();
+        let revision = pipeline.known_tenant(&ctx)?.view().revision();
         if self.read.as_ref().is_some_and(|(at, _)| *at == revision) {
             return Ok(());
         }

@@ -44,7 +44,6 @@ use meridian_archive::log::CommitTimes;
 use meridian_domain::backup::{BackupState, Setting};
 use meridian_domain::intent::Intent;
 use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::rejection::Rejection;
 use meridian_domain::view::ClusterView;
 use meridian_proto::peer::BackupProgress;
 use parking_lot::Mutex;
@@ -119,7 +118,7 @@ impl Backups {
 
     /// Writes a row of the cluster, or a public key.
     async fn propose(&self, intent: Intent) -> Result<(), RequestError> {
-        let tenant = TenantName::new(TenantName::DEFAULT).map_err(Rejection::from)?;
+        let tenant = TenantName::new(TenantName::DEFAULT)?;
         let ctx = self.pipeline.system_context(tenant);
         self.pipeline.write(&ctx, intent).await.map(drop)
     }

@@ -166,7 +166,7 @@ impl Conductor {
 
     async fn collect(&mut self, stored: &StoredRollout) -> Result<(), RequestError> {
         let ctx = self.pipeline.system_context(self.tenant.clone());
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
         let found = reports::collect(&self.pipeline, tenant.id(), stored).await;
         let known = Instant::now();
         self.waited = found.waited;
@@ -253,8 +253,7 @@ impl Conductor {
                     return Err(rejection.into());
                 }
                 // For example, a new approval is required. The code is stable and has no values.
-                let blocked = stored.rollout.block(rejection.code());
-                let blocked = blocked.map_err(Rejection::from)?;
+                let blocked = stored.rollout.block(rejection.code())?;
                 self.write(stored.revision, blocked).await?;
                 return Ok(true);
             }

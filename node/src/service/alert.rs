@@ -23,7 +23,6 @@ use tonic::{Request, Response};
 
 use crate::authn::unix_ms;
 use crate::pipeline::Pipeline;
-use crate::status::RequestError;
 
 pub struct Alerts {
     pipeline: Arc<Pipeline>,
@@ -47,7 +46,7 @@ impl AlertService for Alerts {
         if !state.is_empty() && !wire::STATES.contains(&state) {
             let what = format!("the state is one of: {}", wire::STATES.join(", "));
             let invalid = Rejection::from(AlertRejection::Invalid { what });
-            return Err(RequestError::from(invalid).into());
+            return Err(invalid.into());
         }
         let read = ListAlerts { application: optional(&message.application) };
         let found = self.pipeline.read_for(&request, read).await?;

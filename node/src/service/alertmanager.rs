@@ -21,7 +21,6 @@ use meridian_domain::alert::rejection::AlertRejection;
 use meridian_domain::alert::request::{ParsedAlerts, parse, parts};
 use meridian_domain::alert::{ExamineAlerts, ReceiveAlerts};
 use meridian_domain::intent::Intent;
-use meridian_domain::rejection::Rejection;
 
 use crate::context::TENANT_KEY;
 use crate::pipeline::{Consistency, Pipeline};
@@ -88,7 +87,7 @@ impl Receiver {
 }
 
 fn rejected(rejection: AlertRejection) -> RequestError {
-    Rejection::from(rejection).into()
+    rejection.into()
 }
 
 /// Prometheus sends its credentials in the header `authorization`. This one is for programs that cannot.

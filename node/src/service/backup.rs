@@ -12,7 +12,6 @@ use meridian_data_plane::service::Answer;
 use meridian_domain::backup::{self, BackupRejection, BackupState, Change, Setting};
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::view::ClusterView;
 use meridian_proto::api::backup as wire;
 use meridian_proto::api::v1::backup_service_server::BackupService;
@@ -85,7 +84,7 @@ pub(super) async fn catalog(
 }
 
 fn rejection(rejection: BackupRejection) -> RequestError {
-    Rejection::from(rejection).into()
+    rejection.into()
 }
 
 /// The problem that backups are paused.

@@ -59,7 +59,7 @@ impl BreakGlass {
             return Err(Rejection::InvalidShares.into());
         }
         self.pipeline.barrier(&ctx).await?;
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
         let generation = document::shares(&tenant.view())?.map_or(0, |kept| kept.generation);
         let made = shares::make(tenant.id(), generation, needed, made);
         let check = made.record.secret_hash;
@@ -146,10 +146,10 @@ impl BreakGlassService for BreakGlass {
     async fn show_shares(&self, request: Request<ShowSharesRequest>) -> Answer<ShowSharesResponse> {
         let ctx = self.pipeline.voters_context(&request)?;
         self.pipeline.barrier(&ctx).await?;
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
         // Requires the same permission as the trust settings.
         self.pipeline.permit(&ctx, &tenant, Action::Read(&query::Trust)).await?;
-        let kept = document::shares(&tenant.view()).map_err(RequestError::from)?;
+        let kept = document::shares(&tenant.view())?;
         Ok(Response::new(kept.map_or_else(ShowSharesResponse::default, |kept| {
             ShowSharesResponse {
                 needed: kept.threshold.into(),

@@ -25,7 +25,6 @@ use meridian_domain::incident::halt::ReadHalts;
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::query::Read;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_domain::rollout::Status as RolloutStatus;
 use meridian_domain::rollout::request::{ActiveRollouts, OvertakenRollouts};
@@ -113,7 +112,7 @@ impl Changes {
     ) -> Result<query::ChangePreview, RequestError> {
         let mut change = ReceivedChange::read(Some(set), &ctx.generated_change_id()?)?;
         if has_candidates(&change.set.edits) {
-            let tenant = self.pipeline.tenant(ctx, &mut false).await?;
+            let tenant = self.pipeline.tenant(ctx).await?;
             change.extract_credentials(&tenant)?;
         }
         self.read(ctx, query::DryRun { set: change.set }).await
@@ -215,11 +214,11 @@ fn is_without_effect(reply: &Reply) -> bool {
 }
 
 fn parse_id(name: &str) -> Result<ChangeId, RequestError> {
-    Ok(ChangeId::new(name).map_err(Rejection::from)?)
+    Ok(ChangeId::new(name)?)
 }
 
 fn config_result<T>(shown: Result<T, ConfigRejection>) -> Result<T, RequestError> {
-    Ok(shown.map_err(Rejection::from)?)
+    Ok(shown?)
 }
 
 #[meridian_macros::async_service]
@@ -227,8 +226,7 @@ impl ChangeService for Changes {
     async fn commit(&self, request: Request<CommitChangeRequest>) -> Answer<CommitChangeResponse> {
         let ctx = self.pipeline.context(&request)?;
         let set = request.into_inner().change;
-        let change = ReceivedChange::read(set.as_ref(), &ctx.generated_change_id()?);
-        let mut change = change.map_err(RequestError::from)?;
+        let mut change = ReceivedChange::read(set.as_ref(), &ctx.generated_change_id()?)?;
         let written = self.write_change(&ctx, &mut change, ChangeOperation::Commit);
         let (applied, warnings) = written.await?;
         let (id, revision) = (change.set.id.to_string(), applied.revision);
@@ -257,10 +255,7 @@ impl ChangeService for Changes {
                 return Ok(Response::new(config_result(wire::write_plan(&had))?));
             }
             None => {
-                return Err(RequestError::from(Rejection::from(ConfigRejection::Incomplete {
-                    what: "a change",
-                }))
-                .into());
+                return Err(ConfigRejection::Incomplete { what: "a change" }.into());
             }
         };
         let mut answer = config_result(wire::write_plan(&planned))?;
@@ -283,11 +278,10 @@ impl ChangeService for Changes {
     ) -> Answer<ProposeChangeResponse> {
         let ctx = self.pipeline.context(&request)?;
         let set = request.into_inner().change;
-        let change = ReceivedChange::read(set.as_ref(), &ctx.generated_change_id()?);
-        let mut change = change.map_err(RequestError::from)?;
+        let mut change = ReceivedChange::read(set.as_ref(), &ctx.generated_change_id()?)?;
         let written = self.write_change(&ctx, &mut change, ChangeOperation::Propose);
         let (applied, warnings) = written.await?;
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
         let (id, hash) = (change.set.id.to_string(), stored_hash(&tenant, &change.set));
         let revision = applied.revision;
         Ok(Response::new(ProposeChangeResponse { id, hash, warnings, revision }))
@@ -336,7 +330,7 @@ impl ChangeService for Changes {
     async fn apply(&self, request: Request<ApplyChangeRequest>) -> Answer<ApplyChangeResponse> {
         let mut ctx = self.pipeline.context(&request)?;
         let change = parse_id(&request.into_inner().id)?;
-        let tenant = self.pipeline.tenant(&ctx, &mut false).await?;
+        let tenant = self.pipeline.tenant(&ctx).await?;
         if let Ok(waiting) = read_waiting(&RowReader::of(&tenant.view()), &change) {
             ctx = ctx.for_change(&waiting.set);
             if waiting.set.not_before_ms != 0 {

@@ -209,7 +209,7 @@ impl ClusterService for Cluster {
     ) -> Answer<ActivateClusterResponse> {
         let mut ctx = self.pipeline.context(&request)?;
         // The settings of the cluster, and the permissions on it, are in this tenant.
-        ctx.tenant = TenantName::new(TenantName::DEFAULT).map_err(RequestError::from)?;
+        ctx.tenant = TenantName::new(TenantName::DEFAULT)?;
         let own = self.pipeline.ids.cluster;
         let activate = match request.get_ref().replaced_cluster_id {
             0 => Intent::Activate,
@@ -231,7 +231,7 @@ impl ClusterService for Cluster {
         if location != Location::default() {
             self.pipeline.wait_for_level(&ctx, level::LOCATIONS).await;
         }
-        check_location(&*self.pipeline.store.cluster(), &location).map_err(RequestError::from)?;
+        check_location(&*self.pipeline.store.cluster(), &location)?;
         let name = etcd::cluster::planned_name(&self.pipeline, &ctx, name).await?;
         let id = identity::random_id();
         let what = format!("add {id:x} at {} for {location}", peer_urls.join(","));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use meridian_data_plane::service::Answer;
 use meridian_domain::compliance::collect::{ProcessingDocument, processing_documents};
 use meridian_domain::compliance::record::Records;
 use meridian_domain::compliance::report::{self, Report, Selection};
@@ -10,7 +11,6 @@ use meridian_domain::compliance::request::{
 };
 use meridian_domain::compliance::signature::SignedReport;
 use meridian_domain::compliance::{ComplianceRejection, Day, Standard};
-use meridian_domain::rejection::Rejection;
 use meridian_domain::subject::record::newest;
 use meridian_domain::view::ClusterView as _;
 use meridian_domain::{audit::note, subject::Erased};
@@ -34,7 +34,7 @@ use crate::compliance::turns::Turns;
 use crate::compliance::{Collected, Collector};
 use crate::pipeline::Pipeline;
 use crate::service::subject::Subjects;
-use crate::status::RequestError;
+use crate::status::{Failure, RequestError};
 use crate::threads::at_low_priority;
 
 /// The maximum number of certificates in a report. Each of them asks all members.
@@ -55,7 +55,7 @@ struct Evaluated {
 }
 
 fn rejected(rejection: ComplianceRejection) -> RequestError {
-    Rejection::from(rejection).into()
+    rejection.into()
 }
 
 fn invalid(what: &str) -> RequestError {
@@ -93,7 +93,7 @@ impl Compliance {
         // Checks the permission, and passes a read barrier.
         self.pipeline.read_for(request, ReadRecords).await?;
         let ctx = self.pipeline.context(request)?;
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
         let turn = self.turns.take(tenant.id(), ctx.deadline).await?;
         let (collector, own) = (self.collector.clone(), Arc::clone(&tenant));
         // The evaluation continues when the caller hangs up, and keeps its turn until it ends.
@@ -175,10 +175,7 @@ impl Compliance {
 
 #[meridian_macros::async_service]
 impl ComplianceService for Compliance {
-    async fn run(
-        &self,
-        request: Request<RunControlsRequest>,
-    ) -> Result<Response<RunControlsResponse>, Status> {
+    async fn run(&self, request: Request<RunControlsRequest>) -> Answer<RunControlsResponse> {
         let message = request.get_ref();
         let selection = Selection::named(&message.standard, &message.controls).map_err(rejected)?;
         let format = match message.format.as_str() {
@@ -213,10 +210,7 @@ impl ComplianceService for Compliance {
         Ok(Response::new(response))
     }
 
-    async fn list(
-        &self,
-        request: Request<ListControlsRequest>,
-    ) -> Result<Response<ListControlsResponse>, Status> {
+    async fn list(&self, request: Request<ListControlsRequest>) -> Answer<ListControlsResponse> {
         let standard = Standard::named(&request.get_ref().standard).map_err(rejected)?;
         let records = self.records(&request).await?;
         Ok(Response::new(wire::controls(standard, &records)))
@@ -225,7 +219,7 @@ impl ComplianceService for Compliance {
     async fn attest(
         &self,
         request: Request<AttestControlRequest>,
-    ) -> Result<Response<AttestControlResponse>, Status> {
+    ) -> Answer<AttestControlResponse> {
         let message = request.get_ref().clone();
         let environment = message.environment.clone();
         let change = wire::attest(message);
@@ -242,7 +236,7 @@ impl ComplianceService for Compliance {
     async fn except(
         &self,
         request: Request<ExceptControlRequest>,
-    ) -> Result<Response<ExceptControlResponse>, Status> {
+    ) -> Answer<ExceptControlResponse> {
         let message = request.get_ref().clone();
         let environment = message.environment.clone();
         let revision = self.change(&request, &environment, wire::except(message)).await?;
@@ -252,7 +246,7 @@ impl ComplianceService for Compliance {
     async fn withdraw(
         &self,
         request: Request<WithdrawControlRecordRequest>,
-    ) -> Result<Response<WithdrawControlRecordResponse>, Status> {
+    ) -> Answer<WithdrawControlRecordResponse> {
         let message = request.get_ref().clone();
         let environment = message.environment.clone();
         let revision = self.change(&request, &environment, wire::withdraw(message)).await?;
@@ -262,7 +256,7 @@ impl ComplianceService for Compliance {
     async fn protect(
         &self,
         request: Request<ProtectControlRequest>,
-    ) -> Result<Response<ProtectControlResponse>, Status> {
+    ) -> Answer<ProtectControlResponse> {
         let change = wire::protect(request.get_ref());
         let revision = self.change(&request, "", change).await?;
         Ok(Response::new(ProtectControlResponse { revision }))
@@ -271,7 +265,7 @@ impl ComplianceService for Compliance {
     async fn get_scope(
         &self,
         request: Request<GetScopeTagsRequest>,
-    ) -> Result<Response<GetScopeTagsResponse>, Status> {
+    ) -> Answer<GetScopeTagsResponse> {
         let records = self.records(&request).await?;
         Ok(Response::new(GetScopeTagsResponse { scopes: wire::scopes(&records) }))
     }
@@ -279,24 +273,21 @@ impl ComplianceService for Compliance {
     async fn set_scope(
         &self,
         request: Request<SetScopeTagsRequest>,
-    ) -> Result<Response<SetScopeTagsResponse>, Status> {
+    ) -> Answer<SetScopeTagsResponse> {
         let environment = request.get_ref().environment.clone();
         let change = wire::set_scope(request.get_ref());
         let revision = self.change(&request, &environment, change).await?;
         // This member has applied the change.
         let ctx = self.pipeline.context(&request)?;
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
-        let records = Records::read(&tenant.view()).map_err(RequestError::from)?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
+        let records = Records::read(&tenant.view())?;
         let mut scopes = wire::scopes(&records).into_iter();
         let scope = scopes.find(|scope| scope.environment == environment);
         let tags = scope.map(|scope| scope.tags).unwrap_or_default();
         Ok(Response::new(SetScopeTagsResponse { revision, tags }))
     }
 
-    async fn gdpr(
-        &self,
-        request: Request<GdprReportRequest>,
-    ) -> Result<Response<GdprReportResponse>, Status> {
+    async fn gdpr(&self, request: Request<GdprReportRequest>) -> Answer<GdprReportResponse> {
         let is_html = match request.get_ref().format.as_str() {
             "" | "json" => false,
             "html" => true,
@@ -308,13 +299,11 @@ impl ComplianceService for Compliance {
         let (report, subject) = (&evaluated.report, &evaluated.subject);
         // A tenant can have thousands of applications.
         let text = at_low_priority(|| {
-            let documents = processing_documents(&evaluated.tenant.view());
-            let documents = documents.map_err(RequestError::from)?;
+            let documents = processing_documents(&evaluated.tenant.view())?;
             let processing: Vec<_> = documents.iter().map(processing).collect();
             let text = meridian_report::gdpr(report, subject, &processing, &erasures, is_html);
-            text.map_err(|error| template_error(&error))
-        });
-        let text = text?;
+            text.map_err(|error| Failure::from(template_error(&error)))
+        })?;
         let signature = self.sign(&evaluated, &text).await?;
         let (revision, end) = (report.revision, if is_html { "html" } else { "json" });
         let file_name = file_name("personal-data", report.today, end);

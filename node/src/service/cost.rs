@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use meridian_data_plane::service::Answer;
 use meridian_domain::cost::{
     CostRejection, Month, ReadCountedUntil, Report, ReportCosts, ReportDays, ReportOwnCosts,
 };
@@ -26,7 +27,7 @@ use meridian_report::{CostFile, CostFormat};
 use prost::Message as _;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use crate::authn::unix_ms;
 use crate::cost::ASK_STORE;
@@ -80,7 +81,7 @@ impl Costs {
         if is_own && ctx.tenant != default {
             let own = self.pipeline.read(&ctx, &ReportOwnCosts, Consistency::Linearizable);
             own.await?;
-            let id = self.pipeline.tenant(&ctx, &mut true).await?.id().0;
+            let id = self.pipeline.known_tenant(&ctx)?.id().0;
             let own = self.pipeline.system_context(default);
             return Ok((RequestContext { deadline: ctx.deadline, ..own }, Selection::Only(id)));
         }
@@ -153,22 +154,18 @@ impl Costs {
 
 #[meridian_macros::async_service]
 impl CostService for Costs {
-    async fn get_report(
-        &self,
-        request: Request<CostReportRequest>,
-    ) -> Result<Response<CostReportResponse>, Status> {
+    async fn get_report(&self, request: Request<CostReportRequest>) -> Answer<CostReportResponse> {
         let ctx = self.pipeline.context(&request)?;
         let CostReportRequest { month, tenant, format } = request.into_inner();
         let format = match format.as_str() {
             "" => None,
             name => Some(CostFormat::named(name).ok_or_else(|| {
                 let given = name.chars().take(GIVEN_CHARS_MAX).collect();
-                RequestError::from(Rejection::from(CostRejection::InvalidFormat { given }))
+                RequestError::from(CostRejection::InvalidFormat { given })
             })?),
         };
         let (ctx, selection) = self.authorize(ctx, &tenant).await?;
-        let month = wire::month(&month, unix_ms()).map_err(Rejection::from);
-        let month = month.map_err(RequestError::from)?;
+        let month = wire::month(&month, unix_ms())?;
         let is_own = matches!(selection, Selection::Only(_));
         let report = if is_own {
             self.read_shared(&ctx, month).await?
@@ -180,7 +177,7 @@ impl CostService for Costs {
             || billed.any(|name| **name == *tenant)
             || report.present.values().any(|name| **name == *tenant);
         if !tenant.is_empty() && !is_known {
-            return Err(RequestError::from(Rejection::TenantNotFound { name: tenant }).into());
+            return Err(Rejection::TenantNotFound { name: tenant }.into());
         }
         let cluster = self.pipeline.ids.cluster;
         let mut response = wire::report(&report, selection, cluster);
@@ -196,7 +193,7 @@ impl CostService for Costs {
             let month = &response.month;
             if format == CostFormat::Focus && response.currency.is_empty() {
                 let rejection = CostRejection::NoCosts { month: month.clone() };
-                return Err(RequestError::from(Rejection::from(rejection)).into());
+                return Err(rejection.into());
             }
             let tenants = report.bill.tenants.iter().filter(|tenant| selection.includes(tenant));
             let file = CostFile { report: &report, tenants: tenants.collect(), cluster };
@@ -208,14 +205,10 @@ impl CostService for Costs {
         Ok(Response::new(response))
     }
 
-    async fn correct(
-        &self,
-        request: Request<CorrectCostRequest>,
-    ) -> Result<Response<CorrectCostResponse>, Status> {
+    async fn correct(&self, request: Request<CorrectCostRequest>) -> Answer<CorrectCostResponse> {
         let mut ctx = self.pipeline.context(&request)?;
-        ctx.tenant = TenantName::new(TenantName::DEFAULT).map_err(RequestError::from)?;
-        let correction = wire::correction(&request.into_inner(), unix_ms());
-        let correction = correction.map_err(|it| RequestError::from(Rejection::from(it)))?;
+        ctx.tenant = TenantName::new(TenantName::DEFAULT)?;
+        let correction = wire::correction(&request.into_inner(), unix_ms())?;
         self.pipeline.reject_on_learner()?;
         let revision = self.pipeline.write(&ctx, Intent::feature(correction)).await?.revision;
         Ok(Response::new(CorrectCostResponse { revision }))

@@ -6,7 +6,6 @@ use meridian_data_plane::service::Answer;
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::drift::documents::EditDrift;
 use meridian_domain::query::LongRead;
-use meridian_domain::rejection::Rejection;
 use meridian_proto::api::v1::drift_service_server::DriftService;
 use meridian_proto::api::v1::{
     CompareEditsRequest, CompareEditsResponse, CompareEnvironmentsRequest,
@@ -16,7 +15,6 @@ use meridian_proto::api::{change, drift as wire};
 use tonic::{Request, Response};
 
 use crate::pipeline::Pipeline;
-use crate::status::RequestError;
 
 pub struct Drift {
     pipeline: Arc<Pipeline>,
@@ -34,8 +32,7 @@ impl DriftService for Drift {
         &self,
         request: Request<CompareEnvironmentsRequest>,
     ) -> Answer<CompareEnvironmentsResponse> {
-        let query = wire::environments(request.get_ref());
-        let query = query.map_err(|error| RequestError::from(Rejection::from(error)))?;
+        let query = wire::environments(request.get_ref())?;
         let found = self.pipeline.read_for(&request, LongRead(&query)).await?;
         let report = Some(wire::report(&found));
         Ok(Response::new(CompareEnvironmentsResponse { report }))
@@ -43,10 +40,9 @@ impl DriftService for Drift {
 
     async fn edits(&self, request: Request<CompareEditsRequest>) -> Answer<CompareEditsResponse> {
         // The name of the change, which is never stored.
-        let id =
-            ChangeId::new("drift").map_err(|error| RequestError::from(Rejection::from(error)))?;
+        let id = ChangeId::new("drift")?;
         let set = change::read_change_set(request.get_ref().change.as_ref(), &id);
-        let query = EditDrift { set: set.map_err(RequestError::from)? };
+        let query = EditDrift { set: set? };
         let found = self.pipeline.read_for(&request, LongRead(&query)).await?;
         let report = Some(wire::report(&found));
         Ok(Response::new(CompareEditsResponse { report }))

@@ -16,7 +16,7 @@ use meridian_domain::encryption::{
 };
 use meridian_domain::intent::Intent;
 use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::rejection::{FeatureRejection as _, Rejection};
+use meridian_domain::rejection::FeatureRejection as _;
 use meridian_domain::view::ClusterView as _;
 use meridian_keyring::error::KeyringError;
 use meridian_keyring::slot::passphrase::{self, Cost};
@@ -97,14 +97,14 @@ fn key_of(bytes: &[u8]) -> Result<Key, RequestError> {
 #[expect(clippy::needless_pass_by_value, reason = "it converts the errors of results")]
 pub(super) fn invalid(what: impl ToString) -> RequestError {
     let what = what.to_string();
-    Rejection::from(EncryptionRejection::Invalid { what }).into()
+    EncryptionRejection::Invalid { what }.into()
 }
 
 /// The rejection for a change that the present slots or keys do not allow.
 #[expect(clippy::needless_pass_by_value, reason = "it converts the errors of results")]
 pub(super) fn precondition(what: impl ToString) -> RequestError {
     let what = what.to_string();
-    Rejection::from(EncryptionRejection::Precondition { what }).into()
+    EncryptionRejection::Precondition { what }.into()
 }
 
 fn files(progress: Progress) -> Option<EncryptedFiles> {
@@ -330,7 +330,7 @@ impl EncryptionService for Encryption {
         let shared = self.prepare_change(&ctx).await?;
         let id = SlotId(request.into_inner().id);
         let own = self.pipeline.keyring().with(Keyring::own_slot);
-        if own.map_err(RequestError::from)? == Some(id) {
+        if own? == Some(id) {
             return Err(precondition(format!(
                 "slot {id} opens the keyring of this member at its start: restart all members with the secret of another slot \
                  first, for example with another --encryption-key-file"

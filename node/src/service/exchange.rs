@@ -34,7 +34,7 @@ pub async fn with_configuration(
     [first, second]: [&Arc<Tenant>; 2],
     swap: Intent,
 ) -> Result<(), RequestError> {
-    let rules = pipeline.tenant(ctx, &mut true).await?.view();
+    let rules = pipeline.known_tenant(ctx)?.view();
     let principal = pipeline.authn.principal(&rules, &ctx.requester)?;
     let author = meridian_domain::change::plan::author(ctx.call(&rules, &principal))?;
     let (change, at_ms) = (ctx.generated_change_id()?, unix_ms());

@@ -3,14 +3,12 @@
 use std::sync::Arc;
 
 use meridian_data_plane::service::Answer;
-use meridian_domain::rejection::Rejection;
 use meridian_proto::api::flag as wire;
 use meridian_proto::api::v1::flag_service_server::FlagService;
 use meridian_proto::api::v1::{FlagEditsRequest, FlagEditsResponse};
 use tonic::{Request, Response};
 
 use crate::pipeline::{Consistency, Pipeline};
-use crate::status::RequestError;
 
 pub struct Flags {
     pipeline: Arc<Pipeline>,
@@ -26,8 +24,7 @@ impl Flags {
 impl FlagService for Flags {
     async fn edits(&self, request: Request<FlagEditsRequest>) -> Answer<FlagEditsResponse> {
         let ctx = self.pipeline.context(&request)?;
-        let read = wire::edits(request.into_inner());
-        let read = read.map_err(|rejection| RequestError::from(Rejection::from(rejection)))?;
+        let read = wire::edits(request.into_inner())?;
         let prepared = self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?;
         Ok(Response::new(wire::write_edits(prepared.content)))
     }

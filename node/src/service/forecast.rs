@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_data_plane::service::Answer;
 use meridian_domain::config::name::Application;
 use meridian_domain::forecast::capacity::outlook;
 use meridian_domain::forecast::request::{ChangeGrant, KnownForecast, ListForecasts, ShowForecast};
 use meridian_domain::forecast::{ForecastName, ForecastRejection};
-use meridian_domain::rejection::Rejection;
 use meridian_notifier::Client;
 use meridian_proto::api::forecast as wire;
 use meridian_proto::api::v1::forecast_service_server::ForecastService;
@@ -16,7 +16,7 @@ use meridian_proto::api::v1::{
     ListForecastsResponse, RevokeForecastRequest, RevokeForecastResponse, ShowForecastRequest,
     ShowForecastResponse,
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use crate::authn::unix_ms;
 use crate::forecast::history;
@@ -52,8 +52,8 @@ impl Forecasts {
     }
 
     /// While automation is halted, no value follows its forecast.
-    async fn is_halted(&self, ctx: &RequestContext) -> Result<bool, RequestError> {
-        let tenant = self.pipeline.tenant(ctx, &mut true).await?;
+    fn is_halted(&self, ctx: &RequestContext) -> Result<bool, RequestError> {
+        let tenant = self.pipeline.known_tenant(ctx)?;
         Ok(self.pipeline.is_halted(&tenant))
     }
 
@@ -70,21 +70,15 @@ impl Forecasts {
 
 #[meridian_macros::async_service]
 impl ForecastService for Forecasts {
-    async fn list(
-        &self,
-        request: Request<ListForecastsRequest>,
-    ) -> Result<Response<ListForecastsResponse>, Status> {
+    async fn list(&self, request: Request<ListForecastsRequest>) -> Answer<ListForecastsResponse> {
         let ctx = self.pipeline.context(&request)?;
         let application = match request.get_ref().application.as_str() {
             "" => None,
-            name => Some(
-                Application::new(name)
-                    .map_err(|error| RequestError::from(Rejection::from(error)))?,
-            ),
+            name => Some(Application::new(name)?),
         };
         let read = ListForecasts(application);
         let found = self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?.content;
-        let (now_ms, is_halted) = (unix_ms(), self.is_halted(&ctx).await?);
+        let (now_ms, is_halted) = (unix_ms(), self.is_halted(&ctx)?);
         let forecasts = found.forecasts.iter().map(|it| shown(it, is_halted, now_ms));
         Ok(Response::new(ListForecastsResponse {
             forecasts: forecasts.collect(),
@@ -92,10 +86,7 @@ impl ForecastService for Forecasts {
         }))
     }
 
-    async fn show(
-        &self,
-        request: Request<ShowForecastRequest>,
-    ) -> Result<Response<ShowForecastResponse>, Status> {
+    async fn show(&self, request: Request<ShowForecastRequest>) -> Answer<ShowForecastResponse> {
         let ctx = self.pipeline.context(&request)?;
         let message = request.get_ref();
         let read = ShowForecast(name(&message.name)?);
@@ -107,7 +98,7 @@ impl ForecastService for Forecasts {
         };
         let endpoints = &self.pipeline.settings.endpoints;
         let history = history(&self.client, endpoints, &ctx.tenant, scaling, now_ms).await;
-        let mut forecast = shown(&found, self.is_halted(&ctx).await?, now_ms);
+        let mut forecast = shown(&found, self.is_halted(&ctx)?, now_ms);
         let points = match history {
             Ok(history) => {
                 let outlook = block_in_place(|| outlook(&history, scaling.confidence));
@@ -121,17 +112,12 @@ impl ForecastService for Forecasts {
         Ok(Response::new(ShowForecastResponse { forecast: Some(forecast), points }))
     }
 
-    async fn grant(
-        &self,
-        request: Request<GrantForecastRequest>,
-    ) -> Result<Response<GrantForecastResponse>, Status> {
+    async fn grant(&self, request: Request<GrantForecastRequest>) -> Answer<GrantForecastResponse> {
         let message = request.get_ref();
         let bounds = Some((message.min, message.max, message.propose));
         if message.max <= 0 {
             let what = "the largest value must be positive".into();
-            return Err(
-                RequestError::from(Rejection::from(ForecastRejection::Invalid { what })).into()
-            );
+            return Err(ForecastRejection::Invalid { what }.into());
         }
         let revision = self.change(&request, &message.name, bounds).await?;
         Ok(Response::new(GrantForecastResponse { revision }))
@@ -140,7 +126,7 @@ impl ForecastService for Forecasts {
     async fn revoke(
         &self,
         request: Request<RevokeForecastRequest>,
-    ) -> Result<Response<RevokeForecastResponse>, Status> {
+    ) -> Answer<RevokeForecastResponse> {
         let revision = self.change(&request, &request.get_ref().name, None).await?;
         Ok(Response::new(RevokeForecastResponse { revision }))
     }

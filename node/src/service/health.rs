@@ -41,7 +41,7 @@ fn answer(is_serving: bool) -> HealthCheckResponse {
 impl health_server::Health for Health {
     async fn check(&self, request: Request<HealthCheckRequest>) -> Answer<HealthCheckResponse> {
         if !is_known(&request.get_ref().service) {
-            return Err(Status::not_found("unknown service"));
+            return Err(Status::not_found("unknown service").into());
         }
         let leadership = self.pipeline.replica.watch_state().borrow().clone();
         let phase = self.pipeline.joining.phase();

@@ -17,7 +17,6 @@ use meridian_domain::incident::request::{
 use meridian_domain::incident::timeline::{ReadTimeline, Timeline};
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::rollout::request::ListRollouts;
 use meridian_proto::api::incident as wire;
 use meridian_proto::api::v1::incident_service_server::IncidentService;
@@ -62,7 +61,7 @@ impl Incidents {
         let rollouts = self.pipeline.read_for(request, rollouts).await?;
         timeline.add(rollouts.iter().flat_map(events));
         let ctx = self.pipeline.context(request)?;
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
         let action = Action::Operate(Operation::AuditRead);
         let permitted = self.pipeline.permits(&tenant, &ctx.requester, action);
         if permitted.is_err() || !tenant.is_audited() {
@@ -97,7 +96,7 @@ impl Incidents {
 /// A name for the change that creates a freeze window.
 fn change_id() -> Result<ChangeId, RequestError> {
     let name = format!("freeze-{:012x}", rand::random::<u64>() >> 16);
-    Ok(ChangeId::new(&name).map_err(Rejection::from)?)
+    Ok(ChangeId::new(&name)?)
 }
 
 /// The environment of a request; none if it is empty.
@@ -105,7 +104,7 @@ fn environment(name: &str) -> Result<Option<Environment>, RequestError> {
     if name.is_empty() {
         return Ok(None);
     }
-    Ok(Some(Environment::new(name).map_err(Rejection::from)?))
+    Ok(Some(Environment::new(name)?))
 }
 
 #[meridian_macros::async_service]
@@ -164,10 +163,10 @@ impl IncidentService for Incidents {
         let severity = wire::severity(message.severity);
         let open = OpenIncident {
             title: message.title.into(),
-            severity: severity.map_err(RequestError::from)?,
+            severity: severity?,
             environment: environment(&message.environment)?,
             started_ms: message.started_unix_ms,
-            policy: policy.map_err(RequestError::from)?,
+            policy: policy?,
             freezes: message.freeze,
             change: change_id()?,
         };
@@ -199,7 +198,7 @@ impl IncidentService for Incidents {
         &self,
         request: Request<UpdateIncidentRequest>,
     ) -> Answer<UpdateIncidentResponse> {
-        let changes = wire::changes(request.get_ref()).map_err(RequestError::from)?;
+        let changes = wire::changes(request.get_ref())?;
         let update = UpdateIncident { number: request.get_ref().number, changes };
         let revision = self.pipeline.write_for(&request, update).await?;
         Ok(Response::new(UpdateIncidentResponse { revision }))
@@ -222,7 +221,7 @@ impl IncidentService for Incidents {
         let (number, revision) = (message.number, message.revision);
         let format = Format::named(&message.format).ok_or_else(|| {
             let what = "the format must be markdown, html or json".into();
-            RequestError::from(Rejection::from(IncidentRejection::Invalid { what }))
+            RequestError::from(IncidentRejection::Invalid { what })
         })?;
         let timeline = self.timeline_of(&request, number, revision).await?;
         let revision = timeline.incident.revision;

@@ -15,7 +15,6 @@ use meridian_domain::placement::{
     preview,
 };
 use meridian_domain::query::Read;
-use meridian_domain::rejection::Rejection;
 use meridian_proto::api::placement as wire;
 use meridian_proto::api::v1::placement_service_server::PlacementService;
 use meridian_proto::api::v1::{
@@ -109,8 +108,7 @@ impl PlacementService for Placements {
         self.read(&request, CurrentPlacement).await?;
         let policy = rejected(wire::policy(request.get_ref().policy.as_ref()))?;
         let status = self.pipeline.replica.status();
-        let leader = status.leader.ok_or(Unavailable::NoLeader);
-        let leader = leader.map_err(RequestError::from)?;
+        let leader = status.leader.ok_or(Unavailable::NoLeader)?;
         let members: Vec<_> = status.members.iter().map(placed).collect();
         let policy = Policy::for_members(policy, &members).map_err(PlacementRejection::Policy);
         let policy = rejected(policy)?;
@@ -150,5 +148,5 @@ impl PlacementService for Placements {
 }
 
 fn rejected<T>(result: Result<T, PlacementRejection>) -> Result<T, RequestError> {
-    Ok(result.map_err(Rejection::from)?)
+    Ok(result?)
 }

@@ -14,7 +14,7 @@ pub(super) async fn broken_protections(
     ctx: &RequestContext,
     planned: &ChangePreview,
 ) -> Result<Vec<String>, RequestError> {
-    let tenant = pipeline.tenant(ctx, &mut true).await?;
+    let tenant = pipeline.known_tenant(ctx)?;
     let view = tenant.view();
     let (writer, approvals) = match &planned.waiting {
         Some(waiting) => (waiting.author.clone(), waiting.approvals.as_slice()),

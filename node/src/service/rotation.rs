@@ -8,7 +8,6 @@ use meridian_data_plane::service::Answer;
 use meridian_domain::access::Action;
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::intent::Intent;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::rotation::account::{Account, CreateAccount, ListAccounts, RevokeAccount};
 use meridian_domain::rotation::policy::is_target_name;
 use meridian_domain::rotation::request::required_to_set;
@@ -44,18 +43,18 @@ pub struct Rotations {
 
 fn name(text: &str) -> Result<SecretName, RequestError> {
     let name: Result<SecretName, ConfigRejection> = text.parse();
-    Ok(name.map_err(Rejection::from)?)
+    Ok(name?)
 }
 
 fn invalid(what: String) -> RequestError {
-    Rejection::from(RotationRejection::Invalid { what }).into()
+    RotationRejection::Invalid { what }.into()
 }
 
 /// Writes the details of a failure to the log, where operators find them.
 fn not_created(ctx: &RequestContext, target: &str, failure: &Failure) -> RequestError {
     let (cause, target) = (failure.cause, target.to_owned());
     tracing::warn!(tenant = %ctx.tenant, target, detail = %failure, "no account was created");
-    Rejection::from(RotationRejection::Target { target, cause }).into()
+    RotationRejection::Target { target, cause }.into()
 }
 
 impl Rotations {
@@ -81,7 +80,7 @@ impl Rotations {
         secret: &str,
         target: &str,
     ) -> Result<(), RequestError> {
-        let tenant = self.pipeline.tenant(ctx, &mut false).await?;
+        let tenant = self.pipeline.tenant(ctx).await?;
         let target = Some(target).filter(|target| !target.is_empty());
         let required = required_to_set(&name(secret)?, target);
         self.pipeline.permit(ctx, &tenant, Action::Prepare(&required)).await
@@ -103,7 +102,7 @@ impl Rotations {
         let expires_ms = now_ms + u64::from(ttl_seconds) * 1_000;
         let create = Intent::feature(create);
         // Checked first: others must not learn which targets exist.
-        let tenant = self.pipeline.tenant(ctx, &mut false).await?;
+        let tenant = self.pipeline.tenant(ctx).await?;
         self.pipeline.permit(ctx, &tenant, Action::Write(&create)).await?;
         let targets = &self.pipeline.settings.rotation.targets;
         let accounts = Accounts::new(target, ctx.tenant.as_str(), targets);
@@ -141,7 +140,7 @@ impl Rotations {
         let targets = &self.pipeline.settings.rotation.targets;
         let Some(target) = find_target(targets, tenant, name) else {
             let target = name.chars().take(80).collect();
-            return Err(Rejection::from(RotationRejection::NoSuchTarget { target }).into());
+            return Err(RotationRejection::NoSuchTarget { target }.into());
         };
         match &target.kind {
             Kind::Postgresql(settings) if settings.roles.is_empty() => {

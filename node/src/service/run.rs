@@ -7,7 +7,6 @@ use meridian_domain::config::query::DryRun;
 use meridian_domain::incident::run::request::{
     ConfirmStep, ListRuns, ReadProcedures, ReadRun, StartRun, StopRun,
 };
-use meridian_domain::rejection::Rejection;
 use meridian_proto::api::v1::run_service_server::RunService;
 use meridian_proto::api::v1::{
     ConfirmStepRequest, ConfirmStepResponse, GetRunRequest, GetRunResponse, ListProceduresRequest,
@@ -18,7 +17,6 @@ use meridian_proto::api::{change, incident, run as wire};
 use tonic::{Request, Response};
 
 use crate::pipeline::{Consistency, Pipeline};
-use crate::status::RequestError;
 
 pub struct Runs {
     pipeline: Arc<Pipeline>,
@@ -38,10 +36,7 @@ impl RunService for Runs {
     ) -> Answer<ListProceduresResponse> {
         let message = request.get_ref();
         let source = incident::source(&message.document, &message.environment);
-        let read = ReadProcedures {
-            kind: wire::kind(&message.kind).map_err(RequestError::from)?,
-            source: source.map_err(RequestError::from)?,
-        };
+        let read = ReadProcedures { kind: wire::kind(&message.kind)?, source: source? };
         let found = self.pipeline.read_for(&request, read).await?;
         Ok(Response::new(ListProceduresResponse {
             procedures: found.procedures.iter().map(wire::procedure).collect(),
@@ -52,9 +47,8 @@ impl RunService for Runs {
     async fn start(&self, request: Request<StartRunRequest>) -> Answer<StartRunResponse> {
         let ctx = self.pipeline.voters_context(&request)?;
         let message = request.into_inner();
-        let kind = wire::kind(&message.kind).map_err(RequestError::from)?;
-        let source = incident::source(&message.document, &message.environment);
-        let source = source.map_err(RequestError::from)?;
+        let kind = wire::kind(&message.kind)?;
+        let source = incident::source(&message.document, &message.environment)?;
         // Whoever may start it may read its document.
         let document = ReadProcedures { kind, source: source.clone() };
         let start = StartRun {
@@ -78,7 +72,7 @@ impl RunService for Runs {
         let message = request.get_ref();
         let kind = match message.kind.as_str() {
             "" => None,
-            name => Some(wire::kind(name).map_err(RequestError::from)?),
+            name => Some(wire::kind(name)?),
         };
         let all = message.all;
         let found = self.pipeline.read_for(&request, ListRuns { kind, all }).await?;
@@ -95,10 +89,10 @@ impl RunService for Runs {
     async fn plan(&self, request: Request<PlanStepRequest>) -> Answer<PlanChangeResponse> {
         let message = request.get_ref();
         let found = self.pipeline.read_for(&request, ReadRun(message.number)).await?;
-        let set = found.planned_change(&message.step).map_err(RequestError::from)?;
+        let set = found.planned_change(&message.step)?;
         let planned = self.pipeline.read_for(&request, DryRun { set }).await?;
-        let answer = change::write_plan(&planned).map_err(Rejection::from);
-        Ok(Response::new(answer.map_err(RequestError::from)?))
+        let answer = change::write_plan(&planned);
+        Ok(Response::new(answer?))
     }
 
     async fn confirm(&self, request: Request<ConfirmStepRequest>) -> Answer<ConfirmStepResponse> {
@@ -107,7 +101,7 @@ impl RunService for Runs {
         let confirm = ConfirmStep {
             run: message.number,
             step: message.step.as_str().into(),
-            confirmation: confirmation.map_err(RequestError::from)?,
+            confirmation: confirmation?,
             note: message.note.as_str().into(),
         };
         let revision = self.pipeline.write_for(&request, confirm).await?;

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use meridian_data_plane::service::Answer;
 use meridian_domain::config::query;
 use meridian_domain::config::rejection::ConfigRejection;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::schema::catalogue;
 use meridian_proto::api::v1::schema_service_server::SchemaService;
 use meridian_proto::api::v1::{
@@ -31,7 +30,7 @@ impl Schemas {
 }
 
 fn config_result<T>(read: Result<T, ConfigRejection>) -> Result<T, RequestError> {
-    Ok(read.map_err(Rejection::from)?)
+    Ok(read?)
 }
 
 #[meridian_macros::async_service]

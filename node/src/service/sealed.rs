@@ -39,7 +39,7 @@ use tower::ServiceExt as _;
 use crate::keyring::open::SealedKeyring;
 use crate::keyring::{KeyringHandle, SlotRequest};
 use crate::service::encryption::{invalid, precondition, secret_of, slot_message};
-use crate::status::{EtcdError, RequestError};
+use crate::status::{EtcdError, Failure, RequestError};
 use crate::tls::ClientTls;
 
 /// The interval for trying the key file and the key service again.
@@ -197,7 +197,7 @@ impl Waiting {
     }
 
     /// The reasons are only in the log, because everybody can send requests.
-    fn refusal() -> Status {
+    fn refusal() -> Failure {
         let what = "the data of this member is encrypted, and it has no key: open it with `meridian keys unseal`";
         precondition(what).into()
     }

@@ -9,7 +9,6 @@ use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::destroyed_keys::{DestroyKeys, ReadDestroyedKeys, RestoreKeys};
 use meridian_domain::secret::detection::DetectionMode;
 use meridian_domain::secret::masks::{MaskedValues, ReadMasks, SetMask};
@@ -109,7 +108,7 @@ impl Secrets {
     ) -> Result<i64, RequestError> {
         let destroy = Intent::feature(DestroyKeys { permanently });
         // Checked first: others get the same answer, whatever they send.
-        let own = self.pipeline.tenant(ctx, &mut false).await?;
+        let own = self.pipeline.tenant(ctx).await?;
         self.pipeline.permit(ctx, &own, Action::Write(&destroy)).await?;
         if tenant != ctx.tenant.as_str() {
             return Err(rejected(SecretRejection::NotConfirmed));
@@ -122,18 +121,18 @@ impl Secrets {
 
 fn name(text: &str) -> Result<SecretName, RequestError> {
     let name: Result<SecretName, ConfigRejection> = text.parse();
-    Ok(name.map_err(Rejection::from)?)
+    Ok(name?)
 }
 
 /// The application of a list; `None` for all.
 fn application(name: &str) -> Result<Option<Application>, RequestError> {
     let given = (!name.is_empty()).then(|| Application::new(name));
-    Ok(given.transpose().map_err(Rejection::from)?)
+    Ok(given.transpose()?)
 }
 
 /// The name of a kind of values, which has no environment.
 fn kind(text: &str) -> Result<SecretName, RequestError> {
-    Ok(SecretName::parse(text).map_err(Rejection::from)?)
+    Ok(SecretName::parse(text)?)
 }
 
 fn token_mode(name: &str) -> Result<TokenMode, RequestError> {
@@ -161,7 +160,7 @@ fn given_tokens(
 }
 
 fn rejected(rejection: SecretRejection) -> RequestError {
-    Rejection::from(rejection).into()
+    rejection.into()
 }
 
 fn random_text(length: u32) -> Result<Zeroizing<String>, RequestError> {
@@ -238,9 +237,9 @@ impl SecretService for Secrets {
         let request = request.get_ref();
         let (name, value) = (name(&request.name)?, random_text(request.length)?);
         // Only an existing secret is rotated, so that a misspelt name does not create one.
-        let tenant = self.pipeline.tenant(&ctx, &mut false).await?;
+        let tenant = self.pipeline.tenant(&ctx).await?;
         self.pipeline.barrier(&ctx).await?;
-        let versions = rows::versions(&tenant.view(), &name).map_err(RequestError::from)?.0;
+        let versions = rows::versions(&tenant.view(), &name)?.0;
         let current = versions.labelled(Label::Current);
         // A missing secret has no current version; then the write reports what is wrong, with the caller's permissions.
         let put = PutSecretRequest {
@@ -281,7 +280,7 @@ impl SecretService for Secrets {
                 let found = read.await?.content.secret.versions;
                 let previous = found.find(Selector::Label(Label::Previous));
                 let previous = previous.map_err(|why| rows::rejected(&name, why));
-                previous.map_err(RequestError::from)?.number
+                previous?.number
             }
             number => number,
         };
@@ -435,8 +434,8 @@ impl SecretService for Secrets {
         let environment = match message.environment.as_str() {
             "" => None,
             name => {
-                let name = Environment::new(name).map_err(Rejection::from);
-                Some(name.map_err(RequestError::from)?)
+                let name = Environment::new(name);
+                Some(name?)
             }
         };
         let mode = match message.mode.as_str() {
@@ -452,7 +451,7 @@ impl SecretService for Secrets {
         let ctx = self.pipeline.context(&request)?;
         // This read checks the permission.
         self.pipeline.read_for(&request, List::default()).await?;
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
         let Some((keys, _)) = stored_tenant_keys(&tenant)? else {
             return Ok(Response::new(SecretKeysResponse::default()));
         };
@@ -517,7 +516,7 @@ impl SecretService for Secrets {
         request: Request<RestoreSecretsRequest>,
     ) -> Answer<RestoreSecretsResponse> {
         let mut ctx = self.pipeline.voters_context(&request)?;
-        ctx.tenant = TenantName::new(TenantName::DEFAULT).map_err(RequestError::from)?;
+        ctx.tenant = TenantName::new(TenantName::DEFAULT)?;
         let RestoreSecretsRequest { tenant, rows } = request.into_inner();
         let rows = rows.into_iter().map(|row| SecretRow {
             key: row.key,
@@ -526,10 +525,10 @@ impl SecretService for Secrets {
         });
         let rows = rows.collect();
         let intent = Intent::feature(RestoreSecrets { rows });
-        let cluster = self.pipeline.tenant(&ctx, &mut false).await?;
+        let cluster = self.pipeline.tenant(&ctx).await?;
         let permitted = self.pipeline.permit(&ctx, &cluster, Action::Write(&intent));
         permitted.await?;
-        let name = TenantName::new(&tenant).map_err(RequestError::from)?;
+        let name = TenantName::new(&tenant)?;
         let ctx = self.pipeline.system_context(name);
         let revision = self.pipeline.write(&ctx, intent).await?.revision;
         Ok(Response::new(RestoreSecretsResponse { revision }))

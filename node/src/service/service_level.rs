@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use meridian_data_plane::service::Answer;
 use meridian_domain::config::name::Application;
 use meridian_domain::name::TenantName;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::service_level::request::{
     CheckCounting, ListLevels, NamedResult, ReportArchive, ReportGaps, ReportMonth, ShowLevel,
 };
@@ -38,7 +38,7 @@ pub struct ServiceLevels {
 }
 
 fn invalid(what: &str) -> RequestError {
-    Rejection::from(ServiceLevelRejection::Invalid { what: what.into() }).into()
+    ServiceLevelRejection::Invalid { what: what.into() }.into()
 }
 
 impl ServiceLevels {
@@ -52,11 +52,11 @@ impl ServiceLevelService for ServiceLevels {
     async fn list(
         &self,
         request: Request<ListServiceLevelsRequest>,
-    ) -> Result<Response<ListServiceLevelsResponse>, Status> {
+    ) -> Answer<ListServiceLevelsResponse> {
         let ctx = self.pipeline.context(&request)?;
         let application = match request.get_ref().application.as_str() {
             "" => None,
-            name => Some(Application::new(name).map_err(|error| Rejection::from(error).into())),
+            name => Some(Application::new(name).map_err(Into::into)),
         };
         let application = application.transpose().map_err(|error: RequestError| error)?;
         let read = ListLevels { application };
@@ -70,9 +70,9 @@ impl ServiceLevelService for ServiceLevels {
     async fn show(
         &self,
         request: Request<ShowServiceLevelRequest>,
-    ) -> Result<Response<ShowServiceLevelResponse>, Status> {
+    ) -> Answer<ShowServiceLevelResponse> {
         let ctx = self.pipeline.context(&request)?;
-        let name: ObjectiveName = request.get_ref().name.parse().map_err(RequestError::from)?;
+        let name: ObjectiveName = request.get_ref().name.parse()?;
         let read = ShowLevel { name };
         let level = self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?.content;
         Ok(Response::new(ShowServiceLevelResponse {
@@ -86,7 +86,7 @@ impl ServiceLevelService for ServiceLevels {
     async fn get_report(
         &self,
         request: Request<ServiceLevelReportRequest>,
-    ) -> Result<Response<ServiceLevelReportResponse>, Status> {
+    ) -> Answer<ServiceLevelReportResponse> {
         let mut ctx = self.pipeline.context(&request)?;
         let message = request.get_ref();
         let now_ms = unix_ms();
@@ -97,7 +97,7 @@ impl ServiceLevelService for ServiceLevels {
             }
         };
         let results: Vec<NamedResult> = if message.all_tenants {
-            ctx.tenant = TenantName::new(TenantName::DEFAULT).map_err(RequestError::from)?;
+            ctx.tenant = TenantName::new(TenantName::DEFAULT)?;
             let read = ReportArchive(month);
             let all = self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?.content;
             all.into_iter().map(with_tenant_name).collect()
@@ -140,14 +140,11 @@ impl ServiceLevelService for ServiceLevels {
     async fn list_key_figures(
         &self,
         request: Request<ListKeyFiguresRequest>,
-    ) -> Result<Response<ListKeyFiguresResponse>, Status> {
+    ) -> Answer<ListKeyFiguresResponse> {
         let ctx = self.pipeline.context(&request)?;
         let application = match request.get_ref().application.as_str() {
             "" => None,
-            name => Some(
-                Application::new(name)
-                    .map_err(|error| RequestError::from(Rejection::from(error)))?,
-            ),
+            name => Some(Application::new(name)?),
         };
         Ok(Response::new(self.figures.list(&ctx, application).await?))
     }
@@ -155,11 +152,11 @@ impl ServiceLevelService for ServiceLevels {
     async fn count_requests(
         &self,
         request: Request<CountRequestsRequest>,
-    ) -> Result<Response<CountRequestsResponse>, Status> {
+    ) -> Answer<CountRequestsResponse> {
         let pipeline = &self.pipeline;
         let ctx = pipeline.context(&request)?;
         pipeline.read(&ctx, &CheckCounting, Consistency::Serializable).await?;
-        let tenant = pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = pipeline.known_tenant(&ctx)?;
         let message = request.into_inner();
         if message.client.is_empty() || message.client.len() > CLIENT_BYTES_MAX {
             return Err(invalid("the name of a client has 1 to 32 characters").into());

@@ -123,7 +123,7 @@ impl Tenants {
         let tenant = self.pipeline.store.tenant_named(name);
         if tenant.is_some_and(|tenant| is_protected(&tenant.view()).unwrap_or(true)) {
             let tenant = name.into();
-            return Err(Rejection::from(SubjectRejection::Protected { tenant }).into());
+            return Err(SubjectRejection::Protected { tenant }.into());
         }
         Ok(())
     }
@@ -156,7 +156,7 @@ impl Tenants {
             };
             if let (Some(scheduled), _) = scheduled::read(&tenant.view())? {
                 let author = scheduled.author;
-                return Err(Rejection::from(SubjectRejection::ShredRequested { author }).into());
+                return Err(SubjectRejection::ShredRequested { author }.into());
             }
         }
         Ok(())
@@ -172,7 +172,7 @@ impl Tenants {
         match at_low_priority(|| exchange::first_beyond(limit, &first, &second, &ranges)) {
             None => Ok(None),
             Some((Space::RAW, key)) if request.only_compare => Ok(Some(key)),
-            Some(_) => Err(Rejection::from(SwapRejection::TooLarge).into()),
+            Some(_) => Err(SwapRejection::TooLarge.into()),
         }
     }
 
@@ -238,7 +238,7 @@ impl TenantService for Tenants {
     async fn create(&self, request: Request<CreateTenantRequest>) -> Answer<CreateTenantResponse> {
         let ctx = self.context(&request)?;
         let request = request.into_inner();
-        let intent = wire::create(&request).map_err(RequestError::from)?;
+        let intent = wire::create(&request)?;
         let administrator = match request.administrator.as_str() {
             "" => None,
             text => Some(
@@ -250,7 +250,7 @@ impl TenantService for Tenants {
         let tenant = match administrator {
             None => self.changed_tenant(created?)?,
             Some(administrator) => {
-                let name = TenantName::new(&request.name).map_err(RequestError::from)?;
+                let name = TenantName::new(&request.name)?;
                 let record = self.create_administrator(&name, administrator, created).await?;
                 self.tenant_message(&record, Usage::default())
             }
@@ -269,7 +269,7 @@ impl TenantService for Tenants {
     async fn get(&self, request: Request<GetTenantRequest>) -> Answer<GetTenantResponse> {
         let tenants = self.all(&request).await?;
         let request = request.into_inner();
-        let name = TenantName::new(&request.name).map_err(RequestError::from)?;
+        let name = TenantName::new(&request.name)?;
         let (record, usage) =
             tenants.into_iter().find(|(record, _)| record.name == name).ok_or_else(|| {
                 RequestError::from(Rejection::TenantNotFound { name: name.to_string() })
@@ -281,7 +281,7 @@ impl TenantService for Tenants {
     async fn change(&self, request: Request<ChangeTenantRequest>) -> Answer<ChangeTenantResponse> {
         let ctx = self.context(&request)?;
         let request = request.into_inner();
-        let intent = wire::change(&request).map_err(RequestError::from)?;
+        let intent = wire::change(&request)?;
         let tenant = Some(self.changed_tenant(self.write(&ctx, intent).await?)?);
         let revision = self.pipeline.applied_revision(&ctx);
         Ok(Response::new(ChangeTenantResponse { tenant, revision }))
@@ -290,7 +290,7 @@ impl TenantService for Tenants {
     async fn delete(&self, request: Request<DeleteTenantRequest>) -> Answer<DeleteTenantResponse> {
         let ctx = self.context(&request)?;
         let request = request.into_inner();
-        let intent = wire::delete(&request).map_err(RequestError::from)?;
+        let intent = wire::delete(&request)?;
         self.permit(&ctx, &intent).await?;
         self.keep_name_for_bill(&ctx, &request.name).await;
         self.check_deletion(&ctx, &request.name).await?;
@@ -309,7 +309,7 @@ impl TenantService for Tenants {
     async fn swap(&self, request: Request<SwapTenantsRequest>) -> Answer<SwapTenantsResponse> {
         let ctx = self.context(&request)?;
         let request = request.into_inner();
-        let intent = wire::swap(&request).map_err(RequestError::from)?;
+        let intent = wire::swap(&request)?;
         let names = [&*request.name, &*request.other];
         self.permit(&ctx, &intent).await?;
         // Another member may have written to the tenants a moment ago.

@@ -148,7 +148,7 @@ fn followed_documents(
 }
 
 fn config_result<T>(shown: Result<T, ConfigRejection>) -> Result<T, RequestError> {
-    Ok(shown.map_err(Rejection::from)?)
+    Ok(shown?)
 }
 
 #[meridian_macros::async_service]
@@ -175,10 +175,10 @@ impl ConfigService for Configuration {
         let sha256 = if query.flat_names {
             String::new()
         } else {
-            let digest = digest(&found.value).map_err(RequestError::from)?;
+            let digest = digest(&found.value)?;
             match &secrets {
                 Some(secrets) => {
-                    let tenant = pipeline.tenant(&ctx, &mut true).await?;
+                    let tenant = pipeline.known_tenant(&ctx)?;
                     with_versions(digest, secrets, tenant.view().cluster().level()).to_string()
                 }
                 None => digest.to_string(),
@@ -277,7 +277,7 @@ impl ConfigService for Configuration {
         // One read barrier at the start. Later reads check the current access rules again.
         let mut confirmed = true;
         pipeline.barrier(&ctx).await?;
-        let tenant = pipeline.tenant(&ctx, &mut confirmed).await?;
+        let tenant = pipeline.tenant_confirming(&ctx, &mut confirmed).await?;
         match pipeline.read(&ctx, &query, Consistency::Serializable).await {
             Ok(answer) => {
                 if let Some(secrets) = &answer.content.secrets {
@@ -320,10 +320,10 @@ impl ConfigService for Configuration {
         // As for one document.
         let mut confirmed = true;
         pipeline.barrier(&ctx).await?;
-        let tenant = pipeline.tenant(&ctx, &mut confirmed).await?;
+        let tenant = pipeline.tenant_confirming(&ctx, &mut confirmed).await?;
         // Others must not use up the rate limit of the tenant.
         if pipeline.is_known(&tenant, &ctx) {
-            pipeline.count(&tenant, RequestKind::Read).map_err(RequestError::from)?;
+            pipeline.count(&tenant, RequestKind::Read)?;
         }
         let (caller, observer) = program.follow(&self.lock_queue, ctx, tenant)?;
         let observation = GroupObservation::begin(caller, documents, &observer)?;

@@ -100,7 +100,7 @@ impl Events {
         let mut ctx = pipeline.context(request)?;
         let mut confirmed = true;
         pipeline.barrier(&ctx).await?;
-        let tenant = pipeline.tenant(&ctx, &mut confirmed).await?;
+        let tenant = pipeline.tenant_confirming(&ctx, &mut confirmed).await?;
         // A session is valid only for minutes. The stream continues as long as the access rules allow it.
         pipeline.authenticate_for_stream(&mut ctx);
         let mut feed = Feed::new(self.lock_queue.clone(), ctx, tenant);

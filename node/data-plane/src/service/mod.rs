@@ -27,10 +27,11 @@ pub mod keys;
 pub mod spring;
 
 use meridian_domain::limits;
-use tonic::{Response, Status};
+use meridian_member::status::Failure;
+use tonic::Response;
 
 /// What a method of a gRPC service returns.
-pub type Answer<T> = Result<Response<T>, Status>;
+pub type Answer<T> = Result<Response<T>, Failure>;
 
 /// Maximum size of a message of the REST API, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = limits::REQUEST_BYTES_DEFAULT + limits::REQUEST_OVERHEAD_BYTES;

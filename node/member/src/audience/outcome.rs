@@ -304,7 +304,7 @@ fn answer(
         }
         Some(ObservedState::Problem(_)) => changed(None, value, outcome),
     };
-    let body = wire::body(value, &form.format).map_err(Rejection::from)?;
+    let body = wire::body(value, &form.format)?;
     // Instances report the hash of the whole document as JSON.
     let (whole, _) = outcome.value().map_err(Clone::clone)?;
     let is_reported = whole == value && matches!(&*form.format, "" | "json");
@@ -333,7 +333,11 @@ pub fn with_versions(
     secrets: &DocumentSecrets,
     level: u32,
 ) -> ContentDigest {
-    if level >= SECRET_VERSIONS_IN_REPORTS { meridian_domain::drift::digest_with_secrets(masked, secrets) } else { masked }
+    if level >= SECRET_VERSIONS_IN_REPORTS {
+        meridian_domain::drift::digest_with_secrets(masked, secrets)
+    } else {
+        masked
+    }
 }
 
 /// The changed values with their origin. Removed values have no origin.

@@ -177,7 +177,7 @@ impl Pipeline {
         from: Option<Address>,
     ) -> Result<LoggedIn, RequestError> {
         self.barrier(ctx).await?;
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         let view = tenant.view();
         if !self.authn.is_enabled(&view)? {
             return Err(Rejection::AuthNotEnabled.into());

@@ -228,7 +228,7 @@ impl Pipeline {
         change: AccessChange,
         password: String,
     ) -> Result<Box<str>, RequestError> {
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         let intent = Intent::Access(change);
         self.permit(ctx, &tenant, Action::Write(&intent)).await?;
         self.hash_new_password(&tenant, password).await

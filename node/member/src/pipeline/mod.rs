@@ -164,21 +164,30 @@ impl Pipeline {
 
     /// The tenant of a request. If this member does not know the tenant, it may have been created a moment ago, so the
     /// result is confirmed behind a read barrier.
-    pub async fn tenant(
+    pub async fn tenant(&self, ctx: &RequestContext) -> Result<Arc<Tenant>, RequestError> {
+        self.tenant_confirming(ctx, &mut false).await
+    }
+
+    /// The same for a request that needs at most one barrier: `is_confirmed` says whether it has passed one.
+    pub async fn tenant_confirming(
         &self,
         ctx: &RequestContext,
-        confirmed: &mut bool,
+        is_confirmed: &mut bool,
     ) -> Result<Arc<Tenant>, RequestError> {
         if let Some(tenant) = self.store.tenant_named(ctx.tenant.as_str()) {
             return Ok(tenant);
         }
-        if !*confirmed {
+        if !*is_confirmed {
             self.barrier(ctx).await?;
-            *confirmed = true;
+            *is_confirmed = true;
         }
-        self.store
-            .tenant_named(ctx.tenant.as_str())
-            .ok_or_else(|| self.unknown_tenant_rejection(ctx).into())
+        self.known_tenant(ctx)
+    }
+
+    /// The tenant of a request that has already passed a barrier, or has written.
+    pub fn known_tenant(&self, ctx: &RequestContext) -> Result<Arc<Tenant>, RequestError> {
+        let tenant = self.store.tenant_named(ctx.tenant.as_str());
+        tenant.ok_or_else(|| self.unknown_tenant_rejection(ctx).into())
     }
 
     /// Returns when this member has applied every write that was acknowledged before the call.
@@ -194,7 +203,7 @@ impl Pipeline {
 
     /// Returns when compacted versions have been removed from the memory and the disk of this member.
     pub async fn until_reclaimed(&self, ctx: &RequestContext) -> Result<(), RequestError> {
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         while tenant.reclaimed() < tenant.view().compacted() {
             if Instant::now() >= ctx.deadline {
                 return Err(ctx.unavailable(Unavailable::TimedOut(Delay::Plain)));

@@ -165,7 +165,7 @@ impl Pipeline {
         } else if let Consistency::Bounded(age_max) = consistency {
             is_confirmed = self.limit_staleness(ctx, age_max).await?;
         }
-        let tenant = self.tenant(ctx, &mut is_confirmed).await?;
+        let tenant = self.tenant_confirming(ctx, &mut is_confirmed).await?;
         if self.is_known(&tenant, ctx) {
             self.count(&tenant, RequestKind::Read)?;
         }

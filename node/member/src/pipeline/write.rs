@@ -280,7 +280,7 @@ impl Pipeline {
         let write = Arc::new(write);
         let revision = self.write(ctx, Intent::Feature(Arc::<W>::clone(&write))).await?.revision;
         // This member has applied the write, so its state needs no confirmation.
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         let content = block_in_place(|| write.answer_at(&tenant.view(), revision))?;
         Ok(Answer { revision, content })
     }

@@ -54,7 +54,7 @@ impl Pipeline {
     ) -> Result<(Applied, Vec<String>), RequestError> {
         let intent =
             |set: &ChangeSet| Intent::feature(ConfigIntent { operation: operation(set.clone()) });
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         let mut warnings = vec![];
         if has_candidates(&change.set.edits) {
             // Only the author of a permitted change learns whether the stored value is the same.

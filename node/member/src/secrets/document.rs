@@ -233,7 +233,7 @@ impl Pipeline {
         secrets: &DocumentSecrets,
         recipient: Recipient,
     ) -> Result<Option<Arc<VisibleSecrets>>, RequestError> {
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         let visible = {
             let view = tenant.view();
             let principal = self.authn.principal(&view, &ctx.requester)?;
@@ -261,7 +261,7 @@ impl Pipeline {
         let Some(visible) = visible else {
             return Ok(SecretPlaces { binary: vec![], masked: all_places(secrets) });
         };
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         let shown = (&*visible, recipient);
         let revealed = self.reveal_secrets(&tenant, ctx, document, secrets, shown).await?;
         *document = Arc::new(revealed.value);

@@ -8,7 +8,6 @@ use meridian_domain::config::key::{Key, RowKind};
 use meridian_domain::config::reader::{RowReader, Rows as _};
 use meridian_domain::config::visibility::Visibility;
 use meridian_domain::intent::Intent;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::history::{RewriteHistory, required_to_rewrite};
 use meridian_domain::secret::read::ReadValue;
 use meridian_domain::secret::{SecretName, SecretRejection, Selector, rows};
@@ -35,7 +34,7 @@ impl Pipeline {
         ctx: &RequestContext,
         secret: &SecretName,
     ) -> Result<CleanedHistory, RequestError> {
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         self.permit(ctx, &tenant, Action::Prepare(&required_to_rewrite(secret))).await?;
         self.barrier(ctx).await?;
         let cleaner = Cleaner::new(secret, self.all_values(ctx, secret).await?);
@@ -51,7 +50,7 @@ impl Pipeline {
                 let Some(held) = RowReader::of(&view).get(&key)? else {
                     return Ok(None);
                 };
-                let record = held.state::<Record>().map_err(Rejection::from)?;
+                let record = held.state::<Record>()?;
                 let cleaned = cleaner.record(&record)?;
                 Ok(cleaned.map(|record| RewriteHistory {
                     secret: secret.clone(),
@@ -78,13 +77,13 @@ impl Pipeline {
             for (key, held) in RowReader::of(&view).peek(&RowKind::Content.prefix(), false)? {
                 if let Key::Content(layer) = key
                     && visibility.can_read(&layer)
-                    && cleaner.content(&*held.content().map_err(Rejection::from)?).is_some()
+                    && cleaner.content(&*held.content()?).is_some()
                 {
                     documents.push(layer.to_string());
                 }
             }
             for (key, held) in RowReader::of(&view).peek(&RowKind::Waiting.prefix(), false)? {
-                let waiting: WaitingChange = held.state().map_err(Rejection::from)?;
+                let waiting: WaitingChange = held.state()?;
                 let mut layers = cleaner.layers(&waiting.set).into_iter();
                 if layers.any(|layer| visibility.can_read(layer)) {
                     documents.push(key.to_string());
@@ -101,12 +100,12 @@ impl Pipeline {
         ctx: &RequestContext,
         secret: &SecretName,
     ) -> Result<Vec<String>, RequestError> {
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         let (versions, revision) = rows::versions(&tenant.view(), secret)?;
         if revision == 0 || versions.is_deleted() {
             let name = secret.to_string();
             let missing = SecretRejection::NotFound { name };
-            return Err(Rejection::from(missing).into());
+            return Err(missing.into());
         }
         let (mut values, mut lost) = (vec![], None);
         for version in versions.present() {

@@ -17,7 +17,6 @@ use meridian_domain::access::Action;
 use meridian_domain::change::secret::keys_in_use;
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_domain::secret::read::{List, ListedSecret};
 use meridian_domain::secret::tokens::all_tokens;
@@ -64,7 +63,7 @@ struct Resealed {
 type StoredKeys = (TenantKeys, Revision);
 
 fn missing_keys() -> RequestError {
-    Rejection::from(SecretRejection::NoKeys).into()
+    SecretRejection::NoKeys.into()
 }
 
 /// Whether the key of a value was destroyed. Such a value stays unreadable, and must not prevent the rotation of the others.
@@ -116,7 +115,7 @@ impl Pipeline {
         ctx: &RequestContext,
         change: KeysChange,
     ) -> Result<Arc<Tenant>, RequestError> {
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         self.permit(ctx, &tenant, Action::Prepare(&change.required_permissions())).await?;
         self.until_keys_are_ready().await;
         self.barrier(ctx).await?;
@@ -190,7 +189,7 @@ impl Pipeline {
             Some(_) => None,
         };
         if let Some(problem) = problem {
-            return Err(Rejection::from(problem).into());
+            return Err(problem.into());
         }
         let destroyed = keys.retire(number, unix_ms());
         let destroyed = destroyed.and_then(|()| keys.destroy(number));
@@ -381,22 +380,11 @@ impl Pipeline {
         };
         let opened = self.keyring().with(|keyring| keys.open(keyring, Some(&key)).map(drop))?;
         opened.map_err(|error| match error {
-            KeyringError::NoSlotOfKey { .. } => Rejection::from(SecretRejection::WrongKey).into(),
+            KeyringError::NoSlotOfKey { .. } => SecretRejection::WrongKey.into(),
             other => keys_rejection(&other),
         })?;
         self.ciphers.unlock(tenant.id(), key);
         Ok(())
-    }
-
-    /// Destroys the keys of the tenant. Returns the number of secrets that cannot be read any more.
-    pub async fn destroy_tenant_keys(&self, ctx: &RequestContext) -> Result<u64, RequestError> {
-        let tenant = self.permit_keys_change(ctx, KeysChange::Destroy).await?;
-        let Some((_, revision)) = rows::tenant_keys(&tenant.view())? else {
-            return Err(missing_keys());
-        };
-        self.write_tenant_keys(ctx, KeysChange::Destroy, None, revision).await?;
-        self.ciphers.forget(tenant.id());
-        Ok(self.all_secrets(&tenant).await?.len() as u64)
     }
 }
 

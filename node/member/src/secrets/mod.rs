@@ -36,7 +36,6 @@ use meridian_domain::access::Action;
 use meridian_domain::answer::Answer;
 use meridian_domain::encryption::root_key;
 use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::read::{ReadMasked, ReadValue, StoredValue};
 use meridian_domain::secret::resolve::AppliedSecret;
 use meridian_domain::secret::write::{SealedWith, SecretOperation, SecretWrite, required_to_set};
@@ -73,7 +72,7 @@ fn place(name: &SecretName) -> KeyringSecretName<'_> {
 
 fn unreadable(name: &SecretName, why: impl std::fmt::Display) -> RequestError {
     let (name, why) = (name.to_string(), why.to_string().into());
-    Rejection::from(SecretRejection::Unreadable { name, why }).into()
+    SecretRejection::Unreadable { name, why }.into()
 }
 
 /// Decrypts a value. `key` is the encrypted key of the data subject to whom it belongs, if there is one.
@@ -98,7 +97,7 @@ fn open(
             .and_then(|(key, _)| cipher.open_personal(&key, &place, sealed)),
         (Some(_), None) => {
             let name = name.to_string();
-            return Err(Rejection::from(SecretRejection::Erased { name }).into());
+            return Err(SecretRejection::Erased { name }.into());
         }
     };
     opened.map_err(|error| unreadable(name, error))
@@ -159,9 +158,9 @@ impl Pipeline {
     ) -> Result<SealedWith, RequestError> {
         if value.len() > VALUE_BYTES_MAX {
             let size = value.len();
-            return Err(Rejection::from(SecretRejection::TooLarge { size }).into());
+            return Err(SecretRejection::TooLarge { size }.into());
         }
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         self.until_keys_are_ready().await;
         for _ in 0..SEALS_MAX {
             let view = tenant.view();
@@ -174,9 +173,7 @@ impl Pipeline {
             };
             let sealed = seal(&cipher, &place(name), Class::Secret, value);
             let version = sealed.map_err(|error| match error {
-                SealError::TooLarge(size) => {
-                    Rejection::from(SecretRejection::TooLarge { size }).into()
-                }
+                SealError::TooLarge(size) => SecretRejection::TooLarge { size }.into(),
                 SealError::Crypto(error) => unreadable(name, error),
             })?;
             return Ok(SealedWith { version, keys, subject: None });
@@ -194,7 +191,7 @@ impl Pipeline {
         (value, subject): (&[u8], &str),
         operation: impl Fn(SealedWith) -> SecretOperation,
     ) -> Result<Answer<u32>, RequestError> {
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         // Checked before the keys of the tenant are created.
         self.permit(ctx, &tenant, Action::Prepare(&required_to_set(name))).await?;
         let mut attempts = 0;
@@ -233,7 +230,7 @@ impl Pipeline {
     ) -> Result<(AppliedSecret, SecretBytes), RequestError> {
         let answer = self.read(ctx, read, Consistency::Linearizable).await?;
         let (secret, value) = self.open_stored(ctx, answer.content).await?;
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         let names = std::slice::from_ref(&secret.name);
         self.audit_revealed_secrets(&tenant, ctx, names).await?;
         Ok((secret, value))
@@ -263,7 +260,7 @@ impl Pipeline {
         stored: StoredValue,
     ) -> Result<(AppliedSecret, SecretBytes), RequestError> {
         let StoredValue { secret, sealed, keys, subject } = stored;
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         self.until_keys_are_ready().await;
         let cipher = self.ciphers.open(self.keyring(), tenant.id(), &keys)?;
         let value = open(&cipher, &secret, &sealed, subject.as_deref())?;

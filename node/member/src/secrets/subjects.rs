@@ -36,12 +36,12 @@ const ID_KEY: SubjectId = SubjectId([0; 16]);
 const ATTEMPTS_MAX: usize = SEALS_MAX + 3;
 
 pub(super) fn rejected(rejection: SubjectRejection) -> RequestError {
-    Rejection::from(rejection).into()
+    rejection.into()
 }
 
 fn failed(error: impl std::fmt::Display) -> RequestError {
     let (name, why) = ("key of a data subject".into(), error.to_string().into());
-    Rejection::from(SecretRejection::Unreadable { name, why }).into()
+    SecretRejection::Unreadable { name, why }.into()
 }
 
 fn check_name(subject: &str) -> Result<(), RequestError> {
@@ -74,9 +74,9 @@ impl Pipeline {
         check_name(subject)?;
         if value.len() > VALUE_BYTES_MAX {
             let size = value.len();
-            return Err(Rejection::from(SecretRejection::TooLarge { size }).into());
+            return Err(SecretRejection::TooLarge { size }.into());
         }
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         self.until_keys_are_ready().await;
         for _ in 0..ATTEMPTS_MAX {
             let view = tenant.view();
@@ -195,7 +195,7 @@ impl Pipeline {
         let answer = self.read(ctx, &ListSubjects, Consistency::Linearizable);
         let rows = answer.await?.content;
         self.until_keys_are_ready().await;
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         let Some(cipher) = self.tenant_cipher(&tenant, &tenant.view())? else {
             return Ok(vec![]);
         };
@@ -221,7 +221,7 @@ impl Pipeline {
         check_name(subject)?;
         self.until_keys_are_ready().await;
         self.barrier(ctx).await?;
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         let view = tenant.view();
         let missing = || rejected(SubjectRejection::NotFound);
         let cipher = self.tenant_cipher(&tenant, &view)?.ok_or_else(missing)?;
@@ -235,7 +235,7 @@ impl Pipeline {
         ctx: &RequestContext,
         subject: &str,
     ) -> Result<Vec<SecretName>, RequestError> {
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         // Checked first, so that others do not learn whether the subject exists.
         let read = ReadSubject(ID_KEY);
         self.permit(ctx, &tenant, Action::Read(&read)).await?;
@@ -250,7 +250,7 @@ impl Pipeline {
         ctx: &RequestContext,
         subject: &str,
     ) -> Result<StoredErasure, RequestError> {
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         self.permit(ctx, &tenant, Action::Prepare(&required_to_erase())).await?;
         let id = self.find_subject(ctx, subject).await?;
         let what = Erased::subject(rand::random(), subject);

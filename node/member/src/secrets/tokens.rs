@@ -65,7 +65,7 @@ impl GivenTokens {
             return Ok(vec![]);
         }
         let ids = self.tokens.iter().map(|token| TokenId::parse(token));
-        Ok(ids.collect::<Result<_, _>>().map_err(Rejection::from)?)
+        Ok(ids.collect::<Result<_, _>>()?)
     }
 
     fn read(&self) -> Result<ReadTokens, RequestError> {
@@ -118,7 +118,7 @@ fn decrypt(cipher: &TenantCipher, given: &GivenTokens) -> Result<Vec<String>, Re
     let failed = |error: OpenError| -> RequestError {
         match error {
             OpenError::UnknownKey(number) => {
-                Rejection::from(SecretRejection::NoTokenKey { number: number.0 }).into()
+                SecretRejection::NoTokenKey { number: number.0 }.into()
             }
             error => unreadable(name, error),
         }
@@ -146,13 +146,13 @@ fn decrypt(cipher: &TenantCipher, given: &GivenTokens) -> Result<Vec<String>, Re
 
 fn format_rejection(error: FormatError) -> RequestError {
     let why = error.to_string().into();
-    Rejection::from(SecretRejection::Format { why }).into()
+    SecretRejection::Format { why }.into()
 }
 
 fn check_count(count: usize) -> Result<(), RequestError> {
     if count > TOKENS_MAX {
         let limit = TOKENS_MAX;
-        return Err(Rejection::from(SecretRejection::TooManyValues { limit }).into());
+        return Err(SecretRejection::TooManyValues { limit }.into());
     }
     Ok(())
 }
@@ -167,7 +167,7 @@ impl Pipeline {
         values: &[String],
     ) -> Result<(Vec<String>, KeyNumber), RequestError> {
         check_count(values.len())?;
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         self.permit(ctx, &tenant, Action::Prepare(&required_to_store(name))).await?;
         self.until_keys_are_ready().await;
         if rows::tenant_keys(&tenant.view())?.is_none() {
@@ -204,7 +204,7 @@ impl Pipeline {
         let read = given.read()?;
         let found = self.read(ctx, &read, Consistency::Linearizable).await?;
         let values = self.open_tokens(ctx, given, &found.content).await?;
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         let names = std::slice::from_ref(&given.name);
         self.audit_revealed_secrets(&tenant, ctx, names).await?;
         Ok(values)
@@ -229,7 +229,7 @@ impl Pipeline {
         ctx: &RequestContext,
         given: &GivenTokens,
     ) -> Result<(Vec<String>, KeyNumber), RequestError> {
-        let tenant = self.tenant(ctx, &mut false).await?;
+        let tenant = self.tenant(ctx).await?;
         self.permit(ctx, &tenant, Action::Prepare(&required_to_store(&given.name))).await?;
         let read = given.read()?;
         let system = self.system_context(ctx.tenant.clone());
@@ -246,7 +246,7 @@ impl Pipeline {
         sealed: &[bytes::Bytes],
     ) -> Result<Vec<String>, RequestError> {
         let name = &given.name;
-        let tenant = self.tenant(ctx, &mut true).await?;
+        let tenant = self.known_tenant(ctx)?;
         self.until_keys_are_ready().await;
         let (cipher, _) = self.token_cipher(&tenant, name)?;
         if !given.mode.stores_values() {

@@ -111,9 +111,9 @@ impl From<&Status> for Problem {
     }
 }
 
-impl From<RequestError> for Problem {
-    fn from(refusal: RequestError) -> Self {
-        Self::from(&Status::from(refusal))
+impl<E: Into<RequestError>> From<E> for Problem {
+    fn from(error: E) -> Self {
+        Self::from(&error.into().into_status())
     }
 }
 

@@ -64,7 +64,7 @@ impl Access {
         let from = source(request.extensions());
         let v1::ChangePasswordRequest { old_password, new_password } = request.into_inner();
         self.pipeline.barrier(&ctx).await?;
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
         let (name, generation) = {
             let view = tenant.view();
             let principal = self.pipeline.authn.principal(&view, &ctx.requester)?;
@@ -97,7 +97,7 @@ impl Access {
         let ctx = self.pipeline.voters_context(&request)?;
         let request_data = request.into_inner();
         let mut token_record = changes::new_token(request_data)?;
-        let tenant = self.pipeline.tenant(&ctx, &mut false).await?;
+        let tenant = self.pipeline.tenant(&ctx).await?;
         // Checked first, because the first token also creates the key that verifies tokens.
         let intent = Intent::Access(AccessChange::TokenIssue(token_record.clone()));
         let action = Action::Write(&intent);

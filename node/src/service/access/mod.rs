@@ -34,7 +34,6 @@ use meridian_proto::api::v1::{
 use tonic::{Request, Response};
 
 use crate::pipeline::Pipeline;
-use crate::status::RequestError;
 
 pub struct Access {
     pipeline: Arc<Pipeline>,
@@ -95,7 +94,7 @@ impl AccessService for Access {
     }
 
     async fn add_grant(&self, request: Request<AddGrantRequest>) -> Answer<AddGrantResponse> {
-        let change = changes::add_grant(request.get_ref().clone()).map_err(RequestError::from)?;
+        let change = changes::add_grant(request.get_ref().clone())?;
         changed!(self, request, change, AddGrantResponse)
     }
 
@@ -120,12 +119,12 @@ impl AccessService for Access {
     }
 
     async fn bind(&self, request: Request<BindRequest>) -> Answer<BindResponse> {
-        let change = changes::bind(request.get_ref().clone()).map_err(RequestError::from)?;
+        let change = changes::bind(request.get_ref().clone())?;
         changed!(self, request, change, BindResponse)
     }
 
     async fn unbind(&self, request: Request<UnbindRequest>) -> Answer<UnbindResponse> {
-        let change = changes::unbind(request.get_ref().clone()).map_err(RequestError::from)?;
+        let change = changes::unbind(request.get_ref().clone())?;
         changed!(self, request, change, UnbindResponse)
     }
 
@@ -193,8 +192,8 @@ impl AccessService for Access {
 
     async fn get_policy(&self, request: Request<GetPolicyRequest>) -> Answer<GetPolicyResponse> {
         let policy = self.pipeline.read_for(&request, query::Policy).await?;
-        let tenant = self.pipeline.tenant(&self.pipeline.context(&request)?, &mut true).await?;
-        let chars_min = self.pipeline.password_chars_min(&tenant).map_err(RequestError::from)?;
+        let tenant = self.pipeline.known_tenant(&self.pipeline.context(&request)?)?;
+        let chars_min = self.pipeline.password_chars_min(&tenant)?;
         Ok(Response::new(GetPolicyResponse {
             policy: Some(wire::policy(&policy)),
             enforced_password_chars_min: chars_min,
@@ -204,7 +203,7 @@ impl AccessService for Access {
 
     async fn set_policy(&self, request: Request<SetPolicyRequest>) -> Answer<SetPolicyResponse> {
         let policy = request.get_ref().policy.clone();
-        let policy = wire::policy_of(policy).map_err(RequestError::from)?;
+        let policy = wire::policy_of(policy)?;
         let change = AccessChange::PolicySet(policy);
         changed!(self, request, change, SetPolicyResponse)
     }
@@ -224,7 +223,7 @@ impl AccessService for Access {
 
     async fn set_trust(&self, request: Request<SetTrustRequest>) -> Answer<SetTrustResponse> {
         let trust = request.get_ref().trust.clone();
-        let trust = wire::trust_of(trust).map_err(RequestError::from)?;
+        let trust = wire::trust_of(trust)?;
         self.check_key_hosts(&request, &trust).await?;
         let change = AccessChange::TrustSet(trust);
         changed!(self, request, change, SetTrustResponse)
@@ -234,8 +233,7 @@ impl AccessService for Access {
         &self,
         request: Request<PreviewChangeRequest>,
     ) -> Answer<PreviewChangeResponse> {
-        let change = changes::previewed(request.get_ref().change.clone());
-        let change = change.map_err(RequestError::from)?;
+        let change = changes::previewed(request.get_ref().change.clone())?;
         let preview = self.pipeline.read_for(&request, query::PreviewChange(change)).await?;
         Ok(Response::new(wire::preview(&preview)))
     }
@@ -260,7 +258,7 @@ impl AccessService for Access {
         &self,
         request: Request<ListHoldersRequest>,
     ) -> Answer<ListHoldersResponse> {
-        let query = requests::holders_query(&request).map_err(RequestError::from)?;
+        let query = requests::holders_query(&request)?;
         let list = self.pipeline.read_for(&request, query).await?;
         Ok(Response::new(wire::holder_list(list)))
     }

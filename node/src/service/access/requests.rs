@@ -68,7 +68,7 @@ impl Access {
     ) -> Answer<v1::PutRoleResponse> {
         let role = request.get_ref().role.as_ref();
         let name = role.map_or("", |role| &role.name).into();
-        let change = changes::put_role(request.get_ref().clone()).map_err(RequestError::from)?;
+        let change = changes::put_role(request.get_ref().clone())?;
         let revision = self.change(&request, change).await?;
         // The caller may have the permission to change a role but not to read it.
         let role = self.pipeline.read_for(&request, query::Role(name)).await;
@@ -91,7 +91,7 @@ impl Access {
             return Err(wire::malformed("number of questions", &count.to_string()).into());
         }
         let ctx = self.pipeline.context(request)?;
-        let tenant = self.pipeline.tenant(&ctx, &mut false).await?.id();
+        let tenant = self.pipeline.tenant(&ctx).await?.id();
         let mut subjects = questions.iter().map(|question| &question.subject);
         let caller = if subjects.any(Option::is_none) {
             self.pipeline.read_for(request, query::WhoAmI).await?.identity

@@ -120,7 +120,7 @@ impl Trails {
     ) -> Result<AuthorizedTree, RequestError> {
         let mut ctx = self.pipeline.context(request)?;
         let mut confirmed = false;
-        let tenant = self.pipeline.tenant(&ctx, &mut confirmed).await?;
+        let tenant = self.pipeline.tenant_confirming(&ctx, &mut confirmed).await?;
         // The access rules of the tenant `default` apply to the cluster.
         let home = if cluster {
             let default = self.pipeline.store.tenant(TenantId::DEFAULT);
@@ -255,9 +255,9 @@ impl AuditService for Trails {
         let mut ctx = self.pipeline.voters_context(&request)?;
         let api::AuditPruneRequest { before, cluster } = request.into_inner();
         if cluster {
-            ctx.tenant = TenantName::new(TenantName::DEFAULT).map_err(RequestError::from)?;
+            ctx.tenant = TenantName::new(TenantName::DEFAULT)?;
         }
-        let tenant = self.pipeline.tenant(&ctx, &mut false).await?;
+        let tenant = self.pipeline.tenant(&ctx).await?;
         let intent = Intent::Admin(AdminCommand::AuditPrune { cluster, before });
         let action = Action::Write(&intent);
         self.pipeline.permit(&ctx, &tenant, action).await?;
@@ -275,7 +275,7 @@ impl AuditService for Trails {
         let (bound, held_by) = prunable_before(&opened.tree(), sinks, &progress);
         if before > bound {
             let by = held_by.map_or("its next signed checkpoint", |sink| sink).to_owned();
-            return Err(RequestError::from(Rejection::AuditPruneHeld { before: bound, by }).into());
+            return Err(Rejection::AuditPruneHeld { before: bound, by }.into());
         }
         let revision = self.pipeline.write(&opened.ctx, intent).await?.revision;
         let oldest = opened.tree().trail.oldest_body();

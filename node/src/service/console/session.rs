@@ -26,7 +26,6 @@ use crate::authn::{Requester, unix_ms};
 use crate::context::TENANT_KEY;
 use crate::pipeline::browser::FormCredentials;
 use crate::request::RequestContext;
-use crate::status::RequestError;
 use crate::status::problem::{HttpError, Problem};
 use crate::version;
 
@@ -113,7 +112,7 @@ impl Console {
     /// Ends all sign-ins of a browser. Tries all of them even if one fails.
     async fn end_sign_ins(&self, headers: &HeaderMap) -> Result<(), Problem> {
         let key = self.pipeline.authn.key(key::SESSION);
-        let Some(key) = key.map_err(RequestError::from)? else {
+        let Some(key) = key? else {
             return Ok(());
         };
         let (sign_ins, replaced) = self.sign_ins(&key, headers);

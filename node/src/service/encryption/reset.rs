@@ -66,7 +66,7 @@ impl Encryption {
             slots: is_usable.then(|| own.encode().into()),
             users: own_user(&self.pipeline).filter(|_| is_usable).into_iter().collect(),
         });
-        let cluster = self.pipeline.tenant(&ctx, &mut false).await?;
+        let cluster = self.pipeline.tenant(&ctx).await?;
         self.pipeline.permit(&ctx, &cluster, Action::Write(&change)).await?;
         self.delete_tenant_keys(&ctx).await?;
         ctx.restart(self.pipeline.settings.request_timeout());

@@ -110,7 +110,7 @@ impl Collection {
         }
         let flags = self.flags(ctx, &report).await?;
         let steps = check_steps(&report.events, &experiments, flags.set())?;
-        let tenant = self.pipeline.tenant(ctx, &mut false).await?.id();
+        let tenant = self.pipeline.tenant(ctx).await?.id();
         let batch = report.batch;
         let work = report.events.len().max((steps / STEPS_PER_EVENT) as usize);
         let observe = || observe(report, &experiments, flags.set(), unix_ms());
@@ -144,7 +144,7 @@ impl Collection {
         let flags = self.sets.masked(ctx, &name, Consistency::Serializable).await;
         flags.map(|(flags, _)| flags).map_err(|problem| {
             let what = problem.message;
-            Rejection::from(ExperimentRejection::Flags { what }).into()
+            ExperimentRejection::Flags { what }.into()
         })
     }
 

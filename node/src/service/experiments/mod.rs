@@ -20,7 +20,6 @@ use meridian_domain::experiment::{
     ReadExperiment,
 };
 use meridian_domain::intent::Intent;
-use meridian_domain::rejection::Rejection;
 use meridian_proto::api::experiment as wire;
 use meridian_proto::api::v1::experiment_service_server::ExperimentService;
 use meridian_proto::api::v1::{
@@ -61,13 +60,13 @@ pub fn start(
 
 fn name(text: &str) -> Result<ExperimentName, RequestError> {
     let name: Result<ExperimentName, ExperimentRejection> = text.parse();
-    Ok(name.map_err(Rejection::from)?)
+    Ok(name?)
 }
 
 /// The application and the environment of a request.
 fn place(application: &str, environment: &str) -> Result<(Application, Environment), RequestError> {
-    let application = Application::new(application).map_err(Rejection::from)?;
-    let environment = Environment::new(environment).map_err(Rejection::from)?;
+    let application = Application::new(application)?;
+    let environment = Environment::new(environment)?;
     Ok((application, environment))
 }
 
@@ -102,7 +101,7 @@ impl ExperimentService for Experiments {
     ) -> Answer<CreateExperimentResponse> {
         let message = request.get_ref();
         let definition = message.definition.clone().unwrap_or_default();
-        let definition = wire::definition(&definition).map_err(RequestError::from)?;
+        let definition = wire::definition(&definition)?;
         let operation = Operation::Create(definition);
         let revision = self.change(&request, &message.experiment, operation);
         let revision = revision.await?;
@@ -159,10 +158,7 @@ impl ExperimentService for Experiments {
         let ctx = self.pipeline.context(&request)?;
         let application = match request.get_ref().application.as_str() {
             "" => None,
-            name => Some(
-                Application::new(name)
-                    .map_err(|error| RequestError::from(Rejection::from(error)))?,
-            ),
+            name => Some(Application::new(name)?),
         };
         let read = ListExperiments { application };
         let found = self.pipeline.read(&ctx, &read, Consistency::Linearizable);
@@ -198,7 +194,7 @@ impl ExperimentService for Experiments {
         let report = Report {
             application,
             environment,
-            events: events.map_err(|error| RequestError::from(Rejection::from(error)))?,
+            events: events?,
             batch: (message.sender != 0)
                 .then_some(BatchId { sender: message.sender, number: message.number }),
         };

@@ -20,13 +20,11 @@ use meridian_data_plane::service::rest::read_body_up_to;
 use meridian_domain::experiment::ExperimentRejection;
 use meridian_domain::experiment::collect::{Event, EventKind, Outcome};
 use meridian_domain::flags::Context;
-use meridian_domain::rejection::Rejection;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::collection::{Collection, Report, work_on};
 use super::place;
-use crate::status::RequestError;
 use crate::status::problem::Problem;
 
 /// The maximum size of a request.
@@ -110,7 +108,7 @@ fn answer(status: StatusCode, body: &Value) -> Response<Body> {
 
 fn invalid(what: impl std::fmt::Display) -> Problem {
     let what = format!("the events are invalid: {what}");
-    RequestError::from(Rejection::from(ExperimentRejection::Invalid { what })).into()
+    ExperimentRejection::Invalid { what }.into()
 }
 
 impl Tracking {

@@ -41,7 +41,7 @@ pub async fn add_reassigned_users(
             && effect.target.labels.is_empty()
             && **shown == Disclosure::Full
     });
-    let tenant = pipeline.tenant(ctx, &mut true).await?;
+    let tenant = pipeline.known_tenant(ctx)?;
     for (effect, _) in flags.take(SETS_MAX) {
         let (Some(before), Some(after)) = (&effect.before, &effect.after) else {
             continue;

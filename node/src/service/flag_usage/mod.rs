@@ -27,7 +27,6 @@ use tonic::{Request, Response};
 use crate::authn::unix_ms;
 use crate::flag_usage::ASK_USAGE;
 use crate::pipeline::{Consistency, Pipeline};
-use crate::status::RequestError;
 
 /// When programs report again, in seconds.
 const REPORT_INTERVAL_SECONDS: u32 = 60;
@@ -53,11 +52,10 @@ impl FlagUsageService for FlagUsages {
         let pipeline = &self.pipeline;
         let ctx = pipeline.context(&request)?;
         let request = request.into_inner();
-        let name = wire::set_name(&request.application, &request.environment)
-            .map_err(RequestError::from)?;
+        let name = wire::set_name(&request.application, &request.environment)?;
         let check = CheckUsageReport(name.clone());
         pipeline.read(&ctx, &check, Consistency::Serializable).await?;
-        let tenant = pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = pipeline.known_tenant(&ctx)?;
         let counts = wire::counts(&request, unix_ms());
         pipeline.flag_usage.report(tenant.id(), name, &counts);
         Ok(Response::new(ReportFlagUsageResponse { interval_seconds: REPORT_INTERVAL_SECONDS }))
@@ -67,9 +65,8 @@ impl FlagUsageService for FlagUsages {
         let pipeline = &self.pipeline;
         let ctx = pipeline.context(&request)?;
         let request = request.into_inner();
-        let name = wire::set_name(&request.application, &request.environment)
-            .map_err(RequestError::from)?;
-        let tenant = pipeline.tenant(&ctx, &mut false).await?;
+        let name = wire::set_name(&request.application, &request.environment)?;
+        let tenant = pipeline.tenant(&ctx).await?;
         let set = peer::FlagUsageSet {
             tenant: tenant.id().0,
             application: request.application,

@@ -39,7 +39,7 @@ pub struct Rollouts {
 }
 
 fn change_id(name: &str) -> Result<ChangeId, RequestError> {
-    Ok(ChangeId::new(name).map_err(Rejection::from)?)
+    Ok(ChangeId::new(name)?)
 }
 
 impl Rollouts {
@@ -87,8 +87,8 @@ impl Rollouts {
         let Some((application, document)) = name.split_once('/') else {
             return Ok(None);
         };
-        let application = Application::new(application).map_err(Rejection::from)?;
-        let document = Document::new(document).map_err(Rejection::from)?;
+        let application = Application::new(application)?;
+        let document = Document::new(document)?;
         let read = Effective::now(&application, &document, &Target::default());
         let found = self.pipeline.read(ctx, &read, Consistency::Linearizable).await?;
         let plan = Plan::from_document(&found.content.value).map_err(|error| match error {
@@ -97,7 +97,7 @@ impl Rollouts {
             }
             other => other,
         });
-        Ok(Some(plan.map_err(Rejection::from)?))
+        Ok(Some(plan?))
     }
 
     /// Checks that the tenant has the endpoints of a plan. Endpoints are settings of the members.
@@ -117,7 +117,7 @@ impl Rollouts {
                 let what = format!(
                     "this tenant has no endpoint {endpoint:?} of the kind {what}; operators add it to `[[endpoints]]` in the settings of all members"
                 );
-                return Err(Rejection::from(RolloutRejection::Invalid { what }).into());
+                return Err(RolloutRejection::Invalid { what }.into());
             }
         }
         Ok(())
@@ -132,7 +132,7 @@ impl Rollouts {
         if stored.rollout.has_ended() {
             return Ok(None);
         }
-        let tenant = self.pipeline.tenant(ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(ctx)?;
         let found = reports::collect(&self.pipeline, tenant.id(), stored).await;
         let recent = found.instances.iter().map(|instance| RecentReport {
             report: &instance.known.report,
@@ -166,13 +166,13 @@ impl RolloutService for Rollouts {
         let stored = self.stored_plan(&ctx, &message.plan_name).await?;
         let start = StartRollout {
             change: change_id(&message.change)?,
-            plan: wire::plan(message, stored).map_err(RequestError::from)?,
+            plan: wire::plan(message, stored)?,
         };
         let plan_check = start.plan.check();
-        plan_check.map_err(|error| RequestError::from(Rejection::from(error)))?;
+        plan_check?;
         let intent = Intent::feature(start.clone());
         // Others must not learn which endpoints exist.
-        let tenant = self.pipeline.tenant(&ctx, &mut false).await?;
+        let tenant = self.pipeline.tenant(&ctx).await?;
         let action = meridian_domain::access::Action::Write(&intent);
         self.pipeline.permit(&ctx, &tenant, action).await?;
         self.check_endpoints(ctx.tenant.as_str(), &start)?;

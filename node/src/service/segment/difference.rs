@@ -44,7 +44,7 @@ pub async fn add_replaced_keys(
     if replaced.is_empty() {
         return Ok(());
     }
-    let tenant = pipeline.tenant(ctx, &mut true).await?;
+    let tenant = pipeline.known_tenant(ctx)?;
     let keys = source(tenant.view());
     let compared = at_low_priority(|| {
         let replaced = replaced.iter().take(SEGMENTS_MAX);

@@ -139,7 +139,7 @@ impl SegmentService for Segments {
         let mut ctx = self.pipeline.voters_context(&request)?;
         // The request makes several writes, and repeating them has the same result.
         ctx.request_id = None;
-        let request = wire::edit(request.into_inner()).map_err(RequestError::from)?;
+        let request = wire::edit(request.into_inner())?;
         let layer = request.layer;
         let base = match request.base {
             Some(keys) => {
@@ -172,7 +172,7 @@ impl SegmentService for Segments {
     ) -> Answer<CheckSegmentKeysResponse> {
         let ctx = self.pipeline.context(&request)?;
         let request = request.into_inner();
-        let keys = wire::check(&request).map_err(RequestError::from)?;
+        let keys = wire::check(&request)?;
         let keys = self.find(&ctx, &keys).await?;
         let search = request.search.iter();
         let contained = search.map(|key| keys.contains(key)).collect();
@@ -185,7 +185,7 @@ impl SegmentService for Segments {
     ) -> Answer<ReadSegmentKeysResponse> {
         let ctx = self.pipeline.context(&request)?;
         let request = request.into_inner();
-        let (keys, sums) = wire::read(&request).map_err(RequestError::from)?;
+        let (keys, sums) = wire::read(&request)?;
         let keys = self.find(&ctx, &keys).await?;
         if sums.is_empty() {
             return Ok(Response::new(ReadSegmentKeysResponse {
@@ -197,7 +197,7 @@ impl SegmentService for Segments {
         let chunks = sums.iter().map(|sum| Some(find(sum)?.hashes.clone()));
         let chunks = chunks.collect::<Option<Vec<_>>>().ok_or_else(|| {
             let what = "the set has no chunk with this sum".to_owned();
-            RequestError::from(Rejection::from(SegmentRejection::Invalid { what }))
+            RequestError::from(SegmentRejection::Invalid { what })
         })?;
         Ok(Response::new(ReadSegmentKeysResponse { head: Bytes::new(), chunks }))
     }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use meridian_archive::retention::{full_kept_until, log_kept_until};
 use meridian_domain::audit::note;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::subject::record::StoredErasure;
 use meridian_domain::subject::{Certificate, ErasureEnd, RemainingCopy, SubjectRejection, Until};
 use meridian_proto::api::v1::ErasureCertificate;
@@ -93,7 +92,7 @@ impl Subjects {
         };
         let key = published_key(&self.pipeline).await.map_err(|error| {
             tracing::error!(%error, "cannot sign the certificate of an erasure");
-            RequestError::from(Rejection::from(SubjectRejection::NoSigningKey))
+            RequestError::from(SubjectRejection::NoSigningKey)
         })?;
         let text = certificate.text();
         let signature = key.signature(text.as_bytes());

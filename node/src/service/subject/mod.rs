@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use meridian_data_plane::service::Answer;
 use meridian_domain::access::Operation;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::SecretRejection;
 use meridian_domain::secret::destroyed_keys::are_subjects_restorable;
 use meridian_domain::subject::protection::ProtectTenant;
@@ -54,14 +53,14 @@ impl Subjects {
 
     /// Why a subject cannot be erased that was not found: nobody can find it while the keys of the tenant are destroyed, but it could
     /// come back with them.
-    async fn why_missing(
+    fn why_missing(
         &self,
         ctx: &RequestContext,
         missing: RequestError,
     ) -> Result<RequestError, RequestError> {
-        let tenant = self.pipeline.tenant(ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(ctx)?;
         Ok(if are_subjects_restorable(&tenant.view())? {
-            Rejection::from(SecretRejection::RestorableKeys).into()
+            SecretRejection::RestorableKeys.into()
         } else {
             missing
         })
@@ -74,7 +73,7 @@ impl Subjects {
         stored: StoredErasure,
         purge: bool,
     ) -> Result<Option<ErasureCertificate>, RequestError> {
-        let tenant = self.pipeline.tenant(ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(ctx)?;
         self.pipeline.finish_erasure(&tenant, &stored).await?;
         let system = self.pipeline.system_context(ctx.tenant.clone());
         let mut newest = self.read_erasures(&system, Some(stored.erasure.number)).await?;
@@ -123,7 +122,7 @@ impl SubjectService for Subjects {
         let subject = &request.get_ref().subject;
         let erased = match self.pipeline.erase_subject(&ctx, subject).await {
             Err(error) if is_missing(&error) => {
-                return Err(self.why_missing(&ctx, error).await?.into());
+                return Err(self.why_missing(&ctx, error)?.into());
             }
             erased => erased?,
         };
@@ -193,7 +192,7 @@ impl SubjectService for Subjects {
             let operation = Operation::Defragment;
             self.pipeline.permit_operation(&ctx, operation).await?;
         }
-        let missing = || RequestError::from(Rejection::from(SubjectRejection::NotFound));
+        let missing = || RequestError::from(SubjectRejection::NotFound);
         let stored = found.pop().ok_or_else(missing)?;
         let certificate = self.finish(&ctx, stored, purge).await?;
         Ok(Response::new(ErasureCertificateResponse { certificate }))

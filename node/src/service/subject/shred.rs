@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use meridian_domain::access::Action;
 use meridian_domain::intent::Intent;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::subject::shred::{
     CancelShred, ConfirmShred, ReadScheduledShred, RequestShred, WAIT_SECONDS_DEFAULT,
 };
@@ -31,11 +30,11 @@ impl Subjects {
         name: &str,
         write: &Intent,
     ) -> Result<Arc<Tenant>, RequestError> {
-        let tenant = self.pipeline.tenant(ctx, &mut false).await?;
+        let tenant = self.pipeline.tenant(ctx).await?;
         let action = Action::Write(write);
         self.pipeline.permit(ctx, &tenant, action).await?;
         if name != ctx.tenant.as_str() {
-            return Err(Rejection::from(SubjectRejection::NotConfirmed).into());
+            return Err(SubjectRejection::NotConfirmed.into());
         }
         Ok(tenant)
     }

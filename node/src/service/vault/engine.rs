@@ -84,7 +84,7 @@ impl Vault {
             }
         }
         let tenant = ctx.tenant.to_string();
-        Err(RequestError::from(EtcdError::Contended { tenant }).into())
+        Err(EtcdError::Contended { tenant }.into())
     }
 
     /// The versions of an object at one revision.

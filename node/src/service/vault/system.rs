@@ -144,12 +144,12 @@ impl Vault {
     async fn token(&self, ctx: &RequestContext, head: &Parts) -> Result<Json, Problem> {
         let read = self.pipeline.read(ctx, &WhoAmI, Consistency::Linearizable);
         let me = read.await?.content;
-        let tenant = self.pipeline.tenant(ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(ctx)?;
         let view = tenant.view();
         let identity = me.identity.as_ref();
         let of_token = identity.filter(|identity| identity.kind == IdentityKind::Token);
         let token = of_token.map(|identity| document::token(&view, &identity.name));
-        let token = token.transpose().map_err(RequestError::from)?.flatten();
+        let token = token.transpose()?.flatten();
         let until_ms = match &token {
             Some(token) => Some(token.expires_ms),
             None => self.pipeline.authn.until_ms(&view, &ctx.requester),

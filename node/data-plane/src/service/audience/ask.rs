@@ -121,7 +121,7 @@ pub async fn add_affected_instances(
     if documents.len() > DOCUMENTS_MAX {
         documents.clear();
     }
-    let tenant = pipeline.tenant(ctx, &mut true).await?;
+    let tenant = pipeline.known_tenant(ctx)?;
     let question = peer::AudienceQuestion { tenant: tenant.id().0, documents };
     let may_read = |application: &Application, document: &Document, target: &Target| {
         let query = Effective::now(application, document, target);

@@ -432,7 +432,7 @@ fn add_secrets(
     let RevealedDocument { value: revealed, binary, masked } = revealed;
     answer.binary = binary.iter().map(ToString::to_string).collect();
     answer.masked = masked.iter().map(ToString::to_string).collect();
-    let body = wire::body(revealed, format).map_err(Rejection::from)?;
+    let body = wire::body(revealed, format)?;
     answer.sum = sum(&body);
     answer.body = Some(body);
     answer.has_secrets = true;

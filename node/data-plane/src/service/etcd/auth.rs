@@ -162,7 +162,7 @@ impl auth_server::Auth for Auth {
         let ctx = self.pipeline.voters_context(&request)?;
         let request = request.into_inner();
         if request.name.is_empty() {
-            return Err(RequestError::from(Rejection::UserNameEmpty).into());
+            return Err(Rejection::UserNameEmpty.into());
         }
         let name: Box<str> = request.name.into();
         let add = |password| AccessChange::UserAdd { name: name.clone(), password };

@@ -185,7 +185,7 @@ impl cluster_server::Cluster for Cluster {
         let ctx = self.pipeline.voters_context(&request)?;
         // Clients use this to discover members, so every authenticated caller of any tenant has the permission. Peer
         // URLs are only visible with a permission on the cluster.
-        let tenant = self.pipeline.tenant(&ctx, &mut false).await?;
+        let tenant = self.pipeline.tenant(&ctx).await?;
         let list = Action::Operate(Operation::MemberList);
         self.pipeline.permit(&ctx, &tenant, list).await?;
         if request.get_ref().linearizable {

@@ -28,7 +28,7 @@ use crate::authn::Requester;
 use crate::service::Answer;
 use crate::service::etcd::lock_queue::{LockQueue, first_local, queue_range};
 use crate::service::etcd::notifier::ChangeNotifier;
-use crate::status::{EtcdError, RequestError};
+use crate::status::{EtcdError, Failure, RequestError};
 
 pub struct Election {
     lock_queue: LockQueue,
@@ -198,28 +198,21 @@ fn wire(kv: KeyValue) -> mvccpb::KeyValue {
 #[meridian_macros::async_service]
 impl election_server::Election for Election {
     async fn campaign(&self, request: Request<CampaignRequest>) -> Answer<CampaignResponse> {
-        self.run_campaign(request)
-            .await
-            .map(Response::new)
-            .map_err(RequestError::into_unknown_status)
+        self.run_campaign(request).await.map(Response::new).map_err(Failure::unknown)
     }
 
     async fn proclaim(&self, request: Request<ProclaimRequest>) -> Answer<ProclaimResponse> {
-        self.run_proclaim(request)
-            .await
-            .map(Response::new)
-            .map_err(RequestError::into_unknown_status)
+        self.run_proclaim(request).await.map(Response::new).map_err(Failure::unknown)
     }
 
     async fn leader(&self, request: Request<LeaderRequest>) -> Answer<LeaderResponse> {
-        self.run_leader(request).await.map(Response::new).map_err(RequestError::into_unknown_status)
+        self.run_leader(request).await.map(Response::new).map_err(Failure::unknown)
     }
 
     type ObserveStream = Pin<Box<dyn Stream<Item = Result<LeaderResponse, Status>> + Send>>;
 
     async fn observe(&self, request: Request<LeaderRequest>) -> Answer<Self::ObserveStream> {
-        let observation =
-            self.observation(request).await.map_err(RequestError::into_unknown_status)?;
+        let observation = self.observation(request).await.map_err(Failure::unknown)?;
         let answers = futures::stream::unfold(Some(observation), |observation| async {
             let mut observation = observation?;
             match observation.next().await {
@@ -231,6 +224,6 @@ impl election_server::Election for Election {
     }
 
     async fn resign(&self, request: Request<ResignRequest>) -> Answer<ResignResponse> {
-        self.run_resign(request).await.map(Response::new).map_err(RequestError::into_unknown_status)
+        self.run_resign(request).await.map(Response::new).map_err(Failure::unknown)
     }
 }

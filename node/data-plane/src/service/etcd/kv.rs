@@ -59,7 +59,7 @@ impl kv_server::Kv for Kv {
         let is_filtered = is_filtered(request.metadata().as_ref());
         let headers = request.metadata().as_ref();
         let consistency = consistency(headers, request.get_ref().serializable)?;
-        let range = etcd::kv::range(request.into_inner()).map_err(RequestError::from)?;
+        let range = etcd::kv::range(request.into_inner())?;
         let pipeline = &self.pipeline;
         let DatedAnswer { answer, current_at } = if is_filtered {
             let query = query::Filtered(range);
@@ -94,7 +94,7 @@ impl kv_server::Kv for Kv {
 
     async fn put(&self, mut request: Request<PutRequest>) -> Answer<PutResponse> {
         let put = std::mem::take(request.get_mut());
-        let intent = Intent::Put(etcd::kv::put(put).map_err(RequestError::from)?);
+        let intent = Intent::Put(etcd::kv::put(put)?);
         let (reply, revision) = self.transact(&request, intent).await?;
         let header = self.pipeline.header(revision);
         Ok(Response::new(etcd::kv::put_response(header, reply)))
@@ -105,7 +105,7 @@ impl kv_server::Kv for Kv {
         mut request: Request<DeleteRangeRequest>,
     ) -> Answer<DeleteRangeResponse> {
         let delete = std::mem::take(request.get_mut());
-        let intent = Intent::Delete(etcd::kv::delete(delete).map_err(RequestError::from)?);
+        let intent = Intent::Delete(etcd::kv::delete(delete)?);
         let (reply, revision) = self.transact(&request, intent).await?;
         let header = self.pipeline.header(revision);
         Ok(Response::new(etcd::kv::delete_response(header, reply)))
@@ -115,7 +115,7 @@ impl kv_server::Kv for Kv {
         metrics::TXNS.inc();
         let txn = std::mem::take(request.get_mut());
         let is_serializable = etcd::txn::is_serializable(&txn);
-        let txn = self.parse_txn(txn).map_err(RequestError::from)?;
+        let txn = self.parse_txn(txn)?;
         if !txn.is_read_only() {
             let (reply, revision) = self.transact(&request, Intent::Txn(txn)).await?;
             let header = self.pipeline.header(revision);

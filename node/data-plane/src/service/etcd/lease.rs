@@ -181,7 +181,7 @@ impl Lease {
         ctx: &RequestContext,
         id: i64,
     ) -> Result<LeaseKeepAliveResponse, RequestError> {
-        let tenant = self.pipeline.tenant(ctx, &mut false).await?;
+        let tenant = self.pipeline.tenant(ctx).await?;
         // Checked for each renewal, so that revoked permissions end the stream.
         self.pipeline.permit(ctx, &tenant, Action::KeepAlive(id)).await?;
         // A rejected renewal would end the leases and locks of all programs because one of them sends too many requests.
@@ -232,7 +232,7 @@ impl lease_server::Lease for Lease {
         };
         let applied = self.pipeline.write(&ctx, intent).await?;
         let header = self.pipeline.header(applied.revision);
-        let (id, ttl_seconds) = applied.reply_as().map_err(RequestError::from)?;
+        let (id, ttl_seconds) = applied.reply_as()?;
         GRANTED.inc();
         Ok(Response::new(wire::granted(header, id, ttl_seconds)))
     }
@@ -289,7 +289,7 @@ impl lease_server::Lease for Lease {
         let Some((_, keys)) = answer.content else {
             return Ok(Response::new(wire::time_to_live(header, id, None)));
         };
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
         let left = self.ask(ASK_REMAINING_TIME, &tenant, id, ctx.deadline).await?;
         let remaining = left.map(|left| wire::Remaining {
             seconds: left.remaining_seconds,
@@ -306,7 +306,7 @@ impl lease_server::Lease for Lease {
         let ctx = self.pipeline.voters_context(&request)?;
         let answer = self.pipeline.read(&ctx, &query::Leases, Consistency::Linearizable).await?;
         let mut ids = answer.content;
-        let tenant = self.pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(&ctx)?;
         self.lessor.by_time_left(&tenant, &mut ids);
         Ok(Response::new(wire::leases(self.pipeline.header(answer.revision), &ids)))
     }

@@ -10,7 +10,7 @@ use tonic::{Request, Response};
 
 use crate::service::Answer;
 use crate::service::etcd::lock_queue::LockQueue;
-use crate::status::{EtcdError, RequestError};
+use crate::status::{EtcdError, Failure, RequestError};
 
 pub struct Lock {
     lock_queue: LockQueue,
@@ -46,10 +46,10 @@ impl Lock {
 #[meridian_macros::async_service]
 impl lock_server::Lock for Lock {
     async fn lock(&self, request: Request<LockRequest>) -> Answer<LockResponse> {
-        self.acquire(request).await.map(Response::new).map_err(RequestError::into_unknown_status)
+        self.acquire(request).await.map(Response::new).map_err(Failure::unknown)
     }
 
     async fn unlock(&self, request: Request<UnlockRequest>) -> Answer<UnlockResponse> {
-        self.release(request).await.map(Response::new).map_err(RequestError::into_unknown_status)
+        self.release(request).await.map(Response::new).map_err(Failure::unknown)
     }
 }

@@ -238,7 +238,7 @@ impl QueueCall<'_> {
     }
 
     pub async fn tenant(&self) -> Result<Arc<Tenant>, RequestError> {
-        self.lock_queue.pipeline.tenant(&self.step(), &mut false).await
+        self.lock_queue.pipeline.tenant(&self.step()).await
     }
 
     async fn write(

@@ -108,7 +108,7 @@ impl Maintenance {
             let taken = self.create_snapshot(tenant, format);
             return pipeline.audited_operation(&ctx, what, taken).await;
         }
-        let tenant = pipeline.tenant(&ctx, &mut false).await?;
+        let tenant = pipeline.tenant(&ctx).await?;
         let copy = Action::Operate(Operation::Copy);
         pipeline.permit(&ctx, &tenant, copy).await?;
         let everything = query::Range(Range::of(Space::RAW, KeyRange::all()));
@@ -171,7 +171,7 @@ impl Maintenance {
                         alarms.push((member, kind));
                     }
                 }
-                let tenant = self.pipeline.tenant(&ctx, &mut false).await?;
+                let tenant = self.pipeline.tenant(&ctx).await?;
                 if kind.is_none() {
                     let look = Action::Read(&query::Alarms);
                     self.pipeline.permit(&ctx, &tenant, look).await?;
@@ -461,7 +461,7 @@ impl maintenance_server::Maintenance for Maintenance {
         let ctx = self.authorized_context(&request, Operation::MoveLeader).await?;
         let target = request.into_inner().target_id;
         if !self.pipeline.leadership.borrow().is_leader {
-            return Err(RequestError::from(EtcdError::NotLeader).into());
+            return Err(EtcdError::NotLeader.into());
         }
         if target != self.pipeline.ids.member {
             let moved = self.pipeline.replica.transfer_leader(target, ctx.deadline);
@@ -481,7 +481,7 @@ impl maintenance_server::Maintenance for Maintenance {
         let operation = Operation::Downgrade;
         self.pipeline.permit_operation(&ctx, operation).await?;
         let request = request.into_inner();
-        Err(RequestError::from(downgrade(request.action(), &request.version)).into())
+        Err(downgrade(request.action(), &request.version).into())
     }
 }
 

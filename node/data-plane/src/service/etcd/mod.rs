@@ -4,7 +4,6 @@ pub mod alarms;
 pub mod auth;
 pub mod cluster;
 pub mod election;
-pub mod header;
 pub mod kv;
 pub mod lease;
 pub mod lock;

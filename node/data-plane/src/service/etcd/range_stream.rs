@@ -86,7 +86,7 @@ pub async fn open<R: Read<Answer = RangeReply> + 'static>(
     let count = as_read(count);
     let dated = pipeline.read_with_date(&ctx, &count, fresh).await?;
     let DatedAnswer { answer, current_at } = dated;
-    let tenant = pipeline.tenant(&ctx, &mut true).await?;
+    let tenant = pipeline.known_tenant(&ctx)?;
     let (revision, counted) = (answer.revision, answer.content);
     if range.count_only {
         let response = etcd::kv::range_response(pipeline.header(revision), counted);

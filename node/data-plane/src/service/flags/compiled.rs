@@ -23,7 +23,6 @@ use meridian_domain::config::value::Value;
 use meridian_domain::flag_usage::FlagSetName;
 use meridian_domain::flags::{DOCUMENT, KeySource, Problems};
 use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_domain::segment;
 use meridian_flagd::Flags;
@@ -58,7 +57,7 @@ impl SetName {
 
     /// The document with the definitions, and for what it is resolved.
     pub fn document(&self) -> Result<Effective, RequestError> {
-        let document = Document::new(DOCUMENT).map_err(Rejection::from)?;
+        let document = Document::new(DOCUMENT)?;
         let target = Target { environment: self.environment.clone(), ..Target::default() };
         Ok(Effective::now(&self.application, &document, &target))
     }
@@ -123,7 +122,7 @@ impl CompiledSets {
         let answer = self.pipeline.read(ctx, &read, consistency).await?;
         match (answer.content, known) {
             (Some(outcome), _) => {
-                let tenant = self.pipeline.tenant(ctx, &mut true).await?.id();
+                let tenant = self.pipeline.known_tenant(ctx)?.id();
                 let outcome = Arc::new(outcome);
                 let flags = self.compile(tenant, name, answer.revision, &outcome).await?;
                 Ok((flags, Some(outcome)))

@@ -119,7 +119,7 @@ async fn open(
         }
         flags.callers.context(&head, "x-api-key").await?.0
     };
-    let tenant = flags.shared.lock_queue.pipeline.tenant(&ctx, &mut false).await?.id();
+    let tenant = flags.shared.lock_queue.pipeline.tenant(&ctx).await?.id();
     let place = flags.streams.take(tenant).ok_or_else(|| {
         let what = format!(
             "this member has {STREAMS_MAX} event streams, and the last ones are reserved for other tenants"
@@ -155,13 +155,12 @@ fn context_of_ticket(
     let pipeline = &shared.lock_queue.pipeline;
     let ctx = pipeline.context_of(&HeaderMap::new(), &Extensions::new())?;
     let source = peer.map(|peer| source_address(peer.address));
-    let key = pipeline.authn.key(key::SESSION);
-    let key = key.map_err(RequestError::from)?;
+    let key = pipeline.authn.key(key::SESSION)?;
     let caller = key.and_then(|key| ticket::read(&key, ticket, source));
     let tenant = caller.as_ref().map(|caller| caller.identity.tenant);
     let tenant = tenant.and_then(|tenant| pipeline.store.tenant(tenant));
     let (Some(caller), Some(tenant)) = (caller, tenant) else {
-        return Err(RequestError::from(Rejection::InvalidToken).into());
+        return Err(Rejection::InvalidToken.into());
     };
     Ok(RequestContext {
         tenant: tenant.record().name.clone(),

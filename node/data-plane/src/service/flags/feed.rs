@@ -31,7 +31,6 @@ use crate::authn::unix_ms;
 use crate::pipeline::Consistency;
 use crate::request::RequestContext;
 use crate::service::etcd::notifier::ChangeNotifier;
-use crate::status::RequestError;
 use crate::status::problem::Problem;
 
 struct Feed {
@@ -56,12 +55,12 @@ pub async fn follow(
 ) -> Result<FlagStream, Problem> {
     let pipeline = &shared.lock_queue.pipeline;
     shared.sets.masked(&ctx, &name, Consistency::Serializable).await?;
-    let tenant = pipeline.tenant(&ctx, &mut true).await?;
+    let tenant = pipeline.known_tenant(&ctx)?;
     // A session is valid only for minutes. The stream continues as long as the access rules allow it.
     pipeline.authenticate_for_stream(&mut ctx);
     let principal = pipeline.authn.principal(&tenant.view(), &ctx.requester);
     let observer = Observer {
-        requester: principal.map_err(RequestError::from)?.name().into(),
+        requester: principal?.name().into(),
         address,
         since_ms: unix_ms(),
         is_reporting: false,
@@ -113,7 +112,7 @@ impl Feed {
                 // Also wakes up when permissions are revoked, so that the stream ends.
                 changed = self.notifier.next_for_caller(&self.ctx.requester) => changed?,
                 () = self.shared.lock_queue.stop.cancelled() => {
-                    return Err(RequestError::from(Unavailable::Stopped).into());
+                    return Err(Unavailable::Stopped.into());
                 }
             }
         }
@@ -126,9 +125,9 @@ impl Feed {
         let permitted = principal
             .and_then(|principal| authorize(&view, &principal, Action::Read(&self.read)).map(drop));
         if let Some(fault) = view.fault() {
-            return Err(RequestError::from(fault.clone()).into());
+            return Err(fault.clone().into());
         }
-        permitted.map_err(RequestError::from)?;
+        permitted?;
         let observed = self.registration.observed();
         let found = observed.latest.resolve(&observed.topic, &view);
         let found = found.await?;

@@ -45,7 +45,6 @@ use crate::service::caller::HttpCallers;
 use crate::service::gzip;
 use crate::service::rest::read_body_up_to;
 use crate::shares::Shares;
-use crate::status::RequestError;
 use crate::status::problem::Problem;
 
 /// The maximum size of a request. An evaluation context has a few attributes.
@@ -286,7 +285,7 @@ pub fn set_name(head: &Parts, names: Names<'_>) -> Result<SetName, Problem> {
 }
 
 fn rejected(rejection: impl Into<Rejection>) -> Problem {
-    RequestError::from(rejection.into()).into()
+    rejection.into().into()
 }
 
 /// Reads the evaluation context of a request.

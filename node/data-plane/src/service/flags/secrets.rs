@@ -97,7 +97,7 @@ impl CompiledSets {
             return Ok(flags);
         };
         let revealed = self.reveal(ctx, name, flags, &outcome, evaluated).await?;
-        let tenant = self.pipeline.tenant(ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(ctx)?;
         self.pipeline.audit_revealed_secrets(&tenant, ctx, &revealed.secrets).await?;
         Ok(revealed.flags)
     }
@@ -117,7 +117,7 @@ impl CompiledSets {
         let (environment, recipient) = (name.environment.as_ref(), Recipient::FlagEvaluation);
         let visible = self.pipeline.visible_secrets(ctx, environment, secrets, recipient).await?;
         let visible = visible.unwrap_or_default();
-        let tenant = self.pipeline.tenant(ctx, &mut true).await?;
+        let tenant = self.pipeline.known_tenant(ctx)?;
         let entry = self.entry((tenant.id(), name.clone()));
         let mut sets = entry.revealed.0.lock().await;
         let is_same =

@@ -92,9 +92,9 @@ pub fn status(problem: &Problem) -> Status {
 
 impl Shared {
     /// No flags, until the member stops. Fails without valid credentials.
-    async fn follow_nothing(&self, ctx: &RequestContext) -> Result<FlagStream, RequestError> {
+    fn follow_nothing(&self, ctx: &RequestContext) -> Result<FlagStream, RequestError> {
         let LockQueue { pipeline, stop, .. } = &self.lock_queue;
-        let tenant = pipeline.tenant(ctx, &mut true).await?;
+        let tenant = pipeline.known_tenant(ctx)?;
         pipeline.authn.principal(&tenant.view(), &ctx.requester)?;
         let stop = stop.clone();
         let end = async move {
@@ -132,7 +132,7 @@ impl Shared {
             let name = match selected(head.metadata().as_ref(), selector.unwrap_or_default()) {
                 Ok(name) => name,
                 Err(problem) if selector.is_none() && problem.code == NOT_SELECTED => {
-                    let stream = self.follow_nothing(&ctx).await;
+                    let stream = self.follow_nothing(&ctx);
                     return stream.map_err(|error| status(&error.into()));
                 }
                 Err(problem) => return Err(status(&problem)),

@@ -30,7 +30,6 @@ use crate::secrets::change::ReceivedChange;
 use crate::service::gateway::json;
 use crate::service::rest::answer::{error_response, response};
 use crate::service::rest::message;
-use crate::status::RequestError;
 use crate::status::problem::Problem;
 
 /// The maximum number of contexts in a request.
@@ -129,10 +128,9 @@ impl Flags {
         edits: &[serde_json::Value],
     ) -> Result<Option<Compiled>, Problem> {
         let pipeline = &self.shared.lock_queue.pipeline;
-        let tenant = pipeline.tenant(&call.ctx, &mut true).await?;
+        let tenant = pipeline.known_tenant(&call.ctx)?;
         let set = read_edits(edits).map_err(|error| invalid(&error))?;
-        let change = ReceivedChange::read(Some(&set), &call.ctx.generated_change_id()?);
-        let change = change.map_err(RequestError::from)?;
+        let change = ReceivedChange::read(Some(&set), &call.ctx.generated_change_id()?)?;
         let read = DryRun { set: change.set };
         let planned = pipeline.read(&call.ctx, &read, Consistency::Linearizable).await?.content;
         let target = Target { environment: call.name.environment.clone(), ..Target::default() };

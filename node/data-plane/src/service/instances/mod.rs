@@ -211,10 +211,10 @@ impl InstanceService for Instances {
         let peer = request.extensions().get::<Arc<Peer>>();
         let address = peer.map(|peer| peer.address.to_canonical());
         let request = request.into_inner();
-        let report = wire::report(&request).map_err(RequestError::from)?;
+        let report = wire::report(&request)?;
         let check = CheckReport(&report);
         pipeline.read(&ctx, &check, Consistency::Serializable).await?;
-        let tenant = pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = pipeline.known_tenant(&ctx)?;
         let who = pipeline.author(&tenant, &ctx)?;
         let key = format!("{}/{}/{who}", report.application, report.instance);
         let number = match request.number {
@@ -252,11 +252,10 @@ impl InstanceService for Instances {
                 report: Bytes::from(wire::write_report(&report).encode_to_vec()),
             };
             let stored = registry.store(tenant.id(), &key, entry);
-            stored.map_err(|full| RequestError::from(Rejection::from(full)))?
+            stored?
         };
         let count = count.max(observers);
-        let due_ms = next_due_ms(&tenant.view(), &report.application);
-        let due_ms = due_ms.map_err(RequestError::from)?;
+        let due_ms = next_due_ms(&tenant.view(), &report.application)?;
         let interval_ms = due_ms.map_or(REPORT_INTERVAL_MS, |due_ms| {
             rollout_interval_ms(due_ms.saturating_sub(unix_ms()), count)
         });
@@ -271,10 +270,10 @@ impl InstanceService for Instances {
         let pipeline = &self.pipeline;
         let ctx = pipeline.context(&request)?;
         let request = request.into_inner();
-        let filter = Filter::read(&request).map_err(RequestError::from)?;
+        let filter = Filter::read(&request)?;
         // Checks the permission before other members are asked, and makes sure that this member is current.
         compare(pipeline, &ctx, &[], Consistency::Linearizable).await?;
-        let tenant = pipeline.tenant(&ctx, &mut true).await?;
+        let tenant = pipeline.known_tenant(&ctx)?;
         let limit = match request.limit as usize {
             0 => LIMIT_DEFAULT,
             limit => limit.min(LIMIT_MAX),

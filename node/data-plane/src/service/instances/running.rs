@@ -40,7 +40,7 @@ pub async fn add_running_revisions(
         Some(application) if applications.len() == 1 => format!("{application}/"),
         Some(_) => String::new(),
     };
-    let tenant = pipeline.tenant(ctx, &mut true).await?;
+    let tenant = pipeline.known_tenant(ctx)?;
     let nothing = InstanceStates { reports: vec![] };
     let permitted = pipeline.permits(&tenant, &ctx.requester, Action::Read(&nothing));
     if permitted.is_err() {

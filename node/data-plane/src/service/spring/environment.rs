@@ -116,7 +116,7 @@ pub async fn read(
         return Err(SourcesError::TooManyNames);
     }
     pipeline.barrier(ctx).await?;
-    let tenant = pipeline.tenant(ctx, &mut true).await?;
+    let tenant = pipeline.known_tenant(ctx)?;
     let mut found = Sources::default();
     for label in labels.iter().rev() {
         let mut reader = Reader {
@@ -314,12 +314,12 @@ impl Reader<'_> {
             let sizes = values.map(|value| value.bytes() + value.nodes() * VALUE_BYTES);
             self.bytes += sizes.sum::<usize>();
             if self.bytes > DOCUMENTS_BYTES_MAX {
-                return Err(RequestError::from(Rejection::from(ConfigRejection::TooLarge {
+                return Err(RequestError::from(ConfigRejection::TooLarge {
                     what: "the configuration of these applications, profiles and labels".into(),
                     size: self.bytes,
                     unit: "bytes",
                     limit: DOCUMENTS_BYTES_MAX,
-                }))
+                })
                 .into());
             }
             if self.when == When::Now {

@@ -35,7 +35,6 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use meridian_domain::config::format::flat;
 use meridian_domain::config::rejection::ConfigRejection;
-use meridian_domain::rejection::Rejection;
 use serde_json::json;
 
 use self::environment::{Sources, SourcesError};
@@ -156,13 +155,11 @@ impl Spring {
         let (ctx, login) = self.callers.context(head, "x-config-token").await?;
         let read = environment::read(&self.pipeline, &ctx, wanted).await;
         let sources = read.map_err(|error| match error {
-            SourcesError::UnknownLabel => {
-                RequestError::from(Rejection::from(ConfigRejection::NotFound {
-                    what: "label",
-                    name: wanted.label.clone().unwrap_or_default(),
-                }))
-                .into()
+            SourcesError::UnknownLabel => ConfigRejection::NotFound {
+                what: "label",
+                name: wanted.label.clone().unwrap_or_default(),
             }
+            .into(),
             SourcesError::TooManyNames => invalid().into(),
             SourcesError::Request(refusal) => Problem::from(refusal),
         });
@@ -201,7 +198,7 @@ fn file(
     let found = body::file(sources, path).ok_or_else(|| {
         let name = path.chars().take(80).collect();
         let rejection = ConfigRejection::NotFound { what: "file", name };
-        Problem::from(RequestError::from(Rejection::from(rejection)))
+        Problem::from(RequestError::from(rejection))
     })?;
     let all = flat::merge(sources.all.iter().map(|source| source.entries.as_slice()));
     let text = match found {

@@ -48,7 +48,7 @@ impl Member for Arc<Pipeline> {
         let pipeline = Self::clone(self);
         Box::pin(async move {
             let ctx = pipeline.context_of(metadata.as_ref(), &extensions)?;
-            let tenant = pipeline.tenant(&ctx, &mut false).await?;
+            let tenant = pipeline.tenant(&ctx).await?;
             if pipeline.authn.is_enabled(&tenant.view())? {
                 // Clients do not retry a rejected watch, so this member must have the current access rules before it
                 // rejects one. Without a quorum its local rules apply.
