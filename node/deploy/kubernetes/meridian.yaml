@@ -121,7 +121,7 @@ spec:
               app.kubernetes.io/name: meridian
       containers:
         - name: meridian
-          image: meridian:0.1.0
+          image: meridian:0.1.1
           args: ["server"]
           env:
             - name: POD_NAME
