@@ -1,6 +1,7 @@
 //! The sockets of the endpoint: TCP, and Unix domain sockets.
 
-use std::io::{self, Read as _, Write as _};
+use std::error::Error;
+use std::io;
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -183,36 +184,26 @@ async fn serve(
     }
 }
 
-/// Asks a running agent whether it is ready. The error is the reason, for people. Blocks.
-pub fn check_ready(settings: &Settings) -> Result<(), String> {
-    const REQUEST: &[u8] = b"GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+/// Asks a running agent whether it is ready. The error is the reason, for people.
+pub async fn check_ready(settings: &Settings) -> Result<(), String> {
     let Some(address) = settings.listen.first() else {
         return Err("the agent does not listen".into());
     };
-    let ask = |mut stream: Box<dyn ReadWrite>| {
-        let mut answer = String::new();
-        stream.write_all(REQUEST)?;
-        stream.read_to_string(&mut answer)?;
-        io::Result::Ok(answer)
-    };
-    let connect = || -> io::Result<Box<dyn ReadWrite>> {
-        if let Some(path) = address.strip_prefix("unix:") {
-            let stream = std::os::unix::net::UnixStream::connect(path)?;
-            stream.set_read_timeout(Some(CHECK_TIMEOUT))?;
-            return Ok(Box::new(stream));
-        }
+    let client = reqwest::Client::builder().tls_certs_only([]).no_proxy().timeout(CHECK_TIMEOUT);
+    let client = client.redirect(reqwest::redirect::Policy::none());
+    let (client, host) = match address.strip_prefix("unix:") {
+        Some(path) => (client.unix_socket(path), "localhost".to_owned()),
         // Listening on all addresses includes the local one.
-        let address = address.replace("0.0.0.0:", "127.0.0.1:").replace("[::]:", "[::1]:");
-        let stream = std::net::TcpStream::connect(address)?;
-        stream.set_read_timeout(Some(CHECK_TIMEOUT))?;
-        Ok(Box::new(stream))
+        None => (client, address.replace("0.0.0.0:", "127.0.0.1:").replace("[::]:", "[::1]:")),
     };
-    let answer = connect().and_then(ask);
-    let answer = answer.map_err(|error| format!("no agent answers at {address}: {error}"))?;
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap_or((&answer, ""));
-    if head.starts_with("HTTP/1.1 200") { Ok(()) } else { Err(body.trim().to_owned()) }
+    let ask = async {
+        let request = client.build()?.get(format!("http://{host}/readyz"));
+        let response = request.header(http::header::HOST, "localhost").send().await?;
+        reqwest::Result::Ok((response.status(), response.text().await?))
+    };
+    let (status, body) = ask.await.map_err(|error| {
+        let causes = std::iter::successors(Some(&error as &dyn Error), |&error| error.source());
+        format!("no agent answers at {address}: {}", causes.last().unwrap_or(&error))
+    })?;
+    if status == http::StatusCode::OK { Ok(()) } else { Err(body.trim().to_owned()) }
 }
-
-trait ReadWrite: io::Read + io::Write {}
-
-impl<S: io::Read + io::Write> ReadWrite for S {}

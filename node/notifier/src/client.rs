@@ -1,27 +1,22 @@
 //! The HTTP client for services outside of the cluster.
 //!
 //! Each request uses a new connection, so that a load balancer can select another receiver and no connection stays open to a
-//! service that is rarely used. Redirects are responses like others: only the settings determine where requests go.
+//! service that is rarely used. Redirects are responses like others: only the settings determine where requests go. For the
+//! same reason, the proxies of the environment are not used. Callers decide whether a request is repeated.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use bytes::{Bytes, BytesMut};
 use chrono::DateTime;
-use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
-use http_body_util::{BodyExt as _, Full};
-use hyper::body::Incoming;
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use parking_lot::Mutex;
 use serde_json::Value as Json;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio_rustls::TlsConnector;
 
 use crate::url::Url;
 use crate::{Failure, tls};
 
-/// The largest head of a response, in bytes.
+/// The largest size of the headers of a response, in bytes. The HTTP library itself stops reading them at about 400 KiB.
 const HEAD_BYTES_MAX: usize = 16 << 10;
 
 /// The part of the body of a response that is read, in bytes, unless a client has another limit.
@@ -79,15 +74,15 @@ impl Response {
 pub struct Client {
     time_limit: Duration,
     body_bytes_max: usize,
-    /// TLS by the path of the file with certificate authorities, and when the file was read. There are at most as many as
-    /// there are settings.
-    connectors: Mutex<BTreeMap<String, (Instant, TlsConnector)>>,
+    /// Clients by the path of the file with certificate authorities (`None`: without TLS), and when the file was read. There are at
+    /// most as many as there are settings.
+    clients: Mutex<BTreeMap<Option<String>, (Instant, reqwest::Client)>>,
 }
 
 impl Client {
     /// `time_limit` is for a whole request, from opening the connection to the end of the response.
     pub fn new(time_limit: Duration) -> Self {
-        Self { time_limit, body_bytes_max: BODY_BYTES_MAX, connectors: Mutex::default() }
+        Self { time_limit, body_bytes_max: BODY_BYTES_MAX, clients: Mutex::default() }
     }
 
     /// Reads at most this part of the body of a response.
@@ -121,102 +116,65 @@ impl Client {
         mut headers: HeaderMap,
         body: impl Into<Bytes>,
     ) -> Result<Response, Failure> {
-        let host = HeaderValue::try_from(url.host());
-        let host = host.map_err(|_| Failure::Setting(format!("{url}: not a host name")))?;
-        headers.insert(header::HOST, host);
+        let target = url.for_request();
+        let target = target.ok_or_else(|| Failure::Setting(format!("{url}: not a valid path")))?;
+        headers.remove(header::HOST);
         headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
         headers.insert(header::USER_AGENT, HeaderValue::from_static("meridian"));
-        let request = Request::builder().method(method).uri(url.path_and_query());
-        let request = request.body(Full::new(body.into()));
-        // The error would contain the path.
-        let request = request.map_err(|_| Failure::Setting(format!("{url}: not a valid path")));
-        let mut request = request?;
-        *request.headers_mut() = headers;
-        let sent = tokio::time::timeout(self.time_limit, self.send(url, ca_file, request));
-        sent.await.unwrap_or_else(|_| Err(Failure::Timeout(self.time_limit)))
-    }
-
-    async fn send(
-        &self,
-        url: &Url,
-        ca_file: &str,
-        request: Request<Full<Bytes>>,
-    ) -> Result<Response, Failure> {
-        let lost = |error: hyper::Error| url.address.unreachable(&error);
-        let stream = url.address.connect().await?;
-        if !url.is_secure {
-            return exchange(stream, request, self.body_bytes_max).await.map_err(lost);
+        let client = self.client(url.is_secure.then_some(ca_file))?;
+        let request = client.request(method, target).headers(headers).body(body.into());
+        let sent = tokio::time::timeout(self.time_limit, self.send(request));
+        let sent = sent.await.map_err(|_| Failure::Timeout(self.time_limit))?;
+        let response = sent.map_err(|error| url.address.unreachable(&cause(error)))?;
+        let sizes = response.headers.iter().map(|(name, value)| name.as_str().len() + value.len());
+        if sizes.sum::<usize>() > HEAD_BYTES_MAX {
+            return Err(url.address.unreachable(&"the headers of the response are too large"));
         }
-        let name = url.address.server_name()?;
-        let connecting = self.connector(ca_file)?.connect(name, stream);
-        let stream = connecting.await;
-        let stream = stream.map_err(|error| url.address.unreachable(&error))?;
-        exchange(stream, request, self.body_bytes_max).await.map_err(lost)
+        Ok(response)
     }
 
-    fn connector(&self, ca_file: &str) -> Result<TlsConnector, Failure> {
-        let mut connectors = self.connectors.lock();
-        if let Some((at, connector)) = connectors.get(ca_file)
+    async fn send(&self, request: reqwest::RequestBuilder) -> reqwest::Result<Response> {
+        let mut response = request.send().await?;
+        let mut body = BytesMut::new();
+        let mut is_truncated = false;
+        while !is_truncated && let Some(data) = response.chunk().await? {
+            let room = self.body_bytes_max - body.len();
+            body.extend_from_slice(data.get(..room).unwrap_or(&data));
+            is_truncated = data.len() > room;
+        }
+        let headers = std::mem::take(response.headers_mut());
+        Ok(Response { status: response.status(), headers, body: body.freeze(), is_truncated })
+    }
+
+    fn client(&self, ca_file: Option<&str>) -> Result<reqwest::Client, Failure> {
+        let key = ca_file.map(str::to_owned);
+        let mut clients = self.clients.lock();
+        if let Some((at, client)) = clients.get(&key)
             && at.elapsed() < AUTHORITIES_MAX_AGE
         {
-            return Ok(connector.clone());
+            return Ok(client.clone());
         }
-        let connector = tls::connector(ca_file)?;
-        connectors.insert(ca_file.to_owned(), (Instant::now(), connector.clone()));
-        Ok(connector)
-    }
-}
-
-/// Sends a request over a connection, and reads the response.
-async fn exchange<S>(
-    stream: S,
-    request: Request<Full<Bytes>>,
-    body_bytes_max: usize,
-) -> hyper::Result<Response>
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let mut http = http1::Builder::new();
-    http.max_buf_size(HEAD_BYTES_MAX);
-    let (mut sender, connection) = http.handshake(TokioIo::new(stream)).await?;
-    // The connection is polled here, so it ends together with this function.
-    let mut connection = std::pin::pin!(connection);
-    let mut response = std::pin::pin!(async {
-        let response = sender.send_request(request).await?;
-        read(response, body_bytes_max).await
-    });
-    tokio::select! {
-        biased;
-        response = &mut response => response,
-        ended = &mut connection => {
-            ended?;
-            response.await
-        }
-    }
-}
-
-async fn read(
-    response: http::Response<Incoming>,
-    body_bytes_max: usize,
-) -> hyper::Result<Response> {
-    let (head, mut body) = response.into_parts();
-    let mut content = BytesMut::new();
-    let mut is_truncated = false;
-    while let Some(frame) = body.frame().await {
-        let Ok(data) = frame?.into_data() else {
-            continue;
+        let builder = match ca_file {
+            Some(ca_file) => {
+                reqwest::Client::builder().tls_backend_preconfigured(tls::config(ca_file)?)
+            }
+            // Otherwise a system without certificate authorities could not send plain HTTP.
+            None => reqwest::Client::builder().tls_certs_only([]),
         };
-        let room = body_bytes_max - content.len();
-        content.extend_from_slice(data.get(..room).unwrap_or(&data));
-        if data.len() > room {
-            is_truncated = true;
-            break;
-        }
+        let builder = builder.redirect(reqwest::redirect::Policy::none()).no_proxy();
+        let builder = builder.retry(reqwest::retry::never()).http1_only().pool_max_idle_per_host(0);
+        let client = builder.build().map_err(|error| Failure::Setting(cause(error)))?;
+        clients.insert(key, (Instant::now(), client.clone()));
+        Ok(client)
     }
-    Ok(Response {
-        status: head.status,
-        headers: head.headers,
-        body: content.freeze(),
-        is_truncated,
-    })
+}
+
+/// The innermost cause of an error, without the URL, whose path can contain credentials.
+fn cause(error: reqwest::Error) -> String {
+    let error = error.without_url();
+    let mut cause: &dyn std::error::Error = &error;
+    while let Some(source) = cause.source() {
+        cause = source;
+    }
+    cause.to_string()
 }

@@ -11,6 +11,11 @@ use crate::Failure;
 
 /// TLS that trusts the authorities of a PEM file, or those of the system if `ca_file` is empty.
 pub fn connector(ca_file: &str) -> Result<TlsConnector, Failure> {
+    Ok(TlsConnector::from(Arc::new(config(ca_file)?)))
+}
+
+/// The settings of [`connector`].
+pub(crate) fn config(ca_file: &str) -> Result<ClientConfig, Failure> {
     let mut roots = RootCertStore::empty();
     if ca_file.is_empty() {
         // The store of a system may contain certificates that rustls does not support.
@@ -28,6 +33,5 @@ pub fn connector(ca_file: &str) -> Result<TlsConnector, Failure> {
         let what = "there are no certificate authorities; set `ca-file`";
         return Err(Failure::Setting(what.into()));
     }
-    let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
-    Ok(TlsConnector::from(Arc::new(config)))
+    Ok(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
 }

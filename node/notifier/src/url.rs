@@ -1,5 +1,8 @@
 //! URLs of HTTP services.
 
+use http::uri::PathAndQuery;
+use percent_encoding::percent_decode_str;
+
 use crate::address::Address;
 
 /// An `http://` or `https://` URL without a user. Its path and query can contain credentials, so it is shown without them.
@@ -49,6 +52,17 @@ impl Url {
         format!("{}{}", self.path, self.query)
     }
 
+    /// The whole URL. `None` if it is invalid, or if its path has a segment `..`, with which a name could leave the path of an endpoint.
+    pub(crate) fn for_request(&self) -> Option<reqwest::Url> {
+        let target = self.path_and_query();
+        let parsed: PathAndQuery = target.parse().ok()?;
+        let is_parent = |segment: &str| percent_decode_str(segment).eq(*b"..");
+        if !target.starts_with('/') || parsed.path().split(['/', '\\']).any(is_parent) {
+            return None;
+        }
+        format!("{self}{target}").parse().ok()
+    }
+
     /// The value of the header `host`, which has no default port: some proxies compare it as text.
     pub(crate) fn host(&self) -> String {
         let default = if self.is_secure { 443 } else { 80 };
@@ -95,6 +109,16 @@ mod tests {
         }
         for text in ["", "h", "/x", "ftp://h/x", "https://u:p@h/x", "https://"] {
             assert_eq!(Url::parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_request_stays_below_the_path_of_its_endpoint() {
+        let base = Url::parse("http://h:8/api").unwrap();
+        let sent = |path| base.join(path).for_request().map(String::from);
+        assert_eq!(sent("/a%2Fb..?q=../c").unwrap(), "http://h:8/api/a%2Fb..?q=../c");
+        for path in ["/../x", "/a/%2e%2E/%2e./x", "/..\\x", "/a b", "/.\t./x"] {
+            assert_eq!(sent(path), None, "{path}");
         }
     }
 

@@ -78,7 +78,7 @@ impl Agent {
             let http = plan.http.as_ref().ok_or_else(|| {
                 Failure::usage(format!("{named}: --ready needs the section [http]"))
             })?;
-            let ready = meridian_agent::check_ready(http);
+            let ready = meridian_agent::check_ready(http).await;
             return ready.map(|()| ExitCode::SUCCESS).map_err(Failure::general);
         }
         let endpoint = self.serve(client, &plan).await;
