@@ -10,7 +10,9 @@
 //!
 //! The signature covers the text before the empty line.
 
-use crate::base64;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
 use crate::note::{self, is_name};
 use crate::tree::Hash;
 
@@ -33,7 +35,7 @@ pub struct Checkpoint {
 impl Checkpoint {
     /// The text that is signed.
     pub fn text(&self) -> String {
-        format!("{}\n{}\n{}\n", self.origin, self.size, base64::encode(&self.root))
+        format!("{}\n{}\n{}\n", self.origin, self.size, STANDARD.encode(self.root))
     }
 
     /// The whole note.
@@ -51,7 +53,7 @@ impl Checkpoint {
         let origin = lines.next().filter(|line| is_name(line, true))?.to_owned();
         let size_text = lines.next()?;
         let size: u64 = size_text.parse().ok()?;
-        let root: Hash = base64::decode(lines.next()?)?.try_into().ok()?;
+        let root: Hash = STANDARD.decode(lines.next()?).ok()?.try_into().ok()?;
         // The standard allows further lines, but Meridian writes none and rejects them.
         if lines.next().is_some() || size.to_string() != size_text {
             return None;

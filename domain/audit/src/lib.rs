@@ -17,8 +17,6 @@
 /// The number of hashes in one tile: leaves, or roots of as many leaves, as in C2SP `tlog-tiles`.
 pub const TILE_HASHES: u64 = 256;
 
-mod base64;
-
 pub mod checkpoint;
 pub mod continuation;
 pub mod derive;

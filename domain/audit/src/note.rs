@@ -2,7 +2,8 @@
 //!
 //! If a key signs several kinds of texts, their first lines must differ.
 
-use crate::base64;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 
 /// The maximum number of signatures of a note.
 pub const SIGNATURES_MAX: usize = 16;
@@ -20,7 +21,7 @@ pub struct Signature {
 pub fn write(text: &str, signatures: &[Signature]) -> String {
     let mut note = format!("{text}\n");
     for Signature { name, value } in signatures {
-        note.push_str(&format!("\u{2014} {name} {}\n", base64::encode(value)));
+        note.push_str(&format!("\u{2014} {name} {}\n", STANDARD.encode(value)));
     }
     note
 }
@@ -36,7 +37,7 @@ pub fn parse(note: &str) -> Option<(&str, Vec<Signature>)> {
         if !is_name(name, false) || signatures.len() == SIGNATURES_MAX {
             return None;
         }
-        signatures.push(Signature { name: name.to_owned(), value: base64::decode(value)? });
+        signatures.push(Signature { name: name.to_owned(), value: STANDARD.decode(value).ok()? });
     }
     if signatures.is_empty() && !signed.is_empty() {
         return None;

@@ -9,10 +9,11 @@
 //!
 //! This module is pure; the caller verifies the signatures. Lines with unknown keys are ignored.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use meridian_core::hex::hex;
 use sha2::{Digest, Sha256};
 
-use crate::base64;
 use crate::checkpoint::{Checkpoint, Signature};
 
 /// The number of Ed25519 in the standard; the only supported algorithm.
@@ -64,7 +65,7 @@ impl VerifierKey {
         }
         let mut parts = text.splitn(3, '+');
         let (name, id, key) = (parts.next()?, parts.next()?, parts.next()?);
-        let bytes = base64::decode(key)?;
+        let bytes = STANDARD.decode(key).ok()?;
         let (algorithm, public) = bytes.split_first()?;
         let key = Self { name: name.to_owned(), public: public.try_into().ok()? };
         let is_exact = *algorithm == ED25519 && key.to_string() == text && key.hex_id() == id;
@@ -84,7 +85,7 @@ impl std::fmt::Display for VerifierKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let mut key = vec![ED25519];
         key.extend_from_slice(&self.public);
-        write!(f, "{}+{}+{}", self.name, self.hex_id(), base64::encode(&key))
+        write!(f, "{}+{}+{}", self.name, self.hex_id(), STANDARD.encode(&key))
     }
 }
 

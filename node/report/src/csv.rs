@@ -24,7 +24,8 @@ pub fn text(text: &str) -> Cow<'_, str> {
     marked.collect::<String>().into()
 }
 
-/// A line. Cells with a separator are quoted, also with those that only some spreadsheets use.
+/// A line. Cells with a separator are quoted, also with those that only some spreadsheets use. The writer of the crate
+/// `csv` cannot do this: it quotes either all cells, or those with its one separator.
 pub fn line<'c>(cells: impl IntoIterator<Item = Cow<'c, str>>) -> String {
     let quoted = cells.into_iter().map(|cell| {
         if cell.contains([',', '"']) || cell.contains(SEPARATORS) {

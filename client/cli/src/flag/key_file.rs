@@ -3,6 +3,7 @@
 //! Spreadsheets and Windows write byte-order marks, UTF-16, other separators and other ends of lines. Excel writes a first line such as
 //! `sep=;`, and its format for the Macintosh ends lines with a carriage return.
 
+use std::borrow::Cow;
 use std::path::Path;
 
 use crate::failure::Failure;
@@ -66,11 +67,17 @@ fn text(bytes: &[u8]) -> Result<String, String> {
 
 /// The fields of a column. Without a name, there must be only one, and the first line is a key as well.
 fn column_of(text: &str, column: Option<&str>) -> Result<Vec<String>, String> {
-    let mut records = Records::of(text);
+    let (separator, first_line, text) = separator_of(text);
+    let text = check_quotes(text, separator, first_line)?;
+    let mut format = csv::ReaderBuilder::new();
+    format.delimiter(separator as u8).terminator(csv::Terminator::Any(b'\n'));
+    let reader = format.has_headers(false).flexible(true).from_reader(text.as_bytes());
+    let mut records = reader.into_records().map(|record| record.map_err(|error| error.to_string()));
     let at = match column {
         None => 0,
         Some(column) => {
             let names = records.next().transpose()?.unwrap_or_default();
+            let names: Vec<&str> = names.iter().map(str::trim).collect();
             place_of(column, &names).ok_or_else(|| {
                 let names = names.join(", ");
                 format!("there is no column {column:?}; the columns are {names}")
@@ -79,95 +86,67 @@ fn column_of(text: &str, column: Option<&str>) -> Result<Vec<String>, String> {
     };
     let mut fields = vec![];
     for record in records {
-        let mut record = record?;
+        let record = record?;
         if column.is_none() && record.len() > 1 {
             return Err(format!(
                 "the file has {} columns; choose one with --column, by its name in the first line",
                 record.len()
             ));
         }
-        if at < record.len() {
-            fields.push(record.swap_remove(at));
-        }
+        fields.extend(record.get(at).map(str::to_owned));
     }
     Ok(fields)
 }
 
 /// The place of a column. Upper and lower case are equal if only one name matches then.
-fn place_of(column: &str, names: &[String]) -> Option<usize> {
-    let exact = names.iter().position(|name| name.trim() == column);
+fn place_of(column: &str, names: &[&str]) -> Option<usize> {
+    let exact = names.iter().position(|name| *name == column);
     exact.or_else(|| {
         let wanted = column.to_lowercase();
-        let is_same = |name: &String| name.trim().to_lowercase() == wanted;
+        let is_same = |name: &&str| name.to_lowercase() == wanted;
         let at = names.iter().position(is_same)?;
         (names.iter().filter(|name| is_same(name)).count() == 1).then_some(at)
     })
 }
 
-/// The records of CSV (RFC 4180).
-struct Records<'t> {
-    rest: &'t str,
-    separator: char,
-    /// The number of the next line.
-    line: usize,
+/// The first line shows the separator, or names it: `sep=;`. Also returns the records with the number of their first line.
+fn separator_of(text: &str) -> (char, usize, &str) {
+    let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
+    let named = first.trim_end().strip_prefix("sep=");
+    let is_named =
+        |separator: &char| named.is_some_and(|name| name.strip_prefix(*separator) == Some(""));
+    if let Some(separator) = SEPARATORS.into_iter().find(is_named) {
+        return (separator, 2, rest);
+    }
+    let count = |separator: &char| (first.matches(*separator).count(), *separator == ',');
+    (SEPARATORS.into_iter().max_by_key(count).unwrap_or(','), 1, text)
 }
 
-impl<'t> Records<'t> {
-    /// The first line shows the separator, or names it: `sep=;`.
-    fn of(text: &'t str) -> Self {
-        let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
-        let named = first.trim_end().strip_prefix("sep=");
-        let is_named =
-            |separator: &char| named.is_some_and(|name| name.strip_prefix(*separator) == Some(""));
-        if let Some(separator) = SEPARATORS.into_iter().find(is_named) {
-            return Self { rest, separator, line: 2 };
+/// Rejects a quotation mark that is never closed, and removes spaces before a quoted field. The reader would take the rest of the file
+/// as one key, and the quotation marks after a space as part of a key.
+fn check_quotes(text: &str, separator: char, first_line: usize) -> Result<Cow<'_, str>, String> {
+    let (mut line, mut record_line) = (first_line, first_line);
+    let mut is_quoted = false;
+    for byte in text.bytes() {
+        is_quoted ^= byte == b'"';
+        line += usize::from(byte == b'\n');
+        if byte == b'\n' && !is_quoted {
+            record_line = line;
         }
-        let count = |separator: &char| (first.matches(*separator).count(), *separator == ',');
-        let separator = SEPARATORS.into_iter().max_by_key(count);
-        Self { rest: text, separator: separator.unwrap_or(','), line: 1 }
     }
-}
-
-impl Iterator for Records<'_> {
-    type Item = Result<Vec<String>, String>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        if self.rest.is_empty() {
-            return None;
-        }
-        let begin = self.line;
-        let (mut fields, mut field) = (vec![], String::new());
-        let mut is_quoted = false;
-        let mut characters = self.rest.char_indices().peekable();
-        let mut end = self.rest.len();
-        while let Some((at, character)) = characters.next() {
-            self.line += usize::from(character == '\n');
-            match character {
-                // Two quotation marks stand for one.
-                '"' if is_quoted && characters.next_if(|(_, next)| *next == '"').is_some() => {
-                    field.push('"');
-                }
-                '"' => is_quoted = !is_quoted,
-                '\n' if !is_quoted => {
-                    end = at + 1;
-                    break;
-                }
-                character if character == self.separator && !is_quoted => {
-                    fields.push(std::mem::take(&mut field));
-                }
-                character => field.push(character),
-            }
-        }
-        self.rest = self.rest.get(end..).unwrap_or_default();
-        if is_quoted {
-            return Some(Err(format!("a quotation mark in line {begin} has no second one")));
-        }
-        if field.ends_with('\r') {
-            field.pop();
-        }
-        fields.push(field);
-        Some(Ok(fields))
+    if is_quoted {
+        return Err(format!("a quotation mark in line {record_line} has no second one"));
     }
+    if !text.contains(" \"") {
+        return Ok(text.into());
+    }
+    let parts = text.split('"').enumerate().map(|(number, part)| {
+        let trimmed = part.trim_end_matches(' ');
+        let begins_field =
+            trimmed.ends_with([separator, '\n']) || (number == 0 && trimmed.is_empty());
+        if number % 2 == 0 && begins_field { trimmed } else { part }
+    });
+    Ok(parts.collect::<Vec<_>>().join("\"").into())
 }
 
 #[cfg(test)]
@@ -204,6 +183,7 @@ mod tests {
         for content in [
             &b"sep=;\r\nid;E-Mail\r\n1;a,b\r\n"[..],
             b"id,e-mail\r1,\"a,b\"\r",
+            b"id, \"e-mail\"\r\n1, \"a,b\"\r\n",
             b"E-MAIL;e-Mail;e-mail\nx;y;a,b",
         ] {
             assert_eq!(keys("x.csv", content, Some("e-mail")).unwrap(), ["a,b"]);
@@ -212,11 +192,12 @@ mod tests {
 
     #[test]
     fn problems_say_what_to_do() {
-        let cases: [(&str, &[u8], Option<&str>, &str); 6] = [
+        let cases: [(&str, &[u8], Option<&str>, &str); 7] = [
             ("a.csv", b"id,name\n1,a", None, "2 columns"),
             ("a.csv", b"id,name", Some("mail"), "the columns are id, name"),
             ("a.csv", b"Id,ID\n1,2", Some("id"), "the columns are Id, ID"),
             ("a.csv", b"id\n\"a\nb", Some("id"), "line 2"),
+            ("a.csv", b"sep=;\nid\n\"a\nb\"\n\"c\nd", Some("id"), "line 5"),
             ("a.txt", b"a\n\xff", None, "line 2 is not UTF-8"),
             ("a.txt", b"\n \r\n", None, "no keys"),
         ];
