@@ -9,11 +9,11 @@
 //! So a restore to an earlier time continues in the archive of the earlier cluster. After a recovery, the end of the earlier
 //! archive names the new one as well ([`crate::log::SegmentContent::End`]).
 
-use std::fs::File;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::Path;
 
 use meridian_domain::revision::LogId;
+use meridian_private_file as private_file;
 use serde::{Deserialize, Serialize};
 
 use crate::hash::id;
@@ -49,8 +49,6 @@ impl Origin {
 
     /// Writes the origin into a new data directory.
     pub fn write(&self, data_dir: &Path) -> io::Result<()> {
-        let mut file = File::create(data_dir.join(FILE))?;
-        file.write_all(&serde_json::to_vec(self)?)?;
-        file.sync_all()
+        private_file::replace(&data_dir.join(FILE), &serde_json::to_vec(self)?)
     }
 }

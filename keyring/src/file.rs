@@ -3,14 +3,14 @@
 //! A change is written to a new file, flushed, read again and then renamed, so a complete keyring exists at every
 //! moment. The caller holds the lock of the data directory.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+
+use meridian_private_file::Unfinished;
 
 use crate::error::KeyringError;
 use crate::keyring::{Keyring, LockedKeyring, Owner};
-use crate::slot::file::folder;
 
 /// The largest file: eight slots, each with all annotations that a key service may add.
 const BYTES_MAX: u64 = 1 << 20;
@@ -42,23 +42,14 @@ pub fn read(path: &Path, owner: Owner) -> Result<LockedKeyring, FileError> {
 pub fn write(path: &Path, keyring: &Keyring) -> Result<(), FileError> {
     let bytes = keyring.encode();
     let bytes = bytes.map_err(|failure| unusable(path, failure.into()))?;
-    let new = path.with_extension("new");
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&new)
-        .map_err(io("create", &new))?;
-    file.write_all(&bytes).and_then(|()| file.sync_all()).map_err(io("write", &new))?;
-    if fs::read(&new).map_err(io("read", &new))? != bytes {
+    let new = Unfinished::begin(path).map_err(io("create", path))?;
+    let mut file = new.file();
+    file.write_all(&bytes).and_then(|()| file.sync_all()).map_err(io("write", path))?;
+    if fs::read(new.path()).map_err(io("read", new.path()))? != bytes {
         let damaged = KeyringError::Damaged("the file system returned other data than was written");
-        return Err(unusable(&new, damaged));
+        return Err(unusable(path, damaged));
     }
-    fs::rename(&new, path).map_err(io("rename", &new))?;
-    File::open(folder(path))
-        .and_then(|folder| folder.sync_all())
-        .map_err(io("flush the directory of", path))
+    new.replace().map_err(io("replace", path))
 }
 
 fn unusable(path: &Path, source: KeyringError) -> FileError {

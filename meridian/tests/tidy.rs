@@ -57,8 +57,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("proto/api", &["core", "access", "audit", "placement"]),
     ("proto", &["domain", "api"]),
     ("storage", &["domain", "proto"]),
-    ("archive", &["domain", "storage"]),
-    ("keyring", &["secret-value"]),
+    ("archive", &["domain", "storage", "private-file"]),
+    ("keyring", &["secret-value", "private-file"]),
     ("raft", &["domain", "proto", "storage"]),
     // Every program that reads a value compiles these.
     (
@@ -73,19 +73,32 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "placement",
             "secret-value",
             "api",
+            "private-file",
         ],
     ),
     // The notifier has the HTTP client for other systems.
-    ("client/cli", &["domain", "proto", "client", "agent", "notifier"]),
+    ("client/cli", &["domain", "proto", "client", "agent", "notifier", "private-file"]),
     // It serves programs like a member.
     ("client/agent", &["domain", "proto", "client", "http", "document-http"]),
     ("client/openfeature", &["client"]),
+    ("client/private-file", &[]),
     ("node/http", &[]),
     ("node/document-http", &["proto"]),
     ("node/write", &["domain", "proto", "storage", "raft"]),
     (
         "node/member",
-        &["domain", "proto", "storage", "keyring", "raft", "write", "http", "rotator", "notifier"],
+        &[
+            "domain",
+            "proto",
+            "storage",
+            "keyring",
+            "raft",
+            "write",
+            "http",
+            "rotator",
+            "notifier",
+            "private-file",
+        ],
     ),
     (
         "node/data-plane",
@@ -104,8 +117,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     ("node/rotator", &["domain", "notifier"]),
     ("node/flagd", &["domain", "proto"]),
-    ("node", &["domain", "proto", "storage", "archive", "keyring", "raft"]),
-    ("meridian", &["domain", "storage", "archive", "raft", "node", "cli"]),
+    ("node", &["domain", "proto", "storage", "archive", "keyring", "raft", "private-file"]),
+    ("meridian", &["domain", "storage", "archive", "raft", "node", "cli", "private-file"]),
     ("chaos", &["domain", "proto", "client"]),
     ("benches", &["domain", "proto", "client", "storage"]),
 ];
@@ -647,6 +660,10 @@ fn links_between_documents_lead_to_a_heading() {
                 "" => root().join(&document),
                 _ => root().join(&document).parent().unwrap().join(file),
             };
+            // Pictures and the license have no headings.
+            if heading.is_empty() && path.is_file() {
+                continue;
+            }
             let linked = std::fs::read_to_string(path).unwrap_or_default();
             let mut headings = linked.lines().filter(|line| line.starts_with('#'));
             if !headings.any(|line| heading.is_empty() || anchor(line) == heading) {

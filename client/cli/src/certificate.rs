@@ -10,13 +10,14 @@
 //!
 //! A certificate that exists is renewed for the same key, so that its two files always belong together while a member reads them.
 
-use std::fs::{self, DirBuilder, OpenOptions};
+use std::fs::{self, DirBuilder, Permissions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use meridian_private_file::Unfinished;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, SanType,
@@ -279,14 +280,12 @@ fn read_key(path: &Path) -> Result<KeyPair, Failure> {
 
 /// Writes a file completely before it gets its name.
 fn write(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
-    let partial = path.with_added_extension("new");
     let written = || -> io::Result<()> {
-        let mut options = OpenOptions::new();
-        options.write(true).create(true).truncate(true).mode(mode);
-        let mut file = options.open(&partial)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&partial, path)
+        let unfinished = Unfinished::begin(path)?;
+        unfinished.file().write_all(text.as_bytes())?;
+        // File systems of removable drives have no modes.
+        let _ = unfinished.file().set_permissions(Permissions::from_mode(mode));
+        unfinished.replace()
     };
     written().map_err(|error| Failure::io(&format!("cannot write {}", path.display()), &error))
 }
@@ -294,8 +293,6 @@ fn write(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-
-    use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
 

@@ -2,8 +2,7 @@
 
 mod reset;
 
-use std::io::{IsTerminal as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -13,6 +12,7 @@ use meridian_client::{
     Client, EncryptedFiles, EncryptionStatus, Error, KeySecret, KeySlot, NewKeySlot,
 };
 use meridian_domain::hex::hex;
+use meridian_private_file as private_file;
 use serde_json::{Value, json};
 
 use super::failure::Failure;
@@ -325,13 +325,7 @@ fn read_key(path: &Path) -> Result<Vec<u8>, Failure> {
 /// Creates a key file that only its owner can read.
 fn create_key(path: &Path) -> Result<Vec<u8>, Failure> {
     let key: [u8; KEY_BYTES] = rand::random();
-    let digits = hex(key);
-    let mut options = std::fs::OpenOptions::new();
-    options.write(true).create_new(true).mode(0o600);
-    let written = options.open(path).and_then(|mut file| {
-        writeln!(file, "{digits}")?;
-        file.sync_all()
-    });
+    let written = private_file::create(path, format!("{}\n", hex(key)).as_bytes());
     let failed = |error| Failure::io(&format!("cannot create {}", path.display()), &error);
     written.map_err(failed)?;
     if std::io::stderr().is_terminal() {

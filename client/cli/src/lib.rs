@@ -89,7 +89,6 @@ mod subject;
 #[cfg(test)]
 mod tests;
 
-pub use self::download::sync_parent_directory;
 pub use self::synonyms::complete_error;
 pub use self::usage_error::report_usage;
 pub use meridian_proto::shell;

@@ -3,17 +3,17 @@
 //! A key file belongs on another volume than the data directory, so that nobody can steal both at once. It is created only on
 //! request: a missing key file of an existing cluster is an error, never a reason for a new key.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use meridian_private_file as private_file;
 use zeroize::Zeroizing;
 
 use crate::error::CryptoFailure;
 use crate::hex;
 use crate::key::{KEY_BYTES, Key};
-use crate::random;
 
 /// The longest key file: the digits, and some white space.
 const BYTES_MAX: u64 = 80;
@@ -63,31 +63,9 @@ fn parse(content: &[u8]) -> Option<Key> {
 /// only when it is complete.
 pub fn create(path: &Path) -> Result<Key, KeyFileError> {
     let key = Key::random()?;
-    let mut incomplete = path.as_os_str().to_owned();
-    incomplete.push(".");
-    incomplete.push(hex::encode(&random::array::<8>()?).as_str());
-    let incomplete = PathBuf::from(incomplete);
-    let linked = write(&incomplete, &key).and_then(|()| fs::hard_link(&incomplete, path));
-    let removed = fs::remove_file(&incomplete);
-    linked.and(removed).map_err(io("create", path))?;
-    File::open(folder(path))
-        .and_then(|folder| folder.sync_all())
-        .map_err(io("flush the directory of", path))?;
+    let line = Zeroizing::new([hex::encode(key.expose()).as_bytes(), b"\n"].concat());
+    private_file::create(path, &line).map_err(io("create", path))?;
     Ok(key)
-}
-
-/// The directory that contains a file.
-pub(crate) fn folder(path: &Path) -> &Path {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    folder.unwrap_or(Path::new("."))
-}
-
-fn write(path: &Path, key: &Key) -> io::Result<()> {
-    let mut options = OpenOptions::new();
-    let mut file = options.write(true).create_new(true).mode(0o600).open(path)?;
-    file.write_all(hex::encode(key.expose()).as_bytes())?;
-    file.write_all(b"\n")?;
-    file.sync_all()
 }
 
 fn io(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> KeyFileError {

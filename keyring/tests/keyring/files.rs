@@ -37,8 +37,9 @@ fn a_written_keyring_is_read_again_and_only_its_owner_has_access() {
     assert_eq!(mode & 0o777, 0o600);
     // Nothing remains of the temporary file, and an interrupted write does not matter.
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
-    fs::write(path.with_extension("new"), "interrupted").unwrap();
+    fs::write(dir.path().join(".keyring.7.new"), "interrupted").unwrap();
     write(&path, &keyring).unwrap();
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
     assert!(read(&path, OWNER).is_ok());
 }
 

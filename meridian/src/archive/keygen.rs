@@ -1,14 +1,13 @@
 //! `meridian backup keygen`: creates the key pair for backups.
 
-use std::fs::OpenOptions;
-use std::io::{ErrorKind, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io::ErrorKind;
 use std::path::Path;
 
 use meridian_archive::encryption::Identity;
 use meridian_cli::failure::Failure;
 use meridian_cli::out::{Out, OutputFormat};
 use meridian_cli::recover::time;
+use meridian_private_file as private_file;
 use serde_json::json;
 use zeroize::Zeroizing;
 
@@ -23,13 +22,7 @@ pub(crate) fn keygen(path: &Path, out: &mut Out) -> Result<(), Failure> {
     let secret = Zeroizing::new(key.to_secret_text().map_err(|error| failed(&error))?);
     let text = format!("# created: {}\n# public key: {public}\n{}\n", time(now_ms()), *secret);
     let text = Zeroizing::new(text);
-    let mut options = OpenOptions::new();
-    let file = options.write(true).create_new(true).mode(0o600).open(path);
-    let written = file.and_then(|mut file| {
-        file.write_all(text.as_bytes())?;
-        file.sync_all()
-    });
-    written.map_err(|error| match error.kind() {
+    private_file::create(path, text.as_bytes()).map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => {
             let text =
                 format!("{shown} already exists: it may be the only key for earlier backups");

@@ -17,11 +17,11 @@ use meridian_cli::failure::Failure;
 use meridian_cli::out::{Out, OutputFormat, member_id};
 use meridian_cli::recover::{Apply, time};
 use meridian_cli::snapshot::spinner;
-use meridian_cli::sync_parent_directory;
 use meridian_domain::epoch::Epoch;
 use meridian_node::directory::{Directory, Identity, Ids};
 use meridian_node::run::identity;
 use meridian_node::settings::Settings;
+use meridian_private_file::flush_folder_of;
 use meridian_raft::encoding::initial_membership;
 use meridian_raft::{MemberAddress, offline};
 use meridian_storage::machine::Raise;
@@ -78,7 +78,7 @@ pub(super) fn run(args: &Apply, out: &mut Out) -> Result<(), Failure> {
     };
     drop(directory);
     fs::rename(&partial, &args.new_data_dir)
-        .and_then(|()| sync_parent_directory(&args.new_data_dir))
+        .and_then(|()| flush_folder_of(&args.new_data_dir))
         .map_err(|error| {
             let what = format!("cannot create {}", args.new_data_dir.display());
             Failure::io(&what, &error)

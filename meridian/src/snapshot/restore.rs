@@ -33,11 +33,11 @@ use meridian_cli::failure::Failure;
 use meridian_cli::out::{Out, OutputFormat, member_id};
 use meridian_cli::shell;
 use meridian_cli::snapshot::{Restore, spinner};
-use meridian_cli::sync_parent_directory;
 use meridian_domain::epoch::Epoch;
 use meridian_node::directory::{Directory, Ids};
 use meridian_node::run::identity;
 use meridian_node::settings::{Settings, check};
+use meridian_private_file::flush_folder_of;
 use meridian_raft::encoding::{initial_membership, initial_vote};
 use meridian_storage::disk::OsDisk;
 use meridian_storage::fault::Fault;
@@ -116,7 +116,7 @@ pub(super) fn run(args: &Restore, out: &mut Out) -> Result<(), Failure> {
         }
     };
     let renamed = fs::rename(&partial, &args.data_dir);
-    renamed.and_then(|()| sync_parent_directory(&args.data_dir)).map_err(|error| {
+    renamed.and_then(|()| flush_folder_of(&args.data_dir)).map_err(|error| {
         Failure::io(&format!("cannot create {}", args.data_dir.display()), &error)
     })?;
     show(args, out, &restored)

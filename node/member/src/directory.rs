@@ -29,11 +29,12 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use meridian_private_file as private_file;
 use meridian_storage::disk::{Disk, EncryptedDisk};
 use meridian_storage::seal::{Plain, Seal};
 use meridian_storage::wal;
@@ -244,13 +245,7 @@ pub fn write_durably(data_dir: &Path, name: &str, content: &[u8]) -> io::Result<
     if fs::read(&path).is_ok_and(|present| present == content) {
         return Ok(());
     }
-    let new = data_dir.join(format!("{name}.new"));
-    let mut options = OpenOptions::new();
-    let mut file = options.create(true).truncate(true).write(true).mode(0o600).open(&new)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&new, &path)?;
-    File::open(data_dir)?.sync_all()
+    private_file::replace(&path, content)
 }
 
 /// Removes a file of a data directory durably, if it exists. Blocks.

@@ -14,12 +14,13 @@
 //! anyway. Nothing is appended to an incomplete line; the file is rewritten instead.
 
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions};
+use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use meridian_domain::audit::checkpoint::Checkpoint;
 use meridian_domain::name::TenantId;
+use meridian_private_file as private_file;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -135,18 +136,11 @@ impl CheckpointStore {
     }
 
     fn rewrite(&self, stored: &StoredCheckpoints) -> io::Result<()> {
-        let partial = self.path.with_extension("new");
-        let mut file = File::create(&partial)?;
+        let mut lines = String::new();
         for (tenant, checkpoints) in &stored.notes {
-            for note in checkpoints.values() {
-                file.write_all(line(*tenant, note).as_bytes())?;
-            }
+            lines.extend(checkpoints.values().map(|note| line(*tenant, note)));
         }
-        file.sync_all()?;
-        std::fs::rename(&partial, &self.path)?;
-        // Flush the folder as well, so that the old file cannot reappear after a crash.
-        let folder = self.path.parent().unwrap_or(Path::new("."));
-        File::open(folder)?.sync_all()
+        private_file::replace(&self.path, lines.as_bytes())
     }
 }
 

@@ -11,9 +11,7 @@
 //!   default                     <data-dir>/audit-key.pem, created on first use, mode 0600
 //! ```
 
-use std::fs::{File, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
@@ -21,6 +19,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use meridian_domain::audit::checkpoint::{Checkpoint, Signature};
 use meridian_domain::audit::verifier_key::VerifierKey;
+use meridian_private_file as private_file;
 use parking_lot::Mutex;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject;
@@ -143,18 +142,7 @@ fn create_if_missing(path: &Path) -> Result<(), KeyError> {
     let mut pem = String::from("-----BEGIN PRIVATE KEY-----\n");
     pem.push_str(&STANDARD.encode(generated.as_ref()));
     pem.push_str("\n-----END PRIVATE KEY-----\n");
-    let partial = path.with_extension("pem.new");
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&partial)
-        .map_err(io("create", &partial))?;
-    file.write_all(pem.as_bytes()).and_then(|()| file.sync_all()).map_err(io("write", &partial))?;
-    std::fs::rename(&partial, path).map_err(io("rename", &partial))?;
-    let folder = path.parent().unwrap_or(Path::new("."));
-    File::open(folder).and_then(|folder| folder.sync_all()).map_err(io("flush", folder))
+    private_file::replace(path, pem.as_bytes()).map_err(io("create", path))
 }
 
 #[cfg(test)]

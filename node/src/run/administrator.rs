@@ -10,9 +10,7 @@
 //! script that waits for them finds the token. The token is in a file and not in the log, because logs are often sent elsewhere.
 //! It is valid for one day and can be revoked earlier. If the cluster has access rules, nothing happens, regardless of the settings.
 
-use std::fs::{File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +21,7 @@ use meridian_domain::access::token::{BOOTSTRAP_FILE, Token};
 use meridian_domain::access::{document, key};
 use meridian_domain::intent::Intent;
 use meridian_domain::name::{TenantId, TenantName};
+use meridian_private_file as private_file;
 use tokio::time::Instant;
 
 use crate::authn::{token, unix_ms};
@@ -143,20 +142,6 @@ async fn create(
 
 /// Writes a secret durably to a file with mode 0600.
 fn write_secret(path: &Path, secret: &str) -> io::Result<()> {
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true).mode(0o600);
     // A file of an earlier attempt has no valid token.
-    let mut file = match options.open(path) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-            std::fs::remove_file(path)?;
-            options.open(path)?
-        }
-        opened => opened?,
-    };
-    writeln!(file, "{secret}")?;
-    file.sync_all()?;
-    match path.parent() {
-        Some(directory) => File::open(directory)?.sync_all(),
-        None => Ok(()),
-    }
+    private_file::replace(path, format!("{secret}\n").as_bytes())
 }

@@ -3,9 +3,11 @@
 //! [`meridian_raft::replacement`] explains how it learns this. The file `replaced` in the data directory remembers it.
 //! Otherwise the member would serve clients after each restart until it reaches the new cluster.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::Path;
+
+use meridian_private_file as private_file;
 
 use crate::run::Failure;
 
@@ -29,16 +31,10 @@ pub fn check(data_dir: &Path) -> Result<(), Failure> {
 pub fn remember(data_dir: &Path, cluster: u64, epoch: u64) -> Failure {
     let path = data_dir.join(FILE);
     let by = format!("cluster {cluster:x} in epoch {epoch}");
-    if let Err(error) = write(data_dir, &path, &by) {
+    if let Err(error) = private_file::replace(&path, by.as_bytes()) {
         tracing::warn!(%error, "could not remember that the cluster was replaced; the next start finds it out again");
     }
     failure(&path, &by)
-}
-
-fn write(data_dir: &Path, path: &Path, by: &str) -> io::Result<()> {
-    fs::write(path, by)?;
-    File::open(path)?.sync_all()?;
-    File::open(data_dir)?.sync_all()
 }
 
 fn failure(path: &Path, by: &str) -> Failure {

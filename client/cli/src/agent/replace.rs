@@ -3,16 +3,14 @@
 //! A link stays, and the file that it names is replaced. Without a configured owner or group, those of the old file stay if the
 //! agent may set them; an agent without the rights of root usually may not, and then owns the new file.
 
-use std::fs::{self, File, OpenOptions, Permissions};
+use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
-use crate::link;
+use meridian_private_file::{self as private_file, Unfinished, folder_of};
 
-/// The end of the names of unfinished files, after a random number: agents in containers that share a folder have the same process id,
-/// and can have the same host name.
-const TEMPORARY: &str = ".new";
+use crate::link;
 
 /// Who may access a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,31 +70,17 @@ impl Access {
 pub(super) fn replace(path: &Path, bytes: &[u8], access: Access) -> Result<bool, String> {
     let failed = |error| write_error(path, &error);
     let target = link::target(path).map_err(failed)?;
-    let temporary = beside(&target, &format!("{}{TEMPORARY}", rand::random::<u32>()));
-    let write = || {
-        let mut options = OpenOptions::new();
-        let file = options.write(true).create_new(true).mode(0o600).open(&temporary);
-        let mut file = file.map_err(failed)?;
-        // For `remove_leftovers`. Not all file systems have locks.
-        let _ = file.try_lock();
-        file.write_all(bytes).map_err(failed)?;
-        let stays = access.apply(&file, fs::metadata(&target).ok().as_ref())?;
-        file.sync_all().map_err(failed)?;
-        fs::rename(&temporary, &target).map_err(failed)?;
-        File::open(folder(&target)).and_then(|folder| folder.sync_all()).map_err(failed)?;
-        Ok(stays)
-    };
-    let result = write();
-    if result.is_err() {
-        let _ = fs::remove_file(&temporary);
-    }
-    result
+    let unfinished = Unfinished::begin(&target).map_err(failed)?;
+    unfinished.file().write_all(bytes).map_err(failed)?;
+    let stays = access.apply(unfinished.file(), fs::metadata(&target).ok().as_ref())?;
+    unfinished.replace().map_err(failed)?;
+    Ok(stays)
 }
 
 /// Why a file cannot be written, for people.
 pub(super) fn write_error(path: &Path, error: &io::Error) -> String {
     let reason = match error.kind() {
-        io::ErrorKind::NotFound if !folder(path).exists() => "its folder does not exist".into(),
+        io::ErrorKind::NotFound if !folder_of(path).exists() => "its folder does not exist".into(),
         io::ErrorKind::ResourceBusy => {
             "it is mounted as a single file, which cannot be replaced; mount its folder instead"
                 .into()
@@ -108,32 +92,15 @@ pub(super) fn write_error(path: &Path, error: &io::Error) -> String {
 
 /// Removes the unfinished files of killed agents, which can contain secrets. Those of running agents are locked.
 pub(super) fn remove_leftovers(path: &Path) {
-    let Ok(target) = link::target(path) else {
-        return;
-    };
-    let start = format!(".{}.", target.file_name().unwrap_or_default().to_string_lossy());
-    for found in fs::read_dir(folder(&target)).into_iter().flatten().flatten() {
-        let name = found.file_name();
-        let number = name.to_str().and_then(|name| name.strip_prefix(&start));
-        let number = number.and_then(|rest| rest.strip_suffix(TEMPORARY));
-        let is_temporary = number.is_some_and(|number| number.parse::<u32>().is_ok());
-        if is_temporary && File::open(found.path()).is_ok_and(|file| file.try_lock().is_ok()) {
-            let _ = fs::remove_file(found.path());
-        }
+    if let Ok(target) = link::target(path) {
+        private_file::remove_leftovers(&target);
     }
 }
 
 /// A hidden file in the folder of another one.
 pub(super) fn beside(path: &Path, end: &str) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    folder(path).join(format!(".{name}.{end}"))
-}
-
-fn folder(path: &Path) -> &Path {
-    match path.parent() {
-        Some(folder) if !folder.as_os_str().is_empty() => folder,
-        _ => Path::new("."),
-    }
+    folder_of(path).join(format!(".{name}.{end}"))
 }
 
 #[cfg(test)]
@@ -159,21 +126,6 @@ mod tests {
             assert_eq!(fs::metadata(path(target)).unwrap().mode() & 0o777, 0o640);
         }
         assert_eq!(fs::read_dir(path("data")).unwrap().count(), 2);
-    }
-
-    #[test]
-    fn only_unfinished_files_of_killed_agents_are_removed() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = |name: &str| folder.path().join(name);
-        let names = [".a.yaml.7.new", ".a.yaml.8.new", ".a.yaml.x.new", ".b.yaml.7.new", "a.yaml"];
-        for name in names {
-            fs::write(path(name), "").unwrap();
-        }
-        let running = File::open(path(".a.yaml.8.new")).unwrap();
-        running.lock().unwrap();
-        remove_leftovers(&path("a.yaml"));
-        let stay = names.map(|name| path(name).exists());
-        assert_eq!(stay, [false, true, true, true, true]);
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! Longer commands of `meridian config`: files, editor, watch, lists and differences.
 
-use std::io::Write as _;
 use std::process::Command;
 
 use meridian_client::config::{api, missing_document};
@@ -8,6 +7,7 @@ use meridian_client::{Client, Error};
 use meridian_domain::config::format::Format;
 use meridian_domain::config::value::Value;
 use meridian_domain::rejection::FeatureRejection as _;
+use meridian_private_file as private_file;
 use serde_json::json;
 
 use super::arguments::{ChangeOptions, DocumentPath, Target};
@@ -243,10 +243,7 @@ pub(super) async fn edit(
     let name = format!("meridian-{}-{:08x}.{format}", std::process::id(), rand::random::<u32>());
     let file = std::env::temp_dir().join(name);
     let io = |error| Failure::io(&format!("cannot write {}", file.display()), &error);
-    let mut file_options = std::fs::OpenOptions::new();
-    file_options.write(true).create_new(true);
-    std::os::unix::fs::OpenOptionsExt::mode(&mut file_options, 0o600);
-    file_options.open(&file).and_then(|mut created| created.write_all(&before)).map_err(io)?;
+    private_file::create(&file, &before).map_err(io)?;
     let status = Command::new("sh").args(["-c", &format!("{editor} \"$0\"")]).arg(&file).status();
     let kept = EditorFile(Some(file));
     match status {

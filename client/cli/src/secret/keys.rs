@@ -1,13 +1,13 @@
 //! `meridian secret key`: the keys that encrypt the secrets of a tenant.
 
-use std::fs::{File, OpenOptions};
-use std::io::{Read as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs::File;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use meridian_client::Client;
 use meridian_client::secret::SecretKeys;
+use meridian_private_file as private_file;
 use serde_json::{Value, json};
 
 use crate::confirmation::{confirm, confirm_undoable};
@@ -183,12 +183,9 @@ fn read_key(path: &Path) -> Result<Vec<u8>, Failure> {
 /// Reads a key file, or creates it with a random key.
 fn read_or_create(path: &Path) -> Result<bytes::Bytes, Failure> {
     let shown = path.display();
-    let created = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
-    match created {
-        Ok(mut file) => {
-            let key: [u8; KEY_BYTES] = rand::random();
-            let written = file.write_all(&key).and_then(|()| file.sync_all());
-            written.map_err(|error| Failure::io(&format!("cannot write {shown}"), &error))?;
+    let key: [u8; KEY_BYTES] = rand::random();
+    match private_file::create(path, &key) {
+        Ok(()) => {
             eprintln!("meridian: created {shown}");
             Ok(key.to_vec().into())
         }

@@ -33,16 +33,16 @@
 //!
 //! `<name of the document's file>-<16 hex digits>.keys` has the same format, with stored keys of segments that the document uses.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Read as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use meridian_flags::{HashedKeys, StoredKeys};
+use meridian_private_file as private_file;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Notify;
 
@@ -71,16 +71,6 @@ const IDENTITY_BYTES_MAX: usize = 64 << 10;
 const OVERHEAD_BYTES: usize = PREFIX_BYTES + 28;
 /// The end of the names of files with stored keys.
 const KEYS_SUFFIX: &str = ".keys";
-/// Distinguishes containers that share a folder: their processes have the same ids.
-static HOST: LazyLock<String> = LazyLock::new(|| {
-    let sum = Sha256::digest(rustix::system::uname().nodename().to_bytes());
-    meridian_core::hex::hex(sum).chars().take(8).collect()
-});
-/// After this time, an unfinished file is that of a program that was killed.
-const UNFINISHED_TIME: Duration = Duration::from_mins(1);
-const UNFINISHED_MAX: usize = 1_000;
-/// The number of files that this process has written.
-static WRITES: AtomicU64 = AtomicU64::new(0);
 /// How long a write waits for the cluster id.
 const CLUSTER_WAIT: Duration = Duration::from_secs(2);
 
@@ -307,7 +297,7 @@ impl CacheFile {
         created.map_err(|error| self.error(error))?;
         self.check_folder().map_err(|reason| self.error(reason))?;
         self.encrypt(&encode(&self.identity, entry))
-            .and_then(|bytes| self.replace(&bytes))
+            .and_then(|bytes| private_file::replace(&self.file, &bytes))
             .map_err(|error| self.error(error))
     }
 
@@ -368,43 +358,6 @@ impl CacheFile {
             }
         }
         Ok(())
-    }
-
-    /// The name of an unfinished file. Another version of this crate in the same process can use the same names.
-    fn temporary(&self, number: u64) -> PathBuf {
-        let writer = format!("{}-{}-{number}", *HOST, std::process::id());
-        self.file.with_extension(format!("{writer}.new"))
-    }
-
-    /// Creates an unfinished file.
-    fn create_beside(&self) -> io::Result<(PathBuf, File)> {
-        for _ in 0..UNFINISHED_MAX {
-            let path = self.temporary(WRITES.fetch_add(1, Ordering::Relaxed));
-            match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path) {
-                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-                opened => return Ok((path, opened?)),
-            }
-            let written = fs::metadata(&path).and_then(|found| found.modified());
-            let age = written.ok().and_then(|written| written.elapsed().ok());
-            if age.is_some_and(|age| age > UNFINISHED_TIME) {
-                let _ = fs::remove_file(&path);
-            }
-        }
-        let text = "the folder has too many unfinished files: remove those with the ending .new";
-        Err(io::Error::new(io::ErrorKind::AlreadyExists, text))
-    }
-
-    fn replace(&self, bytes: &[u8]) -> io::Result<()> {
-        let (temporary, mut file) = self.create_beside()?;
-        let written = file
-            .write_all(bytes)
-            .and_then(|()| file.sync_all())
-            .and_then(|()| fs::rename(&temporary, &self.file))
-            .and_then(|()| File::open(&self.folder)?.sync_all());
-        if written.is_err() {
-            let _ = fs::remove_file(&temporary);
-        }
-        written
     }
 }
 
@@ -567,24 +520,6 @@ mod tests {
         assert_eq!(fs::read_dir(&cache_file.folder).unwrap().count(), 1);
         let stored = fs::read(&cache_file.file).unwrap();
         assert!(!stored.windows(6).any(|part| part == b"limits"));
-    }
-
-    #[test]
-    fn unfinished_files_of_other_programs_stay() {
-        let dir = tempfile::tempdir().unwrap();
-        let cache_file = cache_file(&dir);
-        cache_file.write(&sample_entry()).unwrap();
-        // Other tests write as well.
-        let next = WRITES.fetch_add(1_000_000, Ordering::Relaxed) + 1_000_000;
-        let (used, left) = (cache_file.temporary(next), cache_file.temporary(next + 1));
-        fs::write(&used, "").unwrap();
-        fs::write(&left, "").unwrap();
-        File::options().write(true).open(&left).unwrap().set_modified(UNIX_EPOCH).unwrap();
-        for _ in 0..3 {
-            cache_file.write(&sample_entry()).unwrap();
-        }
-        assert_eq!(cache_file.read().unwrap(), Some(sample_entry()));
-        assert!(used.exists());
     }
 
     #[test]

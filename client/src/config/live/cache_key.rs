@@ -9,12 +9,13 @@
 //! volume of its own, or the directory above cannot be written, the key is in the folder: a program that starts again must
 //! find it.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::fs;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use meridian_private_file as private_file;
 
 const KEY_BYTES: usize = 32;
 const INSIDE: &str = "cache.key";
@@ -105,17 +106,12 @@ fn sibling_path(folder: &Path) -> Option<PathBuf> {
 /// Creates a key that only its owner can read. Succeeds if another program has created it.
 fn create(path: &Path) -> io::Result<()> {
     let key: [u8; KEY_BYTES] = rand::random();
-    let temporary = path.with_extension(format!("{:016x}.new", rand::random::<u64>()));
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
-    // A link appears with its whole content, and never replaces an existing file.
-    let created = file
-        .write_all(&key)
-        .and_then(|()| file.sync_all())
-        .and_then(|()| fs::hard_link(&temporary, path));
-    let _ = fs::remove_file(&temporary);
-    match created {
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
-        _ => File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all(),
+    match private_file::create(path, &key) {
+        // The other program may not have flushed the folder yet.
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            private_file::flush_folder_of(path)
+        }
+        created => created,
     }
 }
 

@@ -18,6 +18,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
+use meridian_private_file as private_file;
 use meridian_raft::settings::Start;
 use meridian_storage::mutant;
 use tokio::sync::watch;
@@ -100,7 +101,7 @@ impl Pipeline {
 
 /// Marks a new data directory as incomplete. Blocks.
 pub fn mark(data_dir: &Path) -> io::Result<()> {
-    File::create(data_dir.join(MARK))?.sync_all()
+    private_file::replace(&data_dir.join(MARK), b"")
 }
 
 /// Removes the mark of [`mark`] after the member has caught up. Blocks.

@@ -1,10 +1,11 @@
 //! Self-signed certificate for `--auto-tls`. It provides encryption, but does not authenticate the server.
 
 use std::collections::BTreeSet;
-use std::fs::{self, DirBuilder, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
+
+use meridian_private_file as private_file;
 
 use super::TlsError;
 use crate::settings::check::parse_address;
@@ -27,21 +28,14 @@ pub fn certificate(settings: &Settings, directory: &Path) -> Result<Tls, TlsErro
         .recursive(true)
         .mode(0o700)
         .create(directory)
-        .and_then(|()| write(&cert, &generated.cert.pem()))
-        .and_then(|()| write(&key, &generated.signing_key.serialize_pem()));
+        .and_then(|()| private_file::replace(&cert, generated.cert.pem().as_bytes()))
+        .and_then(|()| {
+            private_file::replace(&key, generated.signing_key.serialize_pem().as_bytes())
+        });
     written.map_err(|error| directory_error(error.to_string()))?;
     Ok(Tls {
         cert_file: cert.display().to_string(),
         key_file: key.display().to_string(),
         ..settings.client.tls.clone()
     })
-}
-
-fn write(path: &Path, text: &str) -> io::Result<()> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let mut file = OpenOptions::new().create_new(true).write(true).mode(0o600).open(path)?;
-    file.write_all(text.as_bytes())
 }
