@@ -1,5 +1,5 @@
 #!/bin/sh
-# Tests the console in Chromium, builds it to verify that `dist` equals its source, and checks the types:
+# Tests the console in Chromium, verifies that `dist` equals its source and that the generated types match the API, and checks the types:
 # console/test.sh PATH_TO_MERIDIAN. The exit code is 2 if only tests in Chromium failed.
 set -eu
 program=$(realpath "${1:?usage: console/test.sh PATH_TO_MERIDIAN}")
@@ -15,6 +15,7 @@ trap 'rm -rf "$built"' EXIT
     echo "console/dist does not match its source: run \`npm run build\` in console/ and commit the result" >&2
     exit 1
   }
+  node api-types.mjs "$program" --check
   npm run --silent check
 ) &
 sources=$!

@@ -1,43 +1,15 @@
 // Configuration documents, environments and changes.
 
+import type { Api } from './description';
 import type { RawJson } from './json';
 import { get, path, post, Problem, TOO_SLOW } from './request';
 
-export interface Layer {
-  /** Empty for all applications. */
-  application: string;
-  document: string;
-  /** `defaults`, `profile/NAME`, `environment/NAME`, `region/NAME` or `labels/NAME=VALUE,..`. */
-  place: string;
-}
-
-export interface Stamp {
-  revision: number;
-  who: string;
-  unix_ms: number;
-  change: string;
-}
+export type Layer = Api['ConfigLayer'];
+export type Stamp = Api['ConfigStamp'];
 
 /** The value of a leaf in one layer. */
-export interface Said {
-  layer: Layer;
-  path: string;
-  /** JSON; empty if the user may not see it. */
-  value: string;
-  stamp: Stamp | null;
-  /** Whether it is part of the effective value. */
-  counts: boolean;
-}
-
-export interface Leaf {
-  path: string;
-  /** JSON; absent if a layer removed it. */
-  value?: string;
-  /** The reference that the value was resolved from. */
-  reference: string;
-  /** Lowest layer first. */
-  said: Said[];
-}
+export type Said = Api['ConfigSaid'];
+export type Leaf = Api['ConfigLeaf'];
 
 export interface Explained {
   revision: number;
@@ -58,183 +30,33 @@ export interface Target {
   at?: string | undefined;
 }
 
-export interface Listed {
-  layer: Layer;
-  stamp: Stamp | null;
-}
-
-export interface Application {
-  name: string;
-  state: { profiles: string[]; description: string } | null;
-  revision: number;
-}
-
-export interface Environment {
-  name: string;
-  state: { parent: string; profiles: string[]; approvals: number; description: string } | null;
-  revision: number;
-  stamp: Stamp | null;
-}
-
-export interface Freeze {
-  name: string;
-  state: { environment: string; from_unix_ms: number; until_unix_ms: number; reason: string } | null;
-}
-
-export interface Difference {
-  path: string;
-  before?: string;
-  after?: string;
-  /** The complete difference, unless both values are short. */
-  lines?: { mark: string; text: string }[];
-}
-
-export interface Item {
-  what: string;
-  layer: Layer | null;
-  differences: Difference[];
-}
-
-export interface Effect {
-  application: string;
-  document: string;
-  environment: string;
-  region: string;
-  labels: string;
-  differences: Difference[];
-}
-
-export interface Violation {
-  document: string;
-  target: string;
-  path: string;
-  layer: string;
-  rule: string;
-  value: string;
-}
-
-export interface Approval {
-  who: string;
-  who_name?: string;
-  unix_ms: number;
-}
+export type Listed = Api['ConfigListed'];
+export type Application = Api['ListedApplication'];
+export type Environment = Api['ListedEnvironment'];
+export type Freeze = Api['ListedFreeze'];
+export type Difference = Api['ChangeDifference'];
+export type Item = Api['ChangeItem'];
+export type Effect = Api['ChangeEffect'];
+export type Violation = Api['ChangeViolation'];
+export type Approval = Api['ChangeApproval'];
 
 /** What the instances of a document use now. */
-export interface Running {
-  application: string;
-  document: string;
-  environment: string;
-  revision: number;
-  instances: number;
-  current: number;
-}
+export type Running = Api['DocumentInstances'];
 
 /** A comment on a waiting change, or the reason for declining it. */
-export interface Remark {
-  who: string;
-  who_name?: string;
-  unix_ms: number;
-  text: string;
-  declined: boolean;
-  /** Whether it does not prevent the change any more. */
-  settled: boolean;
-}
+export type Remark = Api['ChangeRemark'];
 
 /** An environment in which a change alters something. */
-export interface ReachedEnvironment {
-  name: string;
-  approvals_needed: number;
-  frozen: boolean;
-}
-
-export interface SecretVersion {
-  name: string;
-  version: number;
-}
+export type ReachedEnvironment = Api['ReachedEnvironment'];
+export type SecretVersion = Api['AppliedSecretVersion'];
 
 /** An edited value that some environments do not get. */
-export interface Unreached {
-  path: string;
-  /** The layer that overrides it. */
-  layer: Layer | null;
-  text: string;
-}
-
-export interface Plan {
-  id: string;
-  hash: string;
-  /** Of a waiting change and of this effect. */
-  effect_hash?: string;
-  /** Protected and frozen ones first. */
-  environments?: ReachedEnvironment[];
-  secrets?: { name: string; environment: string; before: SecretVersion | null; after: SecretVersion | null }[];
-  unreached?: Unreached[];
-  /** What disappears or becomes empty. */
-  warnings?: string[];
-  items: Item[];
-  effects: Effect[];
-  checked: number;
-  violations: Violation[];
-  needs: string[];
-  moved: string[];
-  author: string;
-  author_name?: string;
-  approvals: Approval[];
-  reason: string;
-  ticket: string;
-  instances: { application: string; document: string; environment: string; who: string; address: string; member: string }[];
-  instances_count: number;
-  running: Running[];
-  unheard: string[];
-  effects_hidden: number;
-  /** Changes whose rollouts would be aborted. */
-  aborts_rollouts: string[];
-  /** Why a waiting change cannot take effect, or which approvals do not count any more. */
-  problems?: string[];
-  /** Segments whose stored keys would be replaced. */
-  replaced_keys?: { layer: Layer | null; segment: string; count: number; added: number; removed: number }[];
-  /** Who would be on call in changed schedules. Empty names mean nobody. */
-  on_call?: { application: string; environment: string; schedule: string; user_now: string; user: string }[];
-  /** What others have said about a waiting change. */
-  remarks?: Remark[];
-  /** Flags for which recently seen users would get another variant. */
-  reassigned: { application: string; environment: string; flag: string; changed: number; users: number }[];
-}
-
-export interface Waiting {
-  id: string;
-  author: string;
-  author_name?: string;
-  unix_ms: number;
-  reason: string;
-  ticket: string;
-  approvals: Approval[];
-  hash: string;
-  not_before_unix_ms: number;
-  /** Absent in answers of older members. */
-  remarks?: Remark[];
-  /** Null if it was not requested, or the user may not see it. */
-  plan: Plan | null;
-}
+export type Unreached = Api['UnreachedValue'];
+export type Plan = Api['PlanChangeResponse'];
+export type Waiting = Api['WaitingChange'];
 
 /** An applied change. */
-export interface Applied {
-  id: string;
-  author: string;
-  author_name?: string;
-  applied_by: string;
-  applied_by_name?: string;
-  unix_ms: number;
-  revision: number;
-  reason: string;
-  ticket: string;
-  approvals: Approval[];
-  bypassed: string[];
-  /** The exception from approvals and freeze windows that it has used. */
-  exception?: string;
-  review?: { who: string; who_name?: string; unix_ms: number; text: string } | null;
-  items: Item[];
-}
+export type Applied = Api['DoneChange'];
 
 /** One edit of a change, as the API describes it. */
 export type Edit =
@@ -288,25 +110,22 @@ export async function readExplained(application: string, document: string, targe
 }
 
 export async function readApplications(signal: AbortSignal): Promise<Application[]> {
-  return (await get<{ applications: Application[] }>('/v1/applications', { signal })).applications;
+  return (await get<Api['ListApplicationsResponse']>('/v1/applications', { signal })).applications;
 }
 
 export async function readEnvironments(signal: AbortSignal): Promise<Environment[]> {
-  return (await get<{ environments: Environment[] }>('/v1/environments', { signal })).environments;
+  return (await get<Api['ListEnvironmentsResponse']>('/v1/environments', { signal })).environments;
 }
 
 export async function readFreezes(signal: AbortSignal): Promise<Freeze[]> {
-  return (await get<{ freezes: Freeze[] }>('/v1/freezes', { signal })).freezes;
+  return (await get<Api['ListFreezesResponse']>('/v1/freezes', { signal })).freezes;
 }
 
 /** A name of a revision. */
-export interface Label {
-  name: string;
-  revision: number;
-}
+export type Label = Api['ListedLabel'];
 
 export async function readLabels(signal: AbortSignal): Promise<Label[]> {
-  return (await get<{ labels: Label[] }>('/v1/labels', { signal })).labels;
+  return (await get<Api['ListLabelsResponse']>('/v1/labels', { signal })).labels;
 }
 
 /** The layers with content that an application can use. */
@@ -316,13 +135,7 @@ export async function readLayers(application: string, signal: AbortSignal): Prom
 }
 
 /** A document with its layers. */
-export interface Document {
-  application: string;
-  document: string;
-  /** That of the application. */
-  description: string;
-  layers: Listed[];
-}
+export type Document = Api['ListedDocument'];
 
 interface DocumentQuery {
   /** Words of the names. */
@@ -339,7 +152,7 @@ export async function findDocuments(signal: AbortSignal, { enough = Infinity, ..
   let after = '';
   do {
     const limit = enough === Infinity ? undefined : String(enough - documents.length);
-    const page = await get<{ documents: Document[]; next: string }>('/v1/documents', { query: { ...query, limit, after: after || undefined }, signal });
+    const page = await get<Api['FindDocumentsResponse']>('/v1/documents', { query: { ...query, limit, after: after || undefined }, signal });
     documents.push(...page.documents);
     after = page.next;
   } while (after && documents.length < enough);
@@ -375,7 +188,7 @@ export const hashOf = (plan: Plan): string => plan.effect_hash || plan.hash;
 
 /** All waiting changes, the newest ones with their plans. */
 export async function readWaiting(signal: AbortSignal, plans = 0): Promise<Waiting[]> {
-  return (await get<{ changes: Waiting[] }>('/v1/waiting', { query: { plans: plans || undefined }, signal })).changes;
+  return (await get<Api['ListWaitingResponse']>('/v1/waiting', { query: { plans: plans || undefined }, signal })).changes;
 }
 
 export interface HistoryQuery {
@@ -389,9 +202,9 @@ export interface HistoryQuery {
 }
 
 export async function readHistory(query: HistoryQuery, signal: AbortSignal): Promise<Applied[]> {
-  return (await get<{ changes: Applied[] }>('/v1/changes', { query: { ...query }, signal })).changes;
+  return (await get<Api['ChangeHistoryResponse']>('/v1/changes', { query: { ...query }, signal })).changes;
 }
 
 export async function readApplied(id: string, signal: AbortSignal): Promise<Applied | undefined> {
-  return (await get<{ changes: Applied[] }>(path`/v1/changes/${id}`, { signal })).changes[0];
+  return (await get<Api['ChangeHistoryResponse']>(path`/v1/changes/${id}`, { signal })).changes[0];
 }

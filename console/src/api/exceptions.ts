@@ -1,19 +1,9 @@
 // Changes that took effect without their approvals or in a freeze window, and that nobody has reviewed yet.
 
+import type { Api } from './description';
 import { get } from './request';
 
-export interface OpenException {
-  /** Of the change. */
-  id: string;
-  exception: string;
-  author: string;
-  author_name?: string;
-  unix_ms: number;
-  reason: string;
-  /** The protected or frozen environments that it has changed. */
-  environments: string[];
-  may_review: boolean;
-}
+export type OpenException = Api['OpenException'];
 
 /** The largest page of the server. */
 const PAGE_MAX = 1_000;
@@ -25,7 +15,7 @@ export async function readToReview(signal: AbortSignal): Promise<OpenException[]
   const found: OpenException[] = [];
   let before = 0;
   for (let pages = 0; pages < PAGES_MAX && (pages === 0 || before > 0); pages += 1) {
-    const page = await get<{ exceptions: OpenException[]; next: number }>('/v1/exceptions', { query: { limit: PAGE_MAX, before: before || undefined }, signal });
+    const page = await get<Api['ListExceptionsResponse']>('/v1/exceptions', { query: { limit: PAGE_MAX, before: before || undefined }, signal });
     found.push(...page.exceptions.filter((one) => one.may_review));
     before = page.next;
   }

@@ -2,15 +2,10 @@
 
 import { fromText, toBase64 } from './bytes';
 import { connection } from './connection.svelte';
+import type { Api } from './description';
 import type { Scope } from './may.svelte';
 import { post } from './request';
 import { Resource } from './resource.svelte';
-
-interface Holder {
-  subject: { kind: string; name: string };
-  verbs: { verb: string; role: string }[];
-  issued_to: string;
-}
 
 /** A person, group or program that may do something. */
 export interface Named {
@@ -26,7 +21,7 @@ export const scopeOf = (path: string): Scope => ({ space: 'config', key: toBase6
 
 /** Must be created while a component begins. */
 export class Holders {
-  readonly #all: Resource<{ holders: Holder[]; holders_total: number }>;
+  readonly #all: Resource<Api['ListHoldersResponse']>;
 
   /** `question` is called again when state that it reads changes. Without one, nothing is requested. */
   constructor(question: () => { verbs: string[]; scope?: Scope | undefined } | undefined) {

@@ -1,28 +1,10 @@
 // Running instances with the documents that they report.
 
+import type { Api } from './description';
 import { get } from './request';
 
-export interface UsedDocument {
-  document: string;
-  environment: string;
-  region: string;
-  labels: string;
-  state: string;
-  revision: number;
-  declared_revision: number;
-  rejected_revision: number;
-  place: string;
-  exception: string;
-}
-
-export interface Instance {
-  application: string;
-  instance: string;
-  who: string;
-  address: string;
-  age_ms: number;
-  documents: UsedDocument[];
-}
+export type UsedDocument = Api['InstanceDocument'];
+export type Instance = Api['ListedInstance'];
 
 /** The largest page that the server returns. */
 const PAGE = 1_000;
@@ -32,7 +14,7 @@ export async function readAllInstances(filter: Record<string, string>, signal: A
   const all: Instance[] = [];
   let after = '';
   do {
-    const page = await get<{ instances: Instance[]; next: string }>('/v1/instances', { query: { ...filter, after, limit: PAGE }, signal });
+    const page = await get<Api['ListInstancesResponse']>('/v1/instances', { query: { ...filter, after, limit: PAGE }, signal });
     all.push(...page.instances);
     after = page.next;
   } while (after);

@@ -1,6 +1,7 @@
 // Keys as etcd's clients see them. Names and values are binary text, see `bytes.ts`.
 
 import { fromBase64, toBase64 } from './bytes';
+import type { Api } from './description';
 import { post } from './request';
 
 export interface Key {
@@ -84,13 +85,7 @@ export interface Page {
   revision: number;
 }
 
-interface WirePage {
-  folders?: { prefix: string; keys: number }[];
-  keys: { key: string; mod_revision: number; value_bytes?: number }[];
-  next: string;
-  keys_total?: number;
-  revision: number;
-}
+type WirePage = Api['ListKeysResponse'];
 
 function readPage({ folders = [], keys, next, keys_total: total = 0, revision }: WirePage): Page {
   const entries = [

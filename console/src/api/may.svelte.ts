@@ -3,20 +3,12 @@
 import { fromText, toBase64 } from './bytes';
 import type { Edit, Layer } from './configuration';
 import { connection } from './connection.svelte';
+import type { Api } from './description';
 import { post } from './request';
 import { Resource } from './resource.svelte';
 
 /** What a permission applies to. Keys and paths are bytes in base64. */
-export interface Scope {
-  tenant?: boolean;
-  cluster?: boolean;
-  key?: string;
-  range?: { start: string; end: string } | null;
-  prefix?: string;
-  path?: string;
-  glob?: string;
-  space?: string;
-}
+export type Scope = Partial<Api['Scope']>;
 
 export interface Question {
   verb: string;
@@ -44,12 +36,12 @@ export const everywhere = (verb: string): Question => ({ verb, scope: { space: '
 export const allBelow = (verb: string, path: string): Question => ({ verb, scope: { space: 'config', path: toBase64(fromText(path)) } });
 
 /** Whether the user may do something with a layer of a document; without one, with any object. */
-export function onLayer(verb: string, layer: Layer | null | undefined): Question {
+export function onLayer(verb: string, layer: Layer | undefined): Question {
   return layer ? on(verb, `${layer.place}/${layer.application || '*'}/${layer.document}`) : below(verb);
 }
 
 /** Whether the user may change a layer, at once or after approval. */
-export function editing(layer: Layer | null | undefined): Record<'write' | 'propose', Question> {
+export function editing(layer: Layer | undefined): Record<'write' | 'propose', Question> {
   return { write: onLayer('write', layer), propose: onLayer('propose', layer) };
 }
 
@@ -84,11 +76,7 @@ export function onCall(path: string): Record<'write' | 'apply', Question> {
 }
 
 /** An answer with the grant that allows it, and the assignment through which the user has the grant. */
-export interface Answer {
-  allowed: boolean;
-  grant: { scope: Scope | null } | null;
-  assignment: { scope: Scope | null } | null;
-}
+export type Answer = Api['CanResponse'];
 
 /** The server answers no more questions in one request. */
 const QUESTIONS_MAX = 256;
@@ -97,7 +85,7 @@ async function readAnswers(questions: readonly Question[], signal: AbortSignal):
   const answers: Answer[] = [];
   for (let start = 0; start < questions.length; start += QUESTIONS_MAX) {
     const body = { questions: questions.slice(start, start + QUESTIONS_MAX) };
-    answers.push(...(await post<{ answers: Answer[] }>('/v1/access/can-many', body, { signal })).answers);
+    answers.push(...(await post<Api['CanManyResponse']>('/v1/access/can-many', body, { signal })).answers);
   }
   return { answers };
 }

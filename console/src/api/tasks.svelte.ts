@@ -3,25 +3,15 @@
 import { awaits, hasDeclined } from './approval';
 import { readWaiting, type Waiting } from './configuration';
 import { connection } from './connection.svelte';
+import type { Api } from './description';
 import { below, May } from './may.svelte';
 import { get, Problem } from './request';
 import { Resource } from './resource.svelte';
 
-interface Firing {
-  id: string;
-  application: string;
-  environment: string;
-  name: string;
-  annotations: Record<string, string>;
-}
+type Firing = Api['Alert'];
 
 /** A rollout of the user that does not continue by itself. */
-interface Stopped {
-  change: string;
-  status: string;
-  explanation: string;
-  started_by: string;
-}
+type Stopped = Api['Rollout'];
 
 /** A part that the user may not see is empty. Other problems are those of the request. */
 async function ifAllowed<T>(request: Promise<T[]>): Promise<T[]> {
@@ -33,8 +23,8 @@ async function ifAllowed<T>(request: Promise<T[]>): Promise<T[]> {
   }
 }
 
-const readFiring = (signal: AbortSignal) => ifAllowed(get<{ alerts: Firing[] }>('/v1/alerts', { query: { state: 'firing' }, signal }).then((list) => list.alerts));
-const readRollouts = (signal: AbortSignal) => ifAllowed(get<{ rollouts: Stopped[] }>('/v1/rollouts', { signal }).then((list) => list.rollouts));
+const readFiring = (signal: AbortSignal) => ifAllowed(get<Api['ListAlertsResponse']>('/v1/alerts', { query: { state: 'firing' }, signal }).then((list) => list.alerts));
+const readRollouts = (signal: AbortSignal) => ifAllowed(get<Api['ListRolloutsResponse']>('/v1/rollouts', { signal }).then((list) => list.rollouts));
 
 /** Must be created while a component begins. */
 export class Tasks {

@@ -11,7 +11,7 @@
 
   const guarded = $derived((plan.environments ?? []).filter(isGuarded));
   const others = $derived((plan.environments ?? []).filter((one) => !isGuarded(one)).map((one) => one.name));
-  const versionText = (version: SecretVersion | null) => (version ? `version ${version.version} of ${version.name}` : 'no value');
+  const versionText = (version: SecretVersion | undefined) => (version ? `version ${version.version} of ${version.name}` : 'no value');
   /** Environments that get the same version instead of the same one. */
   const secrets = $derived.by(() => {
     const groups = new Map<string, { name: string; before: string; after: string; environments: string[] }>();

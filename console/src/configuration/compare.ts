@@ -19,6 +19,6 @@ export function compare(before: Map<string, string>, after: Map<string, string>)
   return paths.flatMap((path) => {
     const [old, now] = [before.get(path), after.get(path)];
     if (old === now) return [];
-    return [{ path, ...(old === undefined ? {} : { before: old }), ...(now === undefined ? {} : { after: now }) }];
+    return [{ path, lines: [], ...(old === undefined ? {} : { before: old }), ...(now === undefined ? {} : { after: now }) }];
   });
 }

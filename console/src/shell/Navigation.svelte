@@ -1,6 +1,7 @@
 <!-- The navigation: the tenant, all screens, and the user. -->
 <script lang="ts">
   import { connection } from '../api/connection.svelte';
+  import type { Api } from '../api/description';
   import { May } from '../api/may.svelte';
   import { get } from '../api/request';
   import { Resource } from '../api/resource.svelte';
@@ -26,7 +27,7 @@
   const may = new May(() => ({ tenants: { verb: 'cluster.tenants', scope: { cluster: true } } }));
   const asksTenants = $derived(may.isWorthAsking('tenants'));
   const list = new Resource(
-    () => (asksTenants ? (signal) => get<{ tenants: { name: string }[] }>('/v1/tenants', { signal }) : undefined),
+    () => (asksTenants ? (signal) => get<Api['ListTenantsResponse']>('/v1/tenants', { signal }) : undefined),
     ['cluster'],
   );
   const tenants = $derived.by(() => {

@@ -1,7 +1,8 @@
 // What the search finds. The server searches everything but waiting changes, which are read once, when the search opens.
 
 import { readable, toParameter } from '../api/bytes';
-import { ALL, type Layer, nameOf, readHistory } from '../api/configuration';
+import { ALL, nameOf, readHistory } from '../api/configuration';
+import type { Api } from '../api/description';
 import { type Page, searchKeys } from '../api/keys';
 import { get, post, Problem } from '../api/request';
 import { readPending, titleOfChange } from '../configuration/pending';
@@ -18,14 +19,7 @@ const KEY_PAGES_MAX = 20;
 export const SHOWN = 5;
 export const SHOWN_MAX = 100;
 
-interface Found {
-  /** `application`: where the value of a layer of all applications can be read. */
-  values: { layer: Layer; path: string; value: string; application: string }[];
-  flags: { application: string; flag: string; definition: string }[];
-  documents: { application: string; document: string }[];
-  secrets: string[];
-  environments: string[];
-}
+type Found = Api['SearchConfigResponse'];
 
 /** Words that say what to do, and not with what. */
 const ACTIONS = {
@@ -137,7 +131,7 @@ export async function readConfiguration(text: string, lineage: readonly string[]
 /** Running instances whose names contain the words in this order. */
 export async function readInstances(text: string, signal: AbortSignal): Promise<Group> {
   const query = { instance: `*${text.split(/\s+/).join('*')}*`, limit: SHOWN_MAX };
-  const found = get<{ instances: { application: string; instance: string }[] }>('/v1/instances', { query, signal });
+  const found = get<Api['ListInstancesResponse']>('/v1/instances', { query, signal });
   const instances = await permitted(found.then((page) => page.instances));
   return {
     title: 'Instances',
@@ -184,7 +178,7 @@ async function readChanges(text: string, signal: AbortSignal): Promise<Group> {
 async function readPeople(text: string, signal: AbortSignal): Promise<Group> {
   const [longest = '', ...others] = text.split(/\s+/).toSorted((a, b) => b.length - a.length);
   const page = { text: longest, limit: others.length > 0 ? PEOPLE_MAX : SHOWN_MAX };
-  const users = await permitted(post<{ users: { name: string }[] }>('/v1/access/user/list', { page }, { signal }).then((list) => list.users));
+  const users = await permitted(post<Api['ListUsersResponse']>('/v1/access/user/list', { page }, { signal }).then((list) => list.users));
   return matching({ title: 'People', entries: users.map(({ name }): Entry => ({ title: name, icon: 'access', address: router.to('access', { who: name }) })) }, text);
 }
 

@@ -18,7 +18,7 @@ export interface PlannedFile {
 }
 
 /** Objects by their names, without the fields that have their default. */
-function byName(objects: readonly { name: string; state: object | null }[]): object {
+function byName(objects: readonly { name: string; state?: object }[]): object {
   const isSet = ([, value]: [string, unknown]) => (Array.isArray(value) ? value.length > 0 : !!value);
   return Object.fromEntries(objects.map(({ name, state }) => [name, Object.fromEntries(Object.entries(state ?? {}).filter(isSet))]));
 }

@@ -1,5 +1,6 @@
 <!-- The roles of certificates, JWTs and groups. Those of users and tokens are shown with these. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
   import Empty from '../../parts/Empty.svelte';
@@ -8,16 +9,13 @@
   import Paging from '../../parts/Paging.svelte';
   import { Settled } from '../../parts/settled.svelte';
   import { router } from '../../router.svelte';
-  import { type Assignment, nameOf, readPage, type Subject } from './access';
+  import { nameOf, readPage } from './access';
   import Assignments from './Assignments.svelte';
   import { mayAssign, type MayManage } from './permissions';
 
   const { may }: { may: MayManage } = $props();
 
-  interface Binding {
-    subject: Subject | null;
-    roles: Assignment[];
-  }
+  type Binding = Api['Binding'];
 
   const subjectName = ({ subject }: Binding) => (subject ? nameOf(subject) : '');
   const filter = new Settled(() => router.get('filter').trim());

@@ -1,24 +1,17 @@
 <!-- Checks whether somebody has a permission, and shows the grant that decides. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { post } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import Loaded from '../../parts/Loaded.svelte';
   import State from '../../parts/State.svelte';
   import { router } from '../../router.svelte';
-  import { type Assignment, assignmentText, type Grant, type Subject, subjectOf } from './access';
+  import { assignmentText, subjectOf } from './access';
   import { AREAS, areaOf, scopeText } from './scope';
 
   const id = $props.id();
 
-  interface Decision {
-    allowed: boolean;
-    enforced: boolean;
-    why: string;
-    role: string;
-    grant: Grant | null;
-    through: Subject | null;
-    assignment: Assignment | null;
-  }
+  type Decision = Api['CanResponse'];
 
   const area = $derived(areaOf(router.get('area')));
   const verb = $derived(area.verbs.includes(router.get('verb')) ? router.get('verb') : (area.verbs[0] ?? 'read'));

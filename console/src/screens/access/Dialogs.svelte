@@ -1,11 +1,12 @@
 <!-- The dialogs for changes of the access rules. The address says which one is open, so typed text finds its place again. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import type { Scope } from '../../api/may.svelte';
   import { post } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
   import { router } from '../../router.svelte';
-  import { type Role, subjectOf } from './access';
+  import { subjectOf } from './access';
   import AddGrant from './AddGrant.svelte';
   import AssignRole from './AssignRole.svelte';
   import ChangeRules from './ChangeRules.svelte';
@@ -37,7 +38,7 @@
   const edited = new Resource(() => {
     const wanted = open === 'role' ? name : '';
     if (!wanted) return undefined;
-    return async (signal) => (await post<{ role: Role | null }>('/v1/access/role/get', { name: wanted }, { signal })).role;
+    return async (signal) => (await post<Api['GetRoleResponse']>('/v1/access/role/get', { name: wanted }, { signal })).role;
   }, ['access']);
 </script>
 

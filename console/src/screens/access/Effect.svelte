@@ -1,5 +1,6 @@
 <!-- The effect of a planned change of the access rules: who gains and who loses permissions. -->
 <script module lang="ts">
+  import type { Api } from '../../api/description';
   import type { Problem } from '../../api/request';
 
   /** Whether the user may not see the permissions of others. */
@@ -15,7 +16,7 @@
   import Loaded from '../../parts/Loaded.svelte';
   import { Settled } from '../../parts/settled.svelte';
   import State from '../../parts/State.svelte';
-  import { type Assignment, type Grant, nameOf, type Subject } from './access';
+  import { nameOf, type Subject } from './access';
   import { scopeText } from './scope';
 
   interface Props {
@@ -26,22 +27,8 @@
   }
   const { change, onready }: Props = $props();
 
-  interface Held {
-    role: string;
-    grant: Grant | null;
-    assignment: Assignment | null;
-  }
-  interface Difference {
-    subject: Subject | null;
-    gained: Held[];
-    gained_count: number;
-    lost: Held[];
-    lost_count: number;
-  }
-  interface Preview {
-    subjects: Difference[];
-    subjects_count: number;
-  }
+  type Held = Api['HeldGrant'];
+  type Preview = Api['PreviewChangeResponse'];
 
   const written = $derived(change ? write(change) : '');
   const settled = new Settled(() => written);
@@ -64,8 +51,8 @@
       .join(', ');
   }
 
-  const subjectName = (subject: Subject | null) => (!subject || subject.name === '-' ? 'the new token' : nameOf(subject));
-  const isSelf = (subject: Subject | null) => !!subject && connection.actor === `user:${subject.name}`;
+  const subjectName = (subject: Subject) => (subject.name === '-' ? 'the new token' : nameOf(subject));
+  const isSelf = (subject: Subject) => connection.actor === `user:${subject.name}`;
 </script>
 
 {#snippet grants(held: Held[], count: number, isGained: boolean)}
@@ -76,7 +63,7 @@
     <li class="data {isLess ? 'removed' : 'added'}">
       <span aria-hidden="true">{isLess ? '−' : '+'}</span>
       <strong>{word}</strong>
-      {one.grant?.verbs.join(', ')} on {scopeText(one.grant?.scope ?? null)}
+      {one.grant?.verbs.join(', ')} on {scopeText(one.grant?.scope)}
       <span class="limits">{limitsOf(one)}</span>
     </li>
   {/each}
@@ -101,7 +88,7 @@
             {plural(changed.filter((one) => one.lost_count > 0).length, 'subject')} with fewer.
           </p>
         {/if}
-        {#each changed as one (nameOf(one.subject ?? { kind: '', name: '' }))}
+        {#each changed as one (nameOf(one.subject))}
           <div>
             <h4 class="data">{subjectName(one.subject)}{#if isSelf(one.subject)}{' '}<State tone="warning">this is you</State>{/if}</h4>
             <ul>

@@ -1,56 +1,21 @@
 // Roles, grants and subjects as the API describes them.
 
+import type { Api } from '../../api/description';
 import type { Scope } from '../../api/may.svelte';
 import { post } from '../../api/request';
 import { command } from '../../parts/command';
 import { time } from '../../parts/format';
 import { scopeKindOf, scopeText, scopeWords } from './scope';
 
-export interface Grant {
-  number: number;
-  effect: 'EFFECT_ALLOW' | 'EFFECT_DENY';
-  verbs: string[];
-  scope: Scope | null;
-  /** When the grant applies; shown by the command line. */
-  conditions?: object | null;
-}
+/** Also one that is being typed, whose verbs only the server checks. */
+export type Grant = Omit<Api['Grant'], 'verbs' | 'scope'> & { verbs: string[]; scope?: Scope };
+export type Role = Omit<Api['AccessRole'], 'grants'> & { grants: Grant[] };
+export type Assignment = Api['Assignment'];
+export type Subject = Api['Subject'];
+export type User = Api['User'];
+export type Token = Api['Token'];
 
-export interface Role {
-  name: string;
-  parents: string[];
-  grants: Grant[];
-  shipped: boolean;
-  meaning: string;
-}
-
-export interface Assignment {
-  role: string;
-  scope: Scope | null;
-  not_before_unix_ms: number;
-  not_after_unix_ms: number;
-}
-
-export interface Subject {
-  kind: string;
-  name: string;
-}
-
-export interface User {
-  name: string;
-  has_password: boolean;
-  disabled: boolean;
-  roles: Assignment[];
-}
-
-export interface Token {
-  id: string;
-  holder: string;
-  roles: Assignment[];
-  issued_unix_ms: number;
-  expires_unix_ms: number;
-}
-
-const KINDS: Record<string, string> = {
+const KINDS: Record<string, Subject['kind']> = {
   user: 'SUBJECT_KIND_USER',
   certificate: 'SUBJECT_KIND_CERTIFICATE',
   jwt: 'SUBJECT_KIND_JWT',
@@ -95,7 +60,7 @@ export function grantOf({ effect, kind, place, verbs }: GrantDraft): Grant | und
   const known = verbs.filter((verb) => chosen.verbs.includes(verb));
   const isPlaceMissing = !!chosen.place && !chosen.isOptional && !place;
   if (known.length === 0 || isPlaceMissing) return undefined;
-  return { number: 0, effect, verbs: known, scope: chosen.scope(place), conditions: null };
+  return { number: 0, effect, verbs: known, scope: chosen.scope(place) };
 }
 
 /** The command that adds a grant to a role. */

@@ -1,5 +1,6 @@
 // Who has a role. The server lists assignments by person, so all of them are read until there are enough members.
 
+import type { Api } from '../../api/description';
 import { Problem } from '../../api/request';
 import { type Assignment, type ListPage, nameOf, readPage, type Subject, type Token, type User } from './access';
 
@@ -43,9 +44,7 @@ function named(subject: Subject): Omit<Holder, 'roles'> {
 
 const SOURCES: Record<string, Source> = {
   users: source<User>('/v1/access/user/list', 'users', ({ name }) => named({ kind: 'SUBJECT_KIND_USER', name })),
-  'groups and certificates': source<{ subject: Subject | null; roles: Assignment[] }>('/v1/access/binding/list', 'bindings', ({ subject }) =>
-    named(subject ?? { kind: '', name: '' }),
-  ),
+  'groups and certificates': source<Api['Binding']>('/v1/access/binding/list', 'bindings', ({ subject }) => named(subject)),
   tokens: source<Token>('/v1/access/token/list', 'tokens', ({ id, holder }) => ({ subject: `token:${id}`, name: `token of ${holder}` })),
 };
 

@@ -149,7 +149,7 @@ export const SCOPE_KINDS: ScopeKind[] = [
 export const scopeKindOf = (name: string): ScopeKind => SCOPE_KINDS.find((kind) => kind.name === name) ?? (SCOPE_KINDS[0] as ScopeKind);
 
 /** The options of the command line for a scope that the server describes. */
-export function scopeWords(scope: Scope | null): string[] {
+export function scopeWords(scope: Scope | undefined): string[] {
   if (!scope || scope.tenant) return ['--whole-tenant'];
   if (scope.cluster) return ['--cluster'];
   const text = (value: string) => readable(fromBase64(value));
@@ -172,7 +172,7 @@ export function scopeFields(scope: Scope | undefined): { kind: string; place: st
 }
 
 /** A scope in words. */
-export function scopeText(scope: Scope | null): string {
+export function scopeText(scope: Scope | undefined): string {
   if (!scope) return 'everything';
   if (scope.tenant) return 'everything in the tenant';
   const text = (bytes: string) => readable(fromBase64(bytes));

@@ -1,5 +1,6 @@
 <!-- One alert: what is wrong, who takes care of it, and who is notified. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { May, on } from '../../api/may.svelte';
   import { get, path } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
@@ -11,18 +12,14 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { type Alert, isLink, matchersOf, summaryOf, toneOf, type Undelivered } from './alert';
+  import { isLink, matchersOf, summaryOf, toneOf } from './alert';
   import NewSilence from './NewSilence.svelte';
 
   const { id }: { id: string } = $props();
 
   const PERIOD_MS = 5_000;
 
-  interface Details {
-    alert: Alert | null;
-    receivers: string[];
-    undelivered: Undelivered[];
-  }
+  type Details = Api['ShowAlertResponse'];
   const found = new Resource(() => (signal) => get<Details>(path`/v1/alerts/${id}`, { signal }), ['config', 'changes']);
   repeat(found, PERIOD_MS);
   const alert = $derived(found.data?.alert ?? undefined);

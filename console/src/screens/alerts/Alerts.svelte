@@ -1,5 +1,6 @@
 <!-- Alerts with their owners, silences, the people on call, and undelivered notifications. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { everywhere, May } from '../../api/may.svelte';
   import { get } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
@@ -13,7 +14,7 @@
   import Tabs from '../../parts/Tabs.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { type Alert, shortId, STATES, summaryOf, toneOf } from './alert';
+  import { shortId, STATES, summaryOf, toneOf } from './alert';
   import AlertDetails from './AlertDetails.svelte';
   import NewSilence from './NewSilence.svelte';
   import Notifications from './Notifications.svelte';
@@ -30,7 +31,7 @@
 
   const list = new Resource(() => {
     const query = { application, state };
-    return view || chosen ? undefined : (signal) => get<{ alerts: Alert[]; problems: string[] }>('/v1/alerts', { query, signal });
+    return view || chosen ? undefined : (signal) => get<Api['ListAlertsResponse']>('/v1/alerts', { query, signal });
   }, ['config', 'changes']);
   repeat(list, PERIOD_MS);
 

@@ -1,5 +1,6 @@
 <!-- Notifications that were not delivered. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { below, May } from '../../api/may.svelte';
   import { get, path, Problem, send } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
@@ -10,12 +11,11 @@
   import ProblemNote from '../../parts/ProblemNote.svelte';
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
-  import type { Undelivered } from './alert';
 
   const PERIOD_MS = 5_000;
 
   const notifications = new Resource(
-    () => async (signal) => (await get<{ notifications: Undelivered[] }>('/v1/notifications', { signal })).notifications,
+    () => async (signal) => (await get<Api['UndeliveredResponse']>('/v1/notifications', { signal })).notifications,
     ['config', 'changes'],
   );
   repeat(notifications, PERIOD_MS);

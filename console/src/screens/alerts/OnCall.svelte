@@ -1,5 +1,6 @@
 <!-- The people who are on call now. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { get } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
@@ -7,10 +8,9 @@
   import List from '../../parts/List.svelte';
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
-  import type { Shift } from './alert';
 
   const shifts = new Resource(
-    () => async (signal) => (await get<{ shifts: Shift[] }>('/v1/on-call', { signal })).shifts,
+    () => async (signal) => (await get<Api['OnCallResponse']>('/v1/on-call', { signal })).shifts,
     ['config'],
   );
 </script>

@@ -1,5 +1,6 @@
 <!-- Silences that have not ended. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { below, May } from '../../api/may.svelte';
   import { get, path } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
@@ -10,12 +11,12 @@
   import List from '../../parts/List.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { shortId, type Silence } from './alert';
+  import { shortId } from './alert';
 
   const PERIOD_MS = 5_000;
 
   const silences = new Resource(
-    () => async (signal) => (await get<{ silences: Silence[] }>('/v1/silences', { signal })).silences,
+    () => async (signal) => (await get<Api['ListSilencesResponse']>('/v1/silences', { signal })).silences,
     ['config', 'changes'],
   );
   repeat(silences, PERIOD_MS);

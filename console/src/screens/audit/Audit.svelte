@@ -1,5 +1,6 @@
 <!-- The audit trail: a search for records, and the latest checkpoint. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { get, Problem, send } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import { command, option } from '../../parts/command';
@@ -15,33 +16,8 @@
   import Table from '../../parts/Table.svelte';
   import { router } from '../../router.svelte';
 
-  interface AuditRecord {
-    index: number;
-    unix_ms: number;
-    actor: string;
-    actor_name?: string;
-    action: string;
-    verb: string;
-    object: string;
-    keys: string[];
-    keys_count: number;
-    outcome: string;
-    code: string;
-    revision: number;
-    times: number;
-    address: string;
-    proof: string;
-    grant: string;
-    reason: string;
-    ticket: string;
-  }
-  interface Page {
-    records: AuditRecord[];
-    next: number;
-    size: number;
-    oldest: number;
-    signed: number;
-  }
+  type AuditRecord = Api['ReadableAuditRecord'];
+  type Page = Api['AuditRecordsResponse'];
 
   const TONES: Record<string, Tone> = { done: 'good', denied: 'bad', refused: 'warning' };
   const PAGE = 100;

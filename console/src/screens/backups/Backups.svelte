@@ -1,5 +1,6 @@
 <!-- The backups of the cluster, and the period that can be restored. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { May } from '../../api/may.svelte';
   import { get, post, Problem } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
@@ -13,33 +14,7 @@
   import Table from '../../parts/Table.svelte';
   import When from '../../parts/When.svelte';
 
-  interface Point {
-    index: number;
-    unix_ms: number;
-  }
-  interface Status {
-    setting: {
-      location: string;
-      recipients: string[];
-      full_at_minute: number;
-      retention: { log_days: number; daily: number; weekly: number; monthly: number; yearly: number } | null;
-      paused: boolean;
-    } | null;
-    muted: boolean;
-    writer: string;
-    archived: Point | null;
-    lag_ms: number;
-    full: Point | null;
-    verified: Point | null;
-    activity: string;
-    problems: string[];
-  }
-  interface Backup {
-    point: Point | null;
-    stored_bytes: number;
-    version: string;
-    verified_unix_ms: number;
-  }
+  type Status = Api['BackupStatusResponse'];
 
   /** The log is archived every few seconds. */
   const LAG_MS_MAX = 60_000;
@@ -48,7 +23,7 @@
   const status = new Resource(() => (signal) => get<Status>('/v1/backup', { signal }), ['cluster']);
   const isOn = $derived(!!status.data?.setting?.location);
   const backups = new Resource(() => {
-    return isOn ? async (signal) => (await get<{ backups: Backup[] }>('/v1/backup/list', { signal })).backups : undefined;
+    return isOn ? async (signal) => (await get<Api['ListBackupsResponse']>('/v1/backup/list', { signal })).backups : undefined;
   }, ['cluster']);
   const may = new May(() => ({ create: { verb: 'backup.create', scope: { cluster: true } } }));
   let problem = $state.raw<Problem>();

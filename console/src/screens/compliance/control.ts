@@ -1,32 +1,11 @@
 // Results of controls as the API describes them.
 
+import type { Api } from '../../api/description';
 import { get } from '../../api/request';
 import type { Tone } from '../../parts/State.svelte';
 
-export interface Result {
-  control: string;
-  title: string;
-  /** Empty for the tenant or the cluster. */
-  environment: string;
-  status: string;
-  /** Sentences: what the result rests on, what is wrong, and what somebody has to confirm. */
-  evidence: string[];
-  failures: string[];
-  open: string[];
-  next_step: string;
-  exception: { owner: string; reason: string; expires: string } | null;
-  requirements: string[];
-  /** The records and settings behind the result. */
-  references: { kind: string; name: string; number: number; address: string }[];
-  more_references: number;
-}
-
-export interface Results {
-  results: Result[];
-  revision: number;
-  /** The day for which ages were calculated. */
-  date: string;
-}
+export type Result = Api['ControlResult'];
+export type Results = Api['RunControlsResponse'];
 
 export const STANDARDS: Record<string, string> = { sox: 'SOX', gdpr: 'GDPR', 'pci-dss': 'PCI DSS', soc2: 'SOC 2', iso27001: 'ISO 27001' };
 

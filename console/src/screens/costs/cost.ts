@@ -1,55 +1,13 @@
 // Usage and costs as the API describes them. Amounts are decimal numbers as text, so that no cent is lost.
 
+import type { Api } from '../../api/description';
 import { get } from '../../api/request';
 import { count, size } from '../../parts/format';
 
-export interface Line {
-  item: string;
-  /** usage, shared, markup or correction. */
-  category: string;
-  description: string;
-  quantity: string;
-  unit: string;
-  unit_price: string;
-  cost: string;
-  /** Of the price list or the correction behind the line, in the tenant `default`. */
-  revision: number;
-}
-
-export interface Usage {
-  reads: number;
-  writes: number;
-  received_bytes: number;
-  sent_bytes: number;
-  watch_hours: number;
-  gib_hours: number;
-  key_hours: number;
-  work_units: number;
-}
-
-export interface TenantCosts {
-  name: string;
-  number: number;
-  deleted: boolean;
-  total: string;
-  lines: Line[];
-  usage: Usage | null;
-  /** In the bill of one tenant. */
-  days: { start_unix_ms: number; usage: Usage | null }[];
-  budget: { amount: string; used_percent: number; limited_to_requests_per_second: number } | null;
-}
-
-export interface Costs {
-  month: string;
-  complete: boolean;
-  /** Empty without a price list. */
-  currency: string;
-  prices_revision: number;
-  total: string;
-  tenants: TenantCosts[];
-  notes: string[];
-  counted_unix_ms: number;
-}
+export type Line = Api['CostLine'];
+export type Usage = Api['TenantUsage'];
+export type TenantCosts = Api['TenantCosts'];
+export type Costs = Api['CostReportResponse'];
 
 /** The document with the prices, in the tenant `default`. */
 export const PRICES = { app: 'meridian', doc: 'tenant-cost-allocation' };

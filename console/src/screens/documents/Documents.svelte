@@ -64,7 +64,7 @@
     return router.to('documents', { app: application || ALL, doc: document, ...target });
   }
 
-  const newest = (layers: { stamp: { unix_ms: number; who: string } | null }[]) =>
+  const newest = (layers: { stamp?: { unix_ms: number; who: string } }[]) =>
     layers.reduce((last, { stamp }) => (stamp && stamp.unix_ms > last.unix_ms ? stamp : last), { unix_ms: 0, who: '' });
 </script>
 

@@ -1,6 +1,7 @@
 // The content of one layer, and the schema that is bound to its document.
 
 import { ALL, type Layer } from '../../api/configuration';
+import type { Api } from '../../api/description';
 import { get, path, Problem, send } from '../../api/request';
 import type { Schema } from '../../editor/schema';
 import type { Format } from '../../editor/text';
@@ -25,14 +26,9 @@ export async function readContent(layer: Layer, format: Format, signal: AbortSig
   }
 }
 
-interface Binding {
-  layer?: Layer | null;
-  schema: string;
-}
-
 /** The schema of a document, if one is bound to it. */
 export async function readSchema({ application, document }: Layer, signal: AbortSignal): Promise<Schema | undefined> {
-  const { bindings } = await get<{ bindings: Binding[] }>('/v1/bindings', { signal });
+  const { bindings } = await get<Api['ListBoundResponse']>('/v1/bindings', { signal });
   const matching = bindings.filter(({ layer }) => layer?.document === document && (layer.application === application || layer.application === ''));
   // The binding of the application itself is more specific than that of all applications.
   const binding = matching.find(({ layer }) => layer?.application === application) ?? matching[0];

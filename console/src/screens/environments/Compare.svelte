@@ -1,6 +1,7 @@
 <!-- Compares all documents of two environments. -->
 <script lang="ts">
-  import { type Difference, type Effect, type Environment, nameOf } from '../../api/configuration';
+  import { type Environment, nameOf } from '../../api/configuration';
+  import type { Api } from '../../api/description';
   import { get } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import Differences from '../../parts/Differences.svelte';
@@ -11,19 +12,12 @@
 
   const { environments }: { environments: Environment[] } = $props();
 
-  interface Report {
-    documents: Effect[];
-    settings: { subject: string; differences: Difference[] }[];
-    excepted: number;
-    hidden: number;
-  }
-
   const environment = $derived(router.get('env'));
   const against = $derived(router.get('with'));
   const report = new Resource(() => {
     const query = { environment, against };
     if (environment === against) return undefined;
-    return async (signal) => (await get<{ report: Report }>('/v1/drift', { query, signal })).report;
+    return async (signal) => (await get<Api['CompareEnvironmentsResponse']>('/v1/drift', { query, signal })).report;
   }, ['config']);
 
   let shown = $state(50);

@@ -1,5 +1,6 @@
 <!-- One experiment: the quality of its data, and the comparison of its variants. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { editing, May } from '../../api/may.svelte';
   import { post } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
@@ -10,7 +11,7 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { type Experiment, type Report, toneOf } from './experiment';
+  import { type Experiment, toneOf } from './experiment';
   import Quality from './Quality.svelte';
   import Results from './Results.svelte';
 
@@ -19,10 +20,7 @@
   /** Members count events and add them up every few seconds. */
   const PERIOD_MS = 5_000;
 
-  interface Status {
-    experiment: Experiment | null;
-    report: Report | null;
-  }
+  type Status = Api['ExperimentStatusResponse'];
   const found = new Resource(() => (signal) => post<Status>('/v1/experiments/status', { experiment: name }, { signal }), ['config']);
   const experiment = $derived(found.data?.experiment ?? undefined);
   repeat(found, PERIOD_MS, () => experiment?.phase === 'running');

@@ -1,5 +1,6 @@
 <!-- All experiments with their state and outcome. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { below, May } from '../../api/may.svelte';
   import { get } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
@@ -22,7 +23,7 @@
 
   const experiments = new Resource(() => {
     const query = { application };
-    return chosen ? undefined : async (signal) => (await get<{ experiments: Experiment[] }>('/v1/experiments', { query, signal })).experiments;
+    return chosen ? undefined : async (signal) => (await get<Api['ListExperimentsResponse']>('/v1/experiments', { query, signal })).experiments;
   }, ['config']);
 
   function outcome(one: Experiment): string {

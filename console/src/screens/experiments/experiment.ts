@@ -1,65 +1,13 @@
 // Experiments with feature flags as the API describes them.
 
+import type { Api } from '../../api/description';
 import type { Tone } from '../../parts/State.svelte';
 
-export interface Metric {
-  name: string;
-  event: string;
-  kind: string;
-  denominator: string;
-  quantile: number;
-  decrease: boolean;
-  guardrail: boolean;
-  covariate: string;
-}
-
-export interface Experiment {
-  /** `app/name` */
-  name: string;
-  definition: {
-    environment: string;
-    flag: string;
-    rule: string;
-    control: string;
-    hypothesis: string;
-    metrics: Metric[];
-    alpha: number;
-  } | null;
-  /** The control first. */
-  variants: { name: string; weight: number }[];
-  phase: 'draft' | 'running' | 'stopped' | 'decided';
-  created_unix_ms: number;
-  started_unix_ms: number;
-  ended_unix_ms: number;
-  violated_metric: string;
-  violating_variant: string;
-  decision: string;
-}
-
-export interface Comparison {
-  variant: string;
-  effect: number;
-  lower?: number;
-  upper?: number;
-  relative?: number;
-  p_value: number;
-  chance_better: number;
-  risk: number;
-  verdict: 'better' | 'worse' | 'undecided';
-}
-
-export interface MetricReport {
-  name: string;
-  values: Record<string, number>;
-  comparisons: Comparison[];
-}
-
-export interface Report {
-  units: { variant: string; units: number }[];
-  mismatch_p_value?: number;
-  mismatch: boolean;
-  metrics: MetricReport[];
-}
+export type Metric = Api['ExperimentMetric'];
+export type Experiment = Api['Experiment'];
+export type Comparison = Api['ExperimentComparison'];
+export type MetricReport = Api['ExperimentMetricReport'];
+export type Report = Api['ExperimentReport'];
 
 /** A variant is compared from this number of users on. */
 export const USERS_MIN = 100;

@@ -1,6 +1,7 @@
 // Definitions of flags, as in the documents `flags`.
 
 import { readExplained, type Stamp } from '../../api/configuration';
+import type { Api } from '../../api/description';
 import { read } from '../../api/json';
 import { get, path, Problem, send } from '../../api/request';
 import { conditionText } from './condition';
@@ -63,22 +64,8 @@ export async function readDefinitions(application: string, environment: string, 
 }
 
 /** The evaluations of a flag. */
-export interface Usage {
-  flag: string;
-  last_unix_ms: number;
-  variants: { variant: string; count: number }[];
-}
-
-export interface UsageList {
-  flags: Usage[];
-  /** The start of the counts. */
-  counted_unix_ms: number;
-  /** Since when evaluations are recorded; zero if there were none. */
-  since_unix_ms: number;
-  /** When a program last requested all flags at once; zero if never. Which of them it uses is not known. */
-  all_unix_ms: number;
-  unheard: string[];
-}
+export type Usage = Api['FlagUsage'];
+export type UsageList = Api['ListFlagUsageResponse'];
 
 export function readUsage(application: string, environment: string, signal: AbortSignal): Promise<UsageList> {
   return get(path`/v1/applications/${application}/flag-usage`, { query: { environment }, signal });

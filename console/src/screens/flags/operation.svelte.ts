@@ -1,6 +1,7 @@
 // Operations on flags. The server turns the typed texts into edits, as it does for the command line.
 
 import type { Edit } from '../../api/configuration';
+import type { Api } from '../../api/description';
 import { RawJson, read } from '../../api/json';
 import { path, type Problem, send } from '../../api/request';
 import { Resource } from '../../api/resource.svelte';
@@ -22,10 +23,8 @@ export type Request = Operation & {
   base?: number;
 };
 
-interface Answer {
-  edits: Edit[];
-  notices: string[];
-}
+/** Its edits keep the text of their numbers. */
+type Answer = Omit<Api['FlagEditsResponse'], 'edits'> & { edits: Edit[] };
 
 /** The edits of an operation. Must be created while a component begins. */
 export class Prepared {

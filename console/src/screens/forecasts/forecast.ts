@@ -1,46 +1,20 @@
 // Forecasts as the API describes them.
 
+import type { Api } from '../../api/description';
 import { get } from '../../api/request';
 import type { Series } from '../../parts/LineChart.svelte';
 import type { Tone } from '../../parts/State.svelte';
 
-export interface Forecast {
-  /** `app` or `app@environment`. */
-  name: string;
-  application: string;
-  environment: string;
-  state: string;
-  problem: string;
-  method: string;
-  accuracy: { relative_error: number; exceeded: number; slack: number; values: number } | null;
-  /** The value that the forecast wants. */
-  value: number;
-  present?: number | null;
-  grant: { document: string; path: string; min: number; max: number; propose: boolean; author: string; granted_unix_ms: number } | null;
-  read_unix_ms: number;
-  /** The last change; empty if there is none. */
-  change: string;
-}
-
-export interface Point {
-  start_unix_ms: number;
-  measured?: number | null;
-  expected?: number | null;
-  /** What is not exceeded with the confidence of the document. */
-  upper?: number | null;
-}
-
-export interface Details {
-  forecast: Forecast;
-  points: Point[];
-}
+export type Forecast = Api['Forecast'];
+export type Point = Api['ForecastPoint'];
+export type Details = Api['ShowForecastResponse'];
 
 /** The document with the forecasts of an application. */
 export const SCALING = 'predictive-scaling';
 
 export const PATH = '/v1/forecasts';
 
-export const readForecasts = (signal: AbortSignal): Promise<{ forecasts: Forecast[]; problems: string[] }> => get(PATH, { signal });
+export const readForecasts = (signal: AbortSignal): Promise<Api['ListForecastsResponse']> => get(PATH, { signal });
 
 const STATES: Record<string, [Tone, string]> = {
   ok: ['good', 'follows the metric'],

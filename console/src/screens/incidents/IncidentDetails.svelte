@@ -1,6 +1,7 @@
 <!-- One incident: its state, people, timeline, log and open tasks. -->
 <script lang="ts">
   import { May, onCall } from '../../api/may.svelte';
+  import type { Api } from '../../api/description';
   import { get, path, post, Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import { clock } from '../../parts/clock.svelte';
@@ -13,7 +14,7 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { type Entry, type Incident, NEXT, ROLES, target, toneOf } from './incident';
+  import { NEXT, ROLES, target, toneOf } from './incident';
   import Timeline from './Timeline.svelte';
 
   const { number }: { number: number } = $props();
@@ -22,7 +23,7 @@
   const found = new Resource(
     () => {
       const wanted = address;
-      return (signal) => get<{ incident: Incident | null; log: Entry[] }>(wanted, { signal });
+      return (signal) => get<Api['GetIncidentResponse']>(wanted, { signal });
     },
     ['changes', 'config'],
   );

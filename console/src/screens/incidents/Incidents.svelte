@@ -1,5 +1,6 @@
 <!-- Incidents, runs, and the switch for all automation. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { allBelow, May, onCall } from '../../api/may.svelte';
   import { get } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
@@ -13,7 +14,7 @@
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
   import Automation from './Automation.svelte';
-  import { type Incident, toneOf } from './incident';
+  import { toneOf } from './incident';
   import IncidentDetails from './IncidentDetails.svelte';
   import NewIncident from './NewIncident.svelte';
   import RunDetails from './RunDetails.svelte';
@@ -27,7 +28,7 @@
   const incidents = new Resource(() => {
     const all = view === 'all' ? 'true' : undefined;
     const isShown = view !== 'runs' && number === 0 && run === 0;
-    return isShown ? async (signal) => (await get<{ incidents: Incident[] }>('/v1/incidents', { query: { all }, signal })).incidents : undefined;
+    return isShown ? async (signal) => (await get<Api['ListIncidentsResponse']>('/v1/incidents', { query: { all }, signal })).incidents : undefined;
   }, ['changes', 'config']);
   const filter = $derived(router.get('filter').trim().toLowerCase());
   const found = $derived(incidents.data?.filter((one) => `${one.number} ${one.title} ${one.environment}`.toLowerCase().includes(filter)));

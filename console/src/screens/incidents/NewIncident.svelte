@@ -23,7 +23,7 @@
     ),
   );
 
-  function show({ incident }: { incident: Incident | null }): void {
+  function show({ incident }: { incident?: Incident }): void {
     onclose();
     if (incident) router.open(router.to('incidents', { number: String(incident.number) }));
   }

@@ -2,6 +2,7 @@
 <script lang="ts">
   import { connection } from '../../api/connection.svelte';
   import { May, onCall } from '../../api/may.svelte';
+  import type { Api } from '../../api/description';
   import { get, path, post, Problem } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
@@ -23,7 +24,7 @@
   const address = $derived(path`/v1/runs/${String(number)}`);
   const found = new Resource(() => {
     const wanted = address;
-    return async (signal) => (await get<{ run: Run | null }>(wanted, { signal })).run;
+    return async (signal) => (await get<Api['GetRunResponse']>(wanted, { signal })).run;
   }, ['changes', 'config']);
   const isActive = $derived(found.data?.ended_unix_ms === 0);
   repeat(found, PERIOD_MS, () => isActive);

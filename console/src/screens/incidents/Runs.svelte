@@ -1,5 +1,6 @@
 <!-- Runs of runbooks and chaos experiments. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { allBelow } from '../../api/may.svelte';
   import { get } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
@@ -10,12 +11,12 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { type Run, toneOf } from './incident';
+  import { toneOf } from './incident';
 
   const PERIOD_MS = 5_000;
 
   const runs = new Resource(
-    () => async (signal) => (await get<{ runs: Run[] }>('/v1/runs', { query: { all: 'true' }, signal })).runs,
+    () => async (signal) => (await get<Api['ListRunsResponse']>('/v1/runs', { query: { all: 'true' }, signal })).runs,
     ['changes', 'config'],
   );
   repeat(runs, PERIOD_MS);

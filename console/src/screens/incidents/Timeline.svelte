@@ -1,5 +1,6 @@
 <!-- Everything that happened from an hour before an incident until its end, and the report. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { get, path, Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
@@ -9,15 +10,10 @@
   import ProblemNote from '../../parts/ProblemNote.svelte';
   import Table from '../../parts/Table.svelte';
   import { router } from '../../router.svelte';
-  import type { TimelineEvent } from './incident';
 
   const { number }: { number: number } = $props();
 
-  interface Timeline {
-    events: TimelineEvent[];
-    omitted: number;
-    audited: boolean;
-  }
+  type Timeline = Api['IncidentTimelineResponse'];
   const address = $derived(path`/v1/incidents/${String(number)}`);
   const timeline = new Resource(() => {
     const wanted = address;

@@ -1,74 +1,14 @@
 // Halts, incidents and runs of prepared procedures as the API describes them.
 
+import type { Api } from '../../api/description';
 import { duration } from '../../parts/format';
 import type { Tone } from '../../parts/State.svelte';
 
-export interface Incident {
-  number: number;
-  title: string;
-  /** 1 is the worst, 5 the least. */
-  severity: number;
-  status: 'open' | 'acknowledged' | 'mitigated' | 'resolved';
-  environment: string;
-  opened_by: string;
-  started_unix_ms: number;
-  opened_unix_ms: number;
-  acknowledged_unix_ms: number;
-  mitigated_unix_ms: number;
-  resolved_unix_ms: number;
-  acknowledge_within_ms: number;
-  mitigate_within_ms: number;
-  postmortem: boolean;
-  roles: { role: string; person: string }[];
-  actions: { text: string; owner: string; due: string; done: boolean }[];
-}
-
-export interface Entry {
-  unix_ms: number;
-  author: string;
-  kind: string;
-  text: string;
-}
-
-export interface TimelineEvent {
-  unix_ms: number;
-  source: string;
-  actor: string;
-  text: string;
-  revision: number;
-  record?: number;
-  count: number;
-}
-
-export interface RunStep {
-  id: string;
-  description: string;
-  kind: string;
-  command: string;
-  approvals: number;
-  approved_by: string[];
-  state: 'waiting' | 'active' | 'done' | 'failed' | 'skipped';
-  began_unix_ms: number;
-  ended_unix_ms: number;
-  confirmed_by: string;
-  note: string;
-  change: string;
-}
-
-export interface Run {
-  number: number;
-  kind: 'runbook' | 'chaos';
-  document: string;
-  name: string;
-  author: string;
-  author_name?: string;
-  incident: number;
-  state: string;
-  stopped: string;
-  started_unix_ms: number;
-  ended_unix_ms: number;
-  steps: RunStep[];
-}
+export type Incident = Api['Incident'];
+export type Entry = Api['IncidentEntry'];
+export type TimelineEvent = Api['TimelineEvent'];
+export type RunStep = Api['RunStep'];
+export type Run = Api['Run'];
 
 const TONES: Record<string, Tone> = {
   open: 'bad',

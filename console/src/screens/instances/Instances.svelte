@@ -1,5 +1,6 @@
 <!-- Running instances, compared with the declared configuration. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { type Instance, readAllInstances } from '../../api/instances';
   import { get } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
@@ -15,13 +16,7 @@
   import Table from '../../parts/Table.svelte';
   import { router } from '../../router.svelte';
 
-  interface Page {
-    instances: Instance[];
-    next: string;
-    unheard: string[];
-    unreported: { application: string; document: string; environment: string; who: string; address: string }[];
-    unreported_count: number;
-  }
+  type Page = Api['ListInstancesResponse'];
 
   const TONES: Record<string, Tone> = { current: 'good', updating: 'neutral', outdated: 'warning', silent: 'warning', edited: 'warning' };
   const STATES = ['drift', 'current', 'updating', 'outdated', 'rejected', 'failed', 'edited', 'silent'];

@@ -1,6 +1,7 @@
 <!-- The members of each region, the failures that the cluster survives, and the steps of the placement controller. -->
 <script lang="ts">
   import { type Member, readCluster } from '../../api/cluster';
+  import type { Api } from '../../api/description';
   import { May } from '../../api/may.svelte';
   import { get, post, Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
@@ -14,27 +15,11 @@
   import Table from '../../parts/Table.svelte';
   import When from '../../parts/When.svelte';
 
-  interface Placement {
-    policy: { survive: string; leader: string[]; voters: Record<string, number>; learners: Record<string, number> } | null;
-    paused: boolean;
-    progress: {
-      satisfied: boolean;
-      step: string;
-      reason: string;
-      missing: { region: string; voters: boolean; placed: number; answering: number }[];
-      leader_preferred: boolean;
-    } | null;
-  }
-  interface Step {
-    unix_ms: number;
-    step: string;
-    reason: string;
-    error: string;
-  }
+  type Placement = Api['GetPlacementResponse'];
 
   const placement = new Resource(() => (signal) => get<Placement>('/v1/placement', { signal }), ['cluster']);
   const steps = new Resource(
-    () => async (signal) => (await get<{ steps: Step[] }>('/v1/placement/history', { signal })).steps,
+    () => async (signal) => (await get<Api['PlacementHistoryResponse']>('/v1/placement/history', { signal })).steps,
     ['cluster'],
   );
   const cluster = new Resource(() => readCluster, ['cluster']);

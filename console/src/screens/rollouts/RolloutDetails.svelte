@@ -1,6 +1,7 @@
 <!-- One rollout: its steps, the evidence, and the controls. -->
 <script lang="ts">
   import { readWaitingPlan } from '../../api/configuration';
+  import type { Api } from '../../api/description';
   import { May, onLayer } from '../../api/may.svelte';
   import { get, path, Problem, send } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
@@ -27,7 +28,7 @@
   const FALSE_ALARMS = 0.01;
 
   const found = new Resource(
-    () => async (signal) => (await get<{ rollout: Rollout | null }>(path`/v1/rollouts/${change}`, { signal })).rollout,
+    () => async (signal) => (await get<Api['ShowRolloutResponse']>(path`/v1/rollouts/${change}`, { signal })).rollout,
     ['changes', 'config'],
   );
   const rollout = $derived(found.data ?? undefined);

@@ -1,5 +1,6 @@
 <!-- All rollouts with their state. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { everywhere } from '../../api/may.svelte';
   import { get } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
@@ -12,7 +13,7 @@
   import Tabs from '../../parts/Tabs.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { progress, type Rollout, toneOf } from './rollout';
+  import { progress, toneOf } from './rollout';
   import RolloutDetails from './RolloutDetails.svelte';
 
   const PERIOD_MS = 5_000;
@@ -22,7 +23,7 @@
 
   const rollouts = new Resource(() => {
     const all = showsEnded ? 'true' : undefined;
-    return chosen ? undefined : async (signal) => (await get<{ rollouts: Rollout[] }>('/v1/rollouts', { query: { all }, signal })).rollouts;
+    return chosen ? undefined : async (signal) => (await get<Api['ListRolloutsResponse']>('/v1/rollouts', { query: { all }, signal })).rollouts;
   }, ['changes', 'config']);
   repeat(rollouts, PERIOD_MS);
 

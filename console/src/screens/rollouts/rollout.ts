@@ -1,46 +1,11 @@
 // Rollouts of waiting changes as the API describes them.
 
+import type { Api } from '../../api/description';
 import { count, duration, plural } from '../../parts/format';
 import type { Tone } from '../../parts/State.svelte';
 
-export interface Step {
-  percent: number;
-  regions: string[];
-  labels: Record<string, string>;
-  instances: string[];
-  hold_seconds: number;
-  /** Empty, `resume` or `approval`. */
-  gate: string;
-}
-
-export interface Rollout {
-  change: string;
-  status: 'running' | 'paused' | 'completed' | 'aborted';
-  reason: string;
-  explanation: string;
-  /** From 1; 0: all instances use the new values. */
-  step: number;
-  since_unix_ms: number;
-  waits_for: string;
-  plan: { steps: Step[]; bake_seconds?: number; false_alarms: number } | null;
-  documents: { application: string; document: string; environment: string }[];
-  started_by: string;
-  started_unix_ms: number;
-  ended_unix_ms: number;
-  transitions: { unix_ms: number; who: string; step: number; status: string; reason: string }[];
-  instances: {
-    selected: number;
-    applied: number;
-    prepared: number;
-    rejected: number;
-    others: number;
-    crashed: string[];
-    unheard: string[];
-  } | null;
-  requests: number;
-  errors: number;
-  error_evidence: number;
-}
+export type Step = Api['RolloutStep'];
+export type Rollout = Api['Rollout'];
 
 const TONES: Record<string, Tone> = { running: 'good', paused: 'warning', completed: 'neutral', aborted: 'bad' };
 export const toneOf = (status: string): Tone => TONES[status] ?? 'neutral';

@@ -1,5 +1,6 @@
 <!-- One secret: its versions, the documents that use it, and its value for a short time. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { May } from '../../api/may.svelte';
   import { post, Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
@@ -15,7 +16,7 @@
   import PutSecret from './PutSecret.svelte';
   import EditRotation from './EditRotation.svelte';
   import { intervalText, readRotations, rotationCommand } from './rotation';
-  import { questions, reveal, type Secret, secretCommand } from './secret';
+  import { questions, reveal, secretCommand } from './secret';
   import SecretAction from './SecretAction.svelte';
 
   const { name }: { name: string } = $props();
@@ -24,7 +25,7 @@
   const SHOWN_MS = 30_000;
 
   const secret = new Resource(
-    () => (signal) => post<{ secret: Secret; used_by: string[] }>('/v1/secrets/show', { name }, { signal }),
+    () => (signal) => post<Api['ShowSecretResponse']>('/v1/secrets/show', { name }, { signal }),
     ['secrets', 'config'],
   );
   const rotations = new Resource(() => readRotations, ['secrets', 'config']);

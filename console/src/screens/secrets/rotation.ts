@@ -1,28 +1,13 @@
 // How secrets get new values by themselves.
 
+import type { Api } from '../../api/description';
 import { get } from '../../api/request';
 import { command, option } from '../../parts/command';
 
-export interface Rotation {
-  secret: string;
-  policy: {
-    target: string;
-    random: { length: number; alphabet: string } | null;
-    certificate: { names: string[]; valid_days: number } | null;
-    /** Zero: only on request. */
-    interval_seconds: number;
-    at_minute?: number | null;
-    grace_seconds?: number | null;
-    kind: string;
-  } | null;
-  paused: boolean;
-  next_unix_ms: number;
-  problem: { explanation: string } | null;
-  needs_operator: boolean;
-}
+export type Rotation = Api['Rotation'];
 
 export async function readRotations(signal: AbortSignal): Promise<Map<string, Rotation>> {
-  const { rotations } = await get<{ rotations: Rotation[] }>('/v1/rotations', { signal });
+  const { rotations } = await get<Api['ListRotationsResponse']>('/v1/rotations', { signal });
   return new Map(rotations.map((one) => [one.secret, one]));
 }
 

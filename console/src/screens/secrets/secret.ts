@@ -1,26 +1,16 @@
 // Secrets as the API describes them, without their values.
 
 import { fromBase64, toText } from '../../api/bytes';
+import type { Api } from '../../api/description';
 import { on, type Question } from '../../api/may.svelte';
 import { get, post } from '../../api/request';
 import { command, option } from '../../parts/command';
 
-export interface Version {
-  number: number;
-  created_unix_ms: number;
-  /** CURRENT, PENDING, PREVIOUS or empty. */
-  label: string;
-}
-
-export interface Secret {
-  name: string;
-  versions: Version[];
-  changed_by: string;
-  changed_unix_ms: number;
-}
+export type Version = Api['SecretVersion'];
+export type Secret = Api['Secret'];
 
 export async function readSecrets(signal: AbortSignal): Promise<Secret[]> {
-  return (await get<{ secrets: Secret[] }>('/v1/secrets', { signal })).secrets;
+  return (await get<Api['ListSecretsResponse']>('/v1/secrets', { signal })).secrets;
 }
 
 export const currentOf = ({ versions }: Secret): Version | undefined => versions.find((one) => one.label === 'CURRENT');
@@ -47,6 +37,6 @@ export function questions(name: string): Record<'write' | 'delete' | 'reveal' | 
 
 /** Reads a value. Each call is recorded in the audit trail. */
 export async function reveal(name: string, version: number): Promise<string> {
-  const { value } = await post<{ value: string }>('/v1/secrets/get', { name, version }, { isRead: true });
+  const { value } = await post<Api['GetSecretResponse']>('/v1/secrets/get', { name, version }, { isRead: true });
   return toText(fromBase64(value)) ?? value;
 }

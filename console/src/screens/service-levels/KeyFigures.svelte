@@ -1,5 +1,6 @@
 <!-- Key figures with their targets: those of the store, and those that applications define. Each leads to its evidence. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { get } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
@@ -10,7 +11,7 @@
   import { router } from '../../router.svelte';
   import { evidenceOf, FIGURES, type KeyFigure, stateOf, unitText } from './figure';
 
-  const figures = new Resource(() => (signal) => get<{ figures: KeyFigure[]; problems: string[] }>('/v1/key-figures', { signal }), ['config', 'changes']);
+  const figures = new Resource(() => (signal) => get<Api['ListKeyFiguresResponse']>('/v1/key-figures', { signal }), ['config', 'changes']);
   const filter = $derived(router.get('filter').toLowerCase());
   const shown = $derived(figures.data?.figures.filter((one) => `${one.application} ${one.key} ${one.title} ${one.owner}`.toLowerCase().includes(filter)));
   const valueText = (value: number, unit: string) => (unit === 'hours' && value < 1 ? duration(3600 * value) : `${measure(value)} ${unitText(unit)}`);

@@ -1,24 +1,10 @@
 // Key figures as the API describes them, and where the records behind them are.
 
+import type { Api } from '../../api/description';
 import type { Tone } from '../../parts/State.svelte';
 import { router } from '../../router.svelte';
 
-export interface KeyFigure {
-  /** Empty for figures of the whole store. */
-  application: string;
-  environment: string;
-  key: string;
-  title: string;
-  owner: string;
-  /** percent, hours, count, seconds, or a currency. */
-  unit: string;
-  value?: number | null;
-  target?: number | null;
-  /** Empty without a value or a target. */
-  state: string;
-  /** Why there is no value. */
-  problem: string;
-}
+export type KeyFigure = Api['KeyFigure'];
 
 /** The document with the figures of an application. */
 export const FIGURES = 'kpi-targets';

@@ -1,83 +1,20 @@
 // Service level objectives as the API describes them.
 
+import type { Api } from '../../api/description';
 import { get } from '../../api/request';
 import type { Tone } from '../../parts/State.svelte';
 
-export interface ServiceLevel {
-  /** `app/name` or `app/name@environment`. */
-  name: string;
-  application: string;
-  environment: string;
-  service: string;
-  kind: string;
-  /** Shares from 0 to 1. */
-  target: number;
-  agreed: number;
-  state: string;
-  /** Absent if nothing was measured. */
-  reached?: number | null;
-  budget_left?: number | null;
-  period_ms: number;
-  unit: string;
-  good: number;
-  bad: number;
-  /** What the used budget has caused. */
-  action: string;
-  problem: string;
-  counted_unix_ms: number;
-  threshold_ms: number;
-}
-
-export interface LevelAlert {
-  severity: string;
-  rate: number;
-  long_ms: number;
-  short_ms: number;
-  long_rate?: number | null;
-  short_rate?: number | null;
-  firing: boolean;
-}
-
-export interface Day {
-  start_unix_ms: number;
-  good: number;
-  bad: number;
-}
-
-export interface Details {
-  service_level: ServiceLevel;
-  alerts: LevelAlert[];
-  days: Day[];
-  /** Where the events of the days come from. */
-  source: { endpoint: string; total_query: string; part_query: string; counts_bad: boolean } | null;
-}
-
-export interface Result {
-  tenant: string;
-  name: string;
-  service: string;
-  kind: string;
-  target: number;
-  agreed: number;
-  reached?: number | null;
-  kept: boolean;
-  credit_percent: number;
-  unit: string;
-  good: number;
-  bad: number;
-  excluded: number;
-}
-
-export interface Report {
-  month: string;
-  complete: boolean;
-  results: Result[];
-}
+export type ServiceLevel = Api['ServiceLevel'];
+export type LevelAlert = Api['ServiceLevelAlert'];
+export type Day = Api['ServiceLevelDay'];
+export type Details = Api['ShowServiceLevelResponse'];
+export type Result = Api['ServiceLevelResult'];
+export type Report = Api['ServiceLevelReportResponse'];
 
 /** The document with the objectives of an application. */
 export const TARGETS = 'sla-targets';
 
-export const readLevels = (signal: AbortSignal): Promise<{ service_levels: ServiceLevel[]; problems: string[] }> => get('/v1/service-levels', { signal });
+export const readLevels = (signal: AbortSignal): Promise<Api['ListServiceLevelsResponse']> => get('/v1/service-levels', { signal });
 
 const STATES: Record<string, [Tone, string]> = {
   ok: ['good', 'within the budget'],

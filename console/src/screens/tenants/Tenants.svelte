@@ -1,5 +1,6 @@
 <!-- All tenants with their size and quotas. -->
 <script lang="ts">
+  import type { Api } from '../../api/description';
   import { May } from '../../api/may.svelte';
   import { get } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
@@ -14,12 +15,12 @@
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
   import Edit from './Edit.svelte';
-  import { shareOf, type Tenant } from './tenant';
+  import { shareOf } from './tenant';
 
   const WARNING = 0.9;
 
   const tenants = new Resource(
-    () => async (signal) => (await get<{ tenants: Tenant[] }>('/v1/tenants', { signal })).tenants,
+    () => async (signal) => (await get<Api['ListTenantsResponse']>('/v1/tenants', { signal })).tenants,
     ['cluster', 'keys', 'config'],
   );
   const sorted = $derived((tenants.data ?? []).toSorted((a, b) => shareOf(b) - shareOf(a) || a.name.localeCompare(b.name)));

@@ -1,21 +1,9 @@
 // A tenant as the API describes it. Limits of zero mean that there is none.
 
-export interface Quota {
-  bytes: number;
-  keys: number;
-  watchers: number;
-  requests_per_second: number;
-}
+import type { Api } from '../../api/description';
 
-export interface Tenant {
-  id: number;
-  name: string;
-  quota: Quota;
-  retention: { revisions: number; seconds: number };
-  created_unix_ms: number;
-  usage: { bytes: number; keys: number };
-  revision: number;
-}
+export type Quota = Api['Quota'];
+export type Tenant = Api['Tenant'];
 
 /** The used share of the tightest limit, from 0 to 1; 0 if there is no limit. */
 export function shareOf({ quota, usage }: Tenant): number {

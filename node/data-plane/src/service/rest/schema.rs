@@ -26,7 +26,8 @@ impl Schemas {
         if !self.found.contains_key(&name) {
             // Inserted before its fields are converted, because messages may be recursive.
             self.found.insert(name.clone(), Value::Null);
-            let schema = self.message_schema(message, &[]);
+            let mut schema = self.message_schema(message, &[]);
+            add_always_present(message, &mut schema);
             self.found.insert(name.clone(), schema);
         }
         json!({"$ref": format!("#/components/schemas/{name}")})
@@ -156,6 +157,19 @@ impl Schemas {
     /// All referenced schemas.
     pub fn finish(self) -> BTreeMap<String, Value> {
         self.found
+    }
+}
+
+/// Lists the fields that a response always contains. `required` cannot say this: requests use the same schemas, and members of earlier
+/// versions do not know the newest fields.
+fn add_always_present(message: &MessageDescriptor, schema: &mut Value) {
+    let is_described =
+        |name: &str| schema.get("properties").is_some_and(|all| all.get(name).is_some());
+    let fields = message.fields();
+    let fields = fields.filter(|field| !field.supports_presence() && is_described(field.name()));
+    let names: Value = fields.map(|field| field.name().to_owned()).collect();
+    if let Some(schema) = schema.as_object_mut() {
+        schema.insert("x-always-present".into(), names);
     }
 }
 
