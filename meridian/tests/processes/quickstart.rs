@@ -1,11 +1,11 @@
 //! Runs the console transcripts of the documents and compares the output with what they show.
 //!
-//! A transcript is a `console` block below the comment `<!-- transcript -->`. Its commands run in order, from the top
+//! A transcript consists of the `console` blocks below the comment `<!-- transcript -->`. Its commands run in order, from the top
 //! of the repository, against members started by `meridian dev`.
 //!
-//! - `...` in the output matches any text.
-//! - The output of a background command (`&`) stands below the command that caused it.
-//! - If a command fails, its standard error is compared as well.
+//! - `...` in the output matches any text. Alone in a line, it matches any number of lines.
+//! - The output of a background command (`&`) stands below the command that caused it. `kill %NAME` ends it.
+//! - If a command fails, its standard error is compared as well. README and tutorial always show it, as a terminal does.
 //!
 //! The default ports may be in use, so the ports of the transcript are replaced. Its first endpoint is the leader;
 //! watchers therefore run on members that are not killed.
@@ -23,6 +23,9 @@ use crate::live::member::Member;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The documents that new users follow literally.
+const FIRST_STEPS: [&str; 2] = ["README.md", "docs/tutorial.md"];
+
 /// A command of a transcript with its expected output.
 struct TranscriptCommand {
     command: String,
@@ -36,10 +39,10 @@ fn repository_root() -> &'static Path {
 /// Reads the transcript of a document.
 fn transcript(document: &str) -> Vec<TranscriptCommand> {
     let text = std::fs::read_to_string(repository_root().join(document)).unwrap();
-    let (_, after) = text.split_once("<!-- transcript -->\n```console\n").unwrap();
-    let (block, _) = after.split_once("\n```").unwrap();
+    let blocks = text.split("<!-- transcript -->\n```console\n").skip(1);
+    let blocks = blocks.map(|after| after.split_once("\n```").unwrap().0);
     let mut shown: Vec<TranscriptCommand> = vec![];
-    for line in block.split('\n') {
+    for line in blocks.flat_map(|block| block.split('\n')) {
         match line.strip_prefix("$ ") {
             Some(command) => {
                 shown.push(TranscriptCommand { command: command.into(), output: vec![] });
@@ -47,6 +50,7 @@ fn transcript(document: &str) -> Vec<TranscriptCommand> {
             None => shown.last_mut().unwrap().output.push(line.into()),
         }
     }
+    assert!(!shown.is_empty(), "{document} has no transcript");
     shown
 }
 
@@ -65,11 +69,22 @@ fn matches_expected(line: &str, shown: &str) -> bool {
     rest.is_some_and(|rest| rest.ends_with(last))
 }
 
+fn match_all(lines: &[String], shown: &[String]) -> bool {
+    match shown.split_first() {
+        None => lines.is_empty(),
+        Some((first, rest)) if first == "..." => {
+            (0..=lines.len()).any(|skipped| match_all(&lines[skipped..], rest))
+        }
+        Some((first, rest)) => {
+            lines.first().is_some_and(|line| matches_expected(line, first))
+                && match_all(&lines[1..], rest)
+        }
+    }
+}
+
 fn compare(lines: &[String], shown: &[String], what: &str) {
-    let is_equal = lines.len() == shown.len()
-        && lines.iter().zip(shown).all(|(line, shown)| matches_expected(line, shown));
     assert!(
-        is_equal,
+        match_all(lines, shown),
         "{what}\n\nprinted:\n{}\n\nexpected:\n{}\n",
         lines.join("\n"),
         shown.join("\n")
@@ -162,9 +177,20 @@ fn shell(command: &str, variables: &[(&str, String)]) -> Command {
         .current_dir(repository_root())
         .args(["-c", command])
         .env("PATH", path)
+        .env("PYTHONDONTWRITEBYTECODE", "1")
         .envs(variables.iter().cloned());
     shell.stdin(Stdio::null()).stdout(Stdio::piped());
     shell
+}
+
+/// A background command, stopped when dropped.
+struct Watcher(Child);
+
+impl Drop for Watcher {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
 }
 
 /// Runs the transcript of a document on a cluster with `nodes` members.
@@ -185,14 +211,24 @@ async fn run_transcript(document: &str, nodes: usize) {
         ("LEADER", members[0].1.clone()),
         ("SURVIVORS", survivors.collect::<Vec<_>>().join(",")),
     ];
-    let mut watcher: Option<Child> = None;
+    let mut watcher: Option<Watcher> = None;
     let seen: Arc<Mutex<Vec<String>>> = Arc::default();
     let mut expected_of_watcher: Vec<String> = vec![];
     for TranscriptCommand { command, output } in transcript(document) {
         let command = map(&command);
         let output: Vec<String> = output.iter().map(|line| map(line)).collect();
+        if command.starts_with("kill %") {
+            let mut stopped = watcher.take().expect("a command runs in the background");
+            assert_eq!(stopped.0.try_wait().unwrap(), None, "the background command has ended");
+            continue;
+        }
         if let Some(exports) = command.strip_prefix("export ") {
             for (name, value) in exports.split(' ').filter_map(|word| word.split_once('=')) {
+                // The program under test takes the place of the release build.
+                if name == "PATH" {
+                    assert_eq!(value, r#""$PWD/target/release:$PATH""#);
+                    continue;
+                }
                 variables.push((name.to_owned().leak(), value.to_owned()));
             }
             continue;
@@ -204,17 +240,20 @@ async fn run_transcript(document: &str, nodes: usize) {
             std::thread::spawn(move || {
                 lines.for_each(|line| sink.lock().unwrap().push(line.unwrap()));
             });
-            watcher = Some(child);
+            watcher = Some(Watcher(child));
             expected_of_watcher.extend(output);
         } else {
-            let done = shell(&command, &variables).stderr(Stdio::piped()).output().unwrap();
+            let redirect = if FIRST_STEPS.contains(&document) { "exec 2>&1; " } else { "" };
+            let mut shell = shell(&format!("{redirect}{command}"), &variables);
+            let done = shell.stderr(Stdio::piped()).output().unwrap();
             let mut output_bytes = done.stdout;
             if !done.status.success() {
                 output_bytes.extend(done.stderr);
             }
             let output_bytes = String::from_utf8(output_bytes).unwrap();
             let printed: Vec<String> = output_bytes.lines().map(str::to_owned).collect();
-            let (shown, later) = output.split_at(printed.len().min(output.len()));
+            let own = (0..=output.len()).rfind(|own| match_all(&printed, &output[..*own]));
+            let (shown, later) = output.split_at(own.unwrap_or(output.len()));
             compare(&printed, shown, &command);
             expected_of_watcher.extend_from_slice(later);
         }
@@ -224,10 +263,6 @@ async fn run_transcript(document: &str, nodes: usize) {
         }
         let seen = seen.lock().unwrap();
         compare(&seen, &expected_of_watcher, &format!("the watcher, after {command}"));
-    }
-    if let Some(mut watcher) = watcher {
-        watcher.kill().unwrap();
-        watcher.wait().unwrap();
     }
 }
 
@@ -326,8 +361,29 @@ fn created_certificates_start_a_member_in_production_mode() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: python3"]
 async fn first_commands_of_the_readme_print_what_it_shows() {
     run_transcript("README.md", 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: python3"]
+async fn the_tutorial_prints_what_it_shows() {
+    run_transcript("docs/tutorial.md", 1).await;
+}
+
+#[test]
+fn readme_and_tutorial_show_the_program_that_they_run() {
+    let read = |path: &str| std::fs::read_to_string(repository_root().join(path)).unwrap();
+    let program = read("client/python/examples/shop.py");
+    for document in FIRST_STEPS {
+        let text = read(document);
+        let (_, after) = text.split_once("```python\n").unwrap();
+        let (shown, _) = after.split_once("```").unwrap();
+        for line in shown.lines() {
+            assert!(program.contains(line), "{document}: {line}");
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -367,5 +423,13 @@ fn an_ellipsis_matches_any_text() {
         ("1 x 2 z", "... x ... y", false),
     ] {
         assert_eq!(matches_expected(line, shown), same, "{line} / {shown}");
+    }
+}
+
+#[test]
+fn an_ellipsis_alone_matches_any_number_of_lines() {
+    let lines = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
+    for (printed, same) in [("a z", true), ("a b c z", true), ("a b", false), ("a z b", false)] {
+        assert_eq!(match_all(&lines(printed), &lines("a ... z")), same, "{printed}");
     }
 }
