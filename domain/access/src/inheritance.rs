@@ -1,7 +1,7 @@
 //! Inheritance between roles.
 //!
-//! It is bounded and tolerates cycles: each role counts once, however many paths lead to it, and at most
-//! [`limits::ROLE_DEPTH_MAX`] levels are followed. A parent that does not exist grants nothing.
+//! It is bounded and tolerates cycles: each role counts once, however many paths lead to it, and permissions are inherited through
+//! at most [`limits::ROLE_DEPTH_MAX`] levels. Denials are inherited through all: a limit must not let anybody do more. A parent that does not exist grants nothing.
 
 use std::collections::BTreeSet;
 
@@ -9,9 +9,11 @@ use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 
 use crate::builtin;
+use crate::grant::Effect;
 use crate::role::Role;
 
-/// Returns the roles named in `first` and all roles that they inherit from, each once, nearest first.
+/// Returns the roles named in `first` and all roles that they inherit from, each once, nearest first. Of roles beyond the maximum
+/// depth, only the denials remain.
 ///
 /// `find` looks up a role and is called at most once per name. Returns an error only if `find` does, or if there are
 /// more than [`limits::ROLES_PER_SUBJECT_MAX`] roles.
@@ -22,7 +24,8 @@ pub fn with_inherited_roles(
     let mut seen = BTreeSet::new();
     let mut found = vec![];
     let mut level: Vec<Box<str>> = first.into_iter().collect();
-    for _ in 0..=limits::ROLE_DEPTH_MAX {
+    let mut depth = 0;
+    while !level.is_empty() {
         let mut next = vec![];
         for name in std::mem::take(&mut level) {
             if !seen.insert(name.clone()) {
@@ -38,11 +41,17 @@ pub fn with_inherited_roles(
                 Some(role) => Some(role),
                 None => find(&name)?,
             };
-            if let Some(role) = role {
-                next.extend(role.parents.iter().cloned());
-                found.push(role);
+            let Some(mut role) = role else { continue };
+            next.extend(role.parents.iter().cloned());
+            if depth > limits::ROLE_DEPTH_MAX {
+                role.grants.retain(|grant| grant.effect == Effect::Deny);
+                if role.grants.is_empty() {
+                    continue;
+                }
             }
+            found.push(role);
         }
+        depth += 1;
         level = next;
     }
     Ok(found)

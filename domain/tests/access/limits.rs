@@ -81,6 +81,23 @@ fn roles_and_grants_of_a_caller() {
         let target = Target::Keys { space: Space::RAW, range: keys("k0") };
         assert_eq!(is_allowed(&rights, &[Requirement::new(Verb::Read, target)]), is_inherited);
     }
+    for depth in [16_usize, 17, 40] {
+        let own = |n| match n {
+            0 => grants(0..1)
+                .into_iter()
+                .map(|it| GrantSpec { effect: Effect::Deny, ..it })
+                .collect(),
+            _ => grants(0..2),
+        };
+        let chain = (0..=depth).map(|n| role(n, n.saturating_sub(1)..n, own(n)));
+        let tenant = with_roles(chain.collect()).unwrap();
+        let rights = tenant.rights(&Identity::user(tenant.record.id, "eve")).unwrap();
+        let can_read = |key| {
+            let target = Target::Keys { space: Space::RAW, range: keys(key) };
+            is_allowed(&rights, &[Requirement::new(Verb::Read, target)])
+        };
+        assert!(can_read("k1") && !can_read("k0"), "a denial {depth} levels up");
+    }
     is_exact(256, |count| {
         // The number is checked before each further grant.
         let glob = |n| grant(Scope::Glob { space: Space::RAW, pattern: format!("*/{n}").into() });
