@@ -212,7 +212,9 @@ export function again(visit) {
     await page.getByRole('button', { name: 'Switch off in prod…' }).click();
     await dialog.getByLabel('Reason').fill('payments fail');
     await page.route('**/v1/changes', (route) => route.abort(), { times: 1 });
+    const sent = page.waitForRequest((request) => request.method() === 'POST' && request.url().endsWith('/v1/changes'));
     await dialog.getByRole('button', { name: 'Switch off now' }).click();
+    assert.equal((await sent).headers()['meridian-urgent'], 'true');
     assert.doesNotMatch(await unknown.innerText(), /tries again/);
     await dialog.getByRole('button', { name: 'Switch off now' }).click();
     await dialog.getByText('The change is in force.').waitFor();

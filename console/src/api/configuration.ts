@@ -170,8 +170,8 @@ export async function readFlagApplications(signal: AbortSignal): Promise<string[
 }
 
 /** The effect of edits, which are given as JSON. */
-export function plan(edits: RawJson, signal: AbortSignal): Promise<Plan> {
-  return post('/v1/plan', { edits }, { signal });
+export function plan(edits: RawJson, signal: AbortSignal, headers: Record<string, string> = {}): Promise<Plan> {
+  return post('/v1/plan', { edits }, { signal, headers });
 }
 
 export function readWaitingPlan(id: string, signal: AbortSignal): Promise<Plan> {

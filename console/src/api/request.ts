@@ -6,6 +6,9 @@ import { connection } from './connection.svelte';
 import { write } from './json';
 
 const TIMEOUT_MS = 20_000;
+/** The headers of a kill switch and of the requests that lead to it: an overloaded member lets them pass. */
+export const URGENT = { 'Meridian-Urgent': 'true' };
+
 /** The code of the problem if the answer did not come in time. */
 export const TOO_SLOW = 'TIMEOUT';
 /** The code of the problem if a write may or may not have been applied. */

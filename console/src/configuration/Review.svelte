@@ -3,7 +3,7 @@
   import { type Edit, type Plan, plan, type Unreached as UnreachedValue } from '../api/configuration';
   import { RawJson, write } from '../api/json';
   import { MayChange } from '../api/may.svelte';
-  import { post, Problem } from '../api/request';
+  import { post, Problem, URGENT } from '../api/request';
   import { Resource } from '../api/resource.svelte';
   import { clock } from '../parts/clock.svelte';
   import { Fields } from '../parts/fields.svelte';
@@ -41,6 +41,7 @@
     ondone?: (result: Result) => void;
   }
   const { edits: own, isOutdated, name, suggestion = '', emergency, isLong = false, onplan, oncancel, ondone }: Props = $props();
+  const headers = $derived(emergency ? URGENT : {});
 
   /** Overrides that the user removes, so that the change arrives there, too. */
   let followed = $state.raw<UnreachedValue[]>([]);
@@ -60,7 +61,7 @@
 
   const planned = new Resource(() => {
     const asked = new RawJson(settled.value);
-    return asked.text === '[]' ? undefined : (signal) => plan(asked, signal);
+    return asked.text === '[]' ? undefined : (signal) => plan(asked, signal, headers);
   }, ['config']);
   const current = $derived(planned.data);
   $effect(() => onplan?.(current, planned.problem));
@@ -121,7 +122,7 @@
       ...(isScheduled && { not_before_unix_ms: dueMs }),
     };
     try {
-      const { id, warnings } = await post<{ id: string; warnings: string[] }>(path, change, { isRepeatable: way !== 'propose' });
+      const { id, warnings } = await post<{ id: string; warnings: string[] }>(path, change, { isRepeatable: way !== 'propose', headers });
       done =
         way === 'propose'
           ? { text: proposedText(), address: router.to('changes', { waiting: id }), warnings, asked: askedFor(id) }

@@ -3,7 +3,7 @@
 import type { Edit } from '../../api/configuration';
 import type { Api } from '../../api/description';
 import { RawJson, read } from '../../api/json';
-import { path, type Problem, send } from '../../api/request';
+import { path, type Problem, send, URGENT } from '../../api/request';
 import { Resource } from '../../api/resource.svelte';
 import { Settled } from '../../parts/settled.svelte';
 
@@ -40,7 +40,8 @@ export class Prepared {
       if (!wanted) return undefined;
       const address = path`/v1/applications/${wanted.application}/flag-edits`;
       const body = new RawJson(JSON.stringify({ ...wanted, application: undefined }));
-      return async (signal) => read(await (await send('POST', address, { body, signal })).text()) as Answer;
+      const headers = 'switch' in wanted ? URGENT : {};
+      return async (signal) => read(await (await send('POST', address, { body, signal, headers })).text()) as Answer;
     }, ['config']);
   }
 
