@@ -31,6 +31,7 @@ pub use meridian_audit as audit;
 pub use meridian_backup as backup;
 pub use meridian_compliance as compliance;
 pub use meridian_configuration::change;
+pub use meridian_core::shell;
 pub use meridian_core::{
     actor, changes, codec, command, epoch, hex, key, level, limits, name, rejection, rejections,
     revision, stamp, swap, tenant, txn, view, words,

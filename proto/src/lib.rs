@@ -15,8 +15,7 @@ pub mod etcd;
 pub mod record;
 
 pub use meridian_api::{
-    authpb, etcdserverpb, flagd, health, mvccpb, peer, rpc, shell, timestamp, v3electionpb,
-    v3lockpb,
+    authpb, etcdserverpb, flagd, health, mvccpb, peer, rpc, timestamp, v3electionpb, v3lockpb,
 };
 
 static DESCRIPTORS: LazyLock<DescriptorPool> = LazyLock::new(|| {

@@ -91,7 +91,6 @@ mod tests;
 
 pub use self::synonyms::complete_error;
 pub use self::usage_error::report_usage;
-pub use meridian_proto::shell;
 
 use std::process::ExitCode;
 

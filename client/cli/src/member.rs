@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use meridian_client::{Client, KeySlot, Kind, Member as Record, Membership};
-use meridian_proto::shell;
+use meridian_domain::shell;
 use serde_json::{Value, json};
 
 use super::failure::Failure;

@@ -81,7 +81,7 @@ impl ControlResult {
                 let item = self.check.needs.first().map_or("", |need| &need.item);
                 let item = match item {
                     "" => String::new(),
-                    item => format!(" --item {}", shell_word(item)),
+                    item => format!(" --item {}", meridian_core::shell::quote(item)),
                 };
                 let id = self.control.id;
                 Some(format!(
@@ -91,15 +91,6 @@ impl ControlResult {
             Status::Pass | Status::Excepted | Status::NotApplicable => None,
         }
     }
-}
-
-/// A text as one word of a command. Items can be names of callers, such as `jwt:idp|ann`.
-fn shell_word(text: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/_.:@%+=,-".contains(&byte);
-    if text.bytes().all(is_plain) {
-        return text.into();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 /// Evaluates the selected controls.
@@ -208,21 +199,5 @@ fn judge(
 impl Report {
     pub fn count(&self, status: Status) -> usize {
         self.results.iter().filter(|result| result.status == status).count()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_name_is_one_word_of_a_command() {
-        for (text, expected) in [
-            ("user:ann", "user:ann"),
-            ("jwt:idp|ann", "'jwt:idp|ann'"),
-            ("a'; reboot", r"'a'\''; reboot'"),
-        ] {
-            assert_eq!(shell_word(text), expected);
-        }
     }
 }

@@ -15,6 +15,7 @@ pub mod hex;
 pub mod level;
 pub mod limits;
 pub mod revision;
+pub mod shell;
 pub mod words;
 
 pub mod actor;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use meridian_proto::shell;
+use meridian_domain::shell;
 
 use crate::dev::member::ExitedMember;
 use crate::dev::ports::PlannedMember;

@@ -79,7 +79,6 @@ pub mod hashes;
 pub mod placement;
 pub mod record;
 pub mod rpc;
-pub mod shell;
 pub mod timestamp;
 
 /// The maximum number of chunks of a segment in one response. All of them together have at most 2 MiB.

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::access::{AccessChange, Effect, GrantSpec, Verb as AccessVerb, Verbs};
-use meridian_proto::shell;
+use meridian_domain::shell;
 
 use super::report_change;
 use super::scope::{ConditionArgs, ScopeArgs};

@@ -5,7 +5,7 @@ use meridian_client::Client;
 use meridian_client::access::{AccessChange, AccessRole, Effect, GrantSpec};
 use meridian_domain::access::builtin;
 use meridian_domain::access::user::ROOT;
-use meridian_proto::shell;
+use meridian_domain::shell;
 use serde_json::{Value, json};
 
 use super::{report_change, show};

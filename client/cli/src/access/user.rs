@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::access::AccessChange;
-use meridian_proto::shell;
+use meridian_domain::shell;
 use serde_json::{Value, json};
 
 use super::{report_change, show};

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use meridian_client::Client;
-use meridian_proto::shell;
+use meridian_domain::shell;
 use serde_json::json;
 
 use crate::download::Download;

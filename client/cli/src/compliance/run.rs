@@ -221,7 +221,7 @@ async fn write(
         }))?,
         _ => out.line(format!(
             "saved at {shown}; `meridian audit verify {}` verifies it with its signature",
-            meridian_proto::shell::quote(&shown)
+            meridian_domain::shell::quote(&shown)
         ))?,
     }
     Ok(())

@@ -6,7 +6,7 @@
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use meridian_client::config::api;
 use meridian_client::{Client, Error, Kind};
-use meridian_proto::shell;
+use meridian_domain::shell;
 use serde_json::json;
 
 use super::show::{changes_json, show_changes};

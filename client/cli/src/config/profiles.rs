@@ -13,7 +13,7 @@ use std::path::Path;
 use meridian_domain::config::format::{Format, ParseError, properties, yaml};
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::config::value::Value;
-use meridian_proto::shell;
+use meridian_domain::shell;
 
 use crate::config::parse_document;
 use crate::failure::Failure;
