@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use tonic::{Code, Status};
 
+use crate::connection_problem::ConnectionProblem;
 use crate::retry::{self, Delivery, Effect, trailer};
 
 /// The result of a call.
@@ -78,6 +79,7 @@ struct Inner {
     hint: Option<String>,
     endpoint: Option<Arc<str>>,
     outcome_unknown: bool,
+    connection_problem: Option<ConnectionProblem>,
     source: Option<Source>,
 }
 
@@ -114,6 +116,11 @@ impl Error {
     pub fn missing(&self) -> Option<&str> {
         let kind = self.status()?.metadata().get("meridian-missing")?;
         kind.to_str().ok()
+    }
+
+    /// Why the call did not reach a member, or lost it. `None` if a member answered, and after a timeout.
+    pub fn connection_problem(&self) -> Option<ConnectionProblem> {
+        self.0.connection_problem
     }
 
     /// What to do next, if the server sent a hint.
@@ -166,6 +173,7 @@ impl Error {
             hint: None,
             endpoint: None,
             outcome_unknown: false,
+            connection_problem: None,
             source: None,
         }))
     }
@@ -180,19 +188,27 @@ impl Error {
         let reach = Delivery::of(&status);
         let code = trailer(&status, "meridian-code").or_else(|| code_of_message(status.message()));
         let kind = kind_of(&status, code.as_deref(), reach);
-        let message = match reach {
+        let (message, connection_problem) = match reach {
             Delivery::NotSent if retry::has_no_connection(&status) => {
-                format!("cannot connect: {}", root_cause(&status))
+                let cause = root_cause(&status);
+                (format!("cannot connect: {cause}"), Some(ConnectionProblem::of(&cause, false)))
             }
             Delivery::NotSent | Delivery::Lost if status.source().is_some() => {
-                format!("the connection was lost: {}", root_cause(&status))
+                let cause = root_cause(&status);
+                (
+                    format!("the connection was lost: {cause}"),
+                    Some(ConnectionProblem::of(&cause, true)),
+                )
             }
-            Delivery::Answered | Delivery::NotSent | Delivery::Lost => status.message().to_owned(),
+            Delivery::Answered | Delivery::NotSent | Delivery::Lost => {
+                (status.message().to_owned(), None)
+            }
         };
         Self(Box::new(Inner {
             kind,
             operation,
             message,
+            connection_problem,
             hint: trailer(&status, "meridian-hint"),
             outcome_unknown: effect.is_write() && retry::may_be_applied(&status),
             code,
@@ -220,6 +236,11 @@ impl Error {
         source: impl std::error::Error + Send + Sync + 'static,
     ) -> Self {
         self.0.source = Some(Source::Other(Arc::new(source)));
+        self
+    }
+
+    pub(crate) fn with_connection_problem(mut self, problem: ConnectionProblem) -> Self {
+        self.0.connection_problem = Some(problem);
         self
     }
 

@@ -41,6 +41,7 @@ pub mod access;
 pub mod alert;
 
 mod connect;
+mod connection_problem;
 mod error;
 mod locality;
 mod options;
@@ -90,6 +91,7 @@ pub use backup::{
 pub use break_glass::{BreakGlassSession, SharesStatus};
 pub use connect::Client;
 pub use connect::GuardOptions;
+pub use connection_problem::ConnectionProblem;
 pub use deleted_secret::DeletedSecret;
 pub use election::{Election, Leadership, Observe};
 pub use encryption::{

@@ -29,7 +29,8 @@ fn in_pem<'c>(certificates: impl Iterator<Item = &'c [u8]>) -> Result<Vec<u8>> {
     }
     if text.is_empty() {
         let reason = "no CA certificate is set, and this system has no certificate authorities";
-        return Err(Error::misuse("connect", reason));
+        let error = Error::misuse("connect", reason);
+        return Err(error.with_connection_problem(crate::ConnectionProblem::NoAuthority));
     }
     Ok(text.into_bytes())
 }

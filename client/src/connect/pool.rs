@@ -252,7 +252,10 @@ fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Ve
         if let Some(name) = &tls.server_name {
             config = config.domain_name(name);
         }
-        endpoint = endpoint.tls_config(config).map_err(|e| misuse("the certificates", e))?;
+        endpoint = endpoint.tls_config(config).map_err(|e| {
+            misuse("the certificates", e)
+                .with_connection_problem(crate::ConnectionProblem::UnusableCertificates)
+        })?;
     }
     let proxy = proxy::connector(endpoint.uri(), options);
     let channel = |_| match &proxy {

@@ -3,7 +3,7 @@
 //! They are part of [`Rejection`] as [`Rejection::Feature`]. Texts contain names of layers, documents and paths, and no
 //! values except in a [`Violation`].
 
-use meridian_core::rejection::Rejection;
+use meridian_core::rejection::{Detail, Rejection};
 use meridian_core::rejections;
 use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
@@ -11,6 +11,9 @@ use meridian_schema::Invalid;
 use meridian_schema::compatible::Incompatible;
 
 use crate::format::ParseError;
+
+/// The number of mistakes that the text of a rejection describes.
+const MISTAKES_NAMED: usize = 3;
 
 rejections! {
     /// Why a change or a query of configuration is rejected.
@@ -227,6 +230,24 @@ rejections! {
             what => what,
         })
     }
+
+    fn details(&self) -> Vec<(Detail, String)> {
+        let origin = |layer: &str, path: &str| [(Detail::Layer, layer.into()), (Detail::Path, path.into())];
+        match self {
+            Self::NotFound { name, .. } => vec![(Detail::Name, name.clone())],
+            Self::InvalidSchema { name, fault } => {
+                let path = fault.path().map(|path| (Detail::Path, path.to_owned()));
+                [(Detail::Schema, name.clone())].into_iter().chain(path).collect()
+            }
+            Self::InheritedValue { path, from, .. } => origin(from, path).into(),
+            Self::Violations { all } => {
+                let named = mistakes(all).into_iter().take(MISTAKES_NAMED).map(|mistake| mistake.0);
+                let named = named.filter(|violation| !violation.layer.is_empty());
+                named.flat_map(|violation| origin(&violation.layer, &violation.path)).collect()
+            }
+            _ => vec![],
+        }
+    }
 }
 
 /// A violation of a rule by an effective document or by the value of a raw key.
@@ -342,8 +363,8 @@ pub fn count_of_approvals(count: u32) -> String {
 
 fn first_violations(all: &[Violation]) -> String {
     let all = mistakes(all);
-    let first = all.iter().take(3).map(|mistake| format!("; {mistake}"));
-    let more = all.len().saturating_sub(3);
+    let first = all.iter().take(MISTAKES_NAMED).map(|mistake| format!("; {mistake}"));
+    let more = all.len().saturating_sub(MISTAKES_NAMED);
     let rest = if more == 0 { String::new() } else { format!("; and {more} more") };
     first.collect::<String>() + &rest
 }

@@ -107,6 +107,20 @@ impl Invalid {
         }
     }
 
+    /// The path of the invalid part in the schema, if the error is about one.
+    pub fn path(&self) -> Option<&str> {
+        match self {
+            Self::Malformed { .. } | Self::TooLarge { .. } | Self::Dialect { .. } => None,
+            Self::Reference { path, .. }
+            | Self::Loop { path }
+            | Self::TooComplex { path, .. }
+            | Self::Pattern { path, .. }
+            | Self::Keyword { path, .. }
+            | Self::Rule { path, .. }
+            | Self::Default { path, .. } => Some(path),
+        }
+    }
+
     /// What the rejection depends on. Errors that involve other schemas depend on the state.
     pub fn basis(&self) -> Basis {
         match self {

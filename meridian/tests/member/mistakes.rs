@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::access::SecuredMember;
 use crate::access::configuration::run_all;
-use crate::access::team::expect;
+use crate::access::team::{expect, join};
 use crate::rest::send_request;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -135,6 +135,46 @@ async fn a_document_for_alerts_that_cannot_be_read_does_not_replace_one_that_wor
         ),
         (root, "alert on-call", "ok ada"),
         (root, "config unset shop/escalation", "ok"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+/// The command line takes layers, paths, names and permissions from the details of an error.
+#[tokio::test(flavor = "multi_thread")]
+async fn errors_name_the_file_of_a_mistake_and_the_role_for_a_permission() {
+    let secured = SecuredMember::start().await;
+    let root = &*secured.root;
+    let dir = tempfile::tempdir().unwrap();
+    let file = |name: &str, content: &str| {
+        let path = dir.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(&path, content).unwrap();
+        path.display().to_string()
+    };
+    let schema = file("valid.json", r#"{"properties": {"größe": {"maximum": 5}}}"#);
+    let setup = [
+        "app create shop",
+        &format!("schema put limits --file {schema}"),
+        "schema bind limits shop/limits",
+    ];
+    run_all(&secured, &setup).await;
+    let values = file("values.yaml", "a: 1\ngröße: 6\n");
+    let invalid = file("schemas-only/schemas/broken.json", "{\n\"pattern\": \"(\"}");
+    let layer = file("unknown/documents/shop/limits/environment/qa.yaml", "a: 1\n");
+    let plan = |folder: &str| format!("plan -f {}", dir.path().join(folder).display());
+    let zoe = &*join(&secured, "zoe", &[]).await;
+    let steps = [
+        (
+            root,
+            &*format!("config set shop/limits --file {values}"),
+            &*format!("no (from {values}, line 2)"),
+        ),
+        (root, &format!("schema put broken --file {invalid}"), &format!("no {invalid}, line 2: ")),
+        (root, &plan("schemas-only"), &format!("no {invalid}, line 2: ")),
+        (root, &plan("unknown"), &format!("no {layer}: ")),
+        (zoe, "audit tail", "no give the role meridian:auditor"),
+        (zoe, "keys rotate", "no meridian:cluster-key-custodian --cluster"),
     ];
     expect(&secured, &steps).await;
     secured.member.stop().await;

@@ -40,6 +40,8 @@ pub const HINT_KEY: &str = "meridian-hint";
 pub const RETRY_AFTER_KEY: &str = "grpc-retry-pushback-ms";
 /// The time that a caller should wait after a refusal because of overload. The queue has been emptied by then.
 const RETRY_AFTER_MS: u32 = 500;
+/// Longer details are not sent, because clients limit the size of metadata.
+const DETAILS_BYTES_MAX: usize = 1024;
 
 /// Why a request failed.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -501,6 +503,14 @@ impl RequestError {
         }
         if let Some(hint) = self.hint().and_then(|hint| MetadataValue::try_from(hint).ok()) {
             metadata.insert(HINT_KEY, hint);
+        }
+        if let Self::Rejection(rejection) = &self {
+            let details = rejection.details();
+            if details.iter().map(|(_, value)| value.len()).sum::<usize>() <= DETAILS_BYTES_MAX {
+                for (detail, value) in details {
+                    metadata.append_bin(detail.key(), MetadataValue::from_bytes(value.as_bytes()));
+                }
+            }
         }
         if matches!(self, Self::Etcd(EtcdError::Overloaded)) {
             metadata.insert(RETRY_AFTER_KEY, MetadataValue::from(RETRY_AFTER_MS));

@@ -4,7 +4,7 @@
 use std::error::Error;
 use std::sync::Arc;
 
-use super::{Basis, Rejection};
+use super::{Basis, Detail, Rejection};
 
 /// A rejection that a feature defines. `Display` is the short text. Like every rejection it is deterministic and safe to
 /// show.
@@ -22,6 +22,11 @@ pub trait FeatureRejection: Error + Send + Sync + 'static {
     /// it, so it is as stable as the code.
     fn missing(&self) -> Option<&'static str> {
         None
+    }
+
+    /// The parts of the text that programs use, as fields.
+    fn details(&self) -> Vec<(Detail, String)> {
+        vec![]
     }
 
     /// The next step for the caller, if the text does not contain it.

@@ -5,11 +5,13 @@
 //! same in every API. [`Rejection::hint`] is the next step for the caller and is shown beside the text where there is room for it.
 
 mod declaration;
+mod detail;
 mod feature;
 mod hint;
 
 use std::sync::Arc;
 
+pub use self::detail::Detail;
 pub use self::feature::{Category, FeatureRejection};
 
 use crate::name::{InvalidTenantName, TenantName};
