@@ -673,3 +673,20 @@ fn links_between_documents_lead_to_a_heading() {
     }
     check(&faults);
 }
+
+/// Commands that do something else in one format, for example send another request. This number may only fall.
+const FORMAT_QUESTIONS_MAX: usize = 33;
+
+#[test]
+fn commands_leave_the_format_to_the_output() {
+    let is_command =
+        |name: &str| name.starts_with("client/cli/") || name.starts_with("meridian/src/");
+    let files = rust_files().into_iter().filter(|path| is_command(&relative_name(path)));
+    let code: String = files.map(|path| std::fs::read_to_string(path).unwrap()).collect();
+    let questions = ["out.is_json()", "out.is_simple()", "out.is_table()"];
+    let count: usize = questions.iter().map(|question| code.matches(question).count()).sum();
+    assert!(
+        count <= FORMAT_QUESTIONS_MAX,
+        "{count} branches on the format: use `Out::done`, `list` or `show`"
+    );
+}

@@ -7,7 +7,7 @@ use meridian_client::{Alarm as ActiveAlarm, Client};
 use serde_json::json;
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat, member_id};
+use super::out::{Out, member_id};
 
 #[derive(Debug, Args)]
 pub(super) struct Alarm {
@@ -41,28 +41,18 @@ impl Alarm {
 }
 
 fn show(out: &mut Out, alarms: &[ActiveAlarm]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            let alarms: Vec<_> = alarms
-                .iter()
-                .map(|alarm| {
-                    json!({"member_id": member_id(alarm.member_id), "alarm": alarm.kind.to_string()})
-                })
-                .collect();
-            out.json(&json!({"alarms": alarms}))?;
+    let each = alarms.iter().map(
+        |alarm| json!({"member_id": member_id(alarm.member_id), "alarm": alarm.kind.to_string()}),
+    );
+    out.show(&json!({"alarms": each.collect::<Vec<_>>()}), |out| {
+        if out.is_table() {
+            let rows =
+                alarms.iter().map(|alarm| vec![member_id(alarm.member_id), alarm.kind.to_string()]);
+            return Ok(out.table(&["MEMBER", "ALARM"], rows.collect())?);
         }
-        OutputFormat::Table => {
-            let rows = alarms
-                .iter()
-                .map(|alarm| vec![member_id(alarm.member_id), alarm.kind.to_string()])
-                .collect();
-            out.table(&["MEMBER", "ALARM"], rows)?;
+        for alarm in alarms {
+            out.line(format!("memberID:{} alarm:{}", alarm.member_id, alarm.kind))?;
         }
-        OutputFormat::Simple => {
-            for alarm in alarms {
-                out.line(format!("memberID:{} alarm:{}", alarm.member_id, alarm.kind))?;
-            }
-        }
-    }
-    Ok(())
+        Ok(())
+    })
 }

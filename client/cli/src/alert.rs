@@ -11,7 +11,7 @@ use meridian_client::alert::{
 use serde_json::{Value, json};
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat, plain};
+use super::out::{Out, plain};
 use crate::time::rfc3339;
 
 /// Polling interval of `test`.
@@ -154,13 +154,11 @@ impl Alerts {
                 "the receiver has accepted the test".to_owned()
             }
         };
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => match created {
-                Some(id) => out.json(&json!({"ok": true, "id": id}))?,
-                None => out.json(&json!({"ok": true}))?,
-            },
-            _ => out.line(text)?,
-        }
+        let json = match created {
+            Some(id) => json!({"ok": true, "id": id}),
+            None => json!({"ok": true}),
+        };
+        out.done(&json, text)?;
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -202,13 +200,8 @@ fn line(out: &mut Out, text: &str) -> std::io::Result<()> {
     out.line(plain(text))
 }
 
-fn table(
-    out: &mut Out,
-    names: &[&str],
-    rows: impl Iterator<Item = Vec<String>>,
-) -> std::io::Result<()> {
-    let rows = rows.map(|row| row.iter().map(|cell| plain(cell)).collect());
-    out.table(names, rows.collect())
+fn plain_rows(rows: impl Iterator<Item = Vec<String>>) -> Vec<Vec<String>> {
+    rows.map(|row| row.iter().map(|cell| plain(cell)).collect()).collect()
 }
 
 fn short(id: &str) -> String {
@@ -251,126 +244,106 @@ fn summary(alert: &Alert) -> &str {
 }
 
 fn show_alerts(out: &mut Out, found: &AlertList) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let alerts: Vec<Value> = found.alerts.iter().map(alert_json).collect();
-            out.json(&json!({"alerts": alerts, "problems": found.problems}))?;
-            return Ok(());
-        }
-        OutputFormat::Simple => {
-            for alert in &found.alerts {
-                line(out, &format!("{}, {}, {}", alert.id, alert.name, alert.state))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = found.alerts.iter().map(|alert| {
-                vec![
-                    short(&alert.id),
-                    alert.state.clone(),
-                    alert.severity.clone(),
-                    alert.name.clone(),
-                    place(&alert.application, &alert.environment),
-                    rfc3339(alert.active),
-                    summary(alert).to_owned(),
-                ]
-            });
-            let names = ["ALERT", "STATE", "SEVERITY", "NAME", "APPLICATION", "SINCE", "SUMMARY"];
-            table(out, &names, rows)?;
-        }
-    }
+    let alerts: Vec<Value> = found.alerts.iter().map(alert_json).collect();
+    let json = json!({"alerts": alerts, "problems": found.problems});
+    let lines = found
+        .alerts
+        .iter()
+        .map(|alert| plain(&format!("{}, {}, {}", alert.id, alert.name, alert.state)));
+    let rows = found.alerts.iter().map(|alert| {
+        vec![
+            short(&alert.id),
+            alert.state.clone(),
+            alert.severity.clone(),
+            alert.name.clone(),
+            place(&alert.application, &alert.environment),
+            rfc3339(alert.active),
+            summary(alert).to_owned(),
+        ]
+    });
+    let names = ["ALERT", "STATE", "SEVERITY", "NAME", "APPLICATION", "SINCE", "SUMMARY"];
+    out.list(&json, lines, &names, plain_rows(rows))?;
     for problem in &found.problems {
-        line(out, &format!("problem: {problem}"))?;
+        out.note(plain(&format!("problem: {problem}")))?;
     }
     Ok(())
 }
 
 fn show_alert(out: &mut Out, found: &AlertDetails) -> Result<(), Failure> {
     let alert = &found.alert;
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        let undelivered: Vec<Value> = found.undelivered.iter().map(notification_json).collect();
-        out.json(&json!({
-            "alert": alert_json(alert),
-            "receivers": found.receivers,
-            "undelivered": undelivered,
-        }))?;
-        return Ok(());
-    }
-    let pairs = |pairs: &std::collections::BTreeMap<String, String>| {
-        let pairs = pairs.iter().map(|(name, value)| format!("{name}={value}"));
-        pairs.collect::<Vec<_>>().join(", ")
-    };
-    let or_none = |time_: Option<SystemTime>| time_.map(rfc3339).unwrap_or_default();
-    let lines = [
-        ("id", alert.id.clone()),
-        ("name", alert.name.clone()),
-        ("state", alert.state.clone()),
-        ("application", place(&alert.application, &alert.environment)),
-        ("labels", pairs(&alert.labels)),
-        ("value", alert.value.clone()),
-        ("active since", rfc3339(alert.active)),
-        ("fired", or_none(alert.fired)),
-        ("resolved", or_none(alert.resolved)),
-        ("acknowledged by", alert.acknowledged_by.clone()),
-        ("reminder", or_none(alert.remind)),
-        ("silence", alert.silence.clone()),
-        ("receivers", found.receivers.join(", ")),
-        ("next step", or_none(alert.next_step)),
-    ];
-    let texts = alert.annotations.iter();
-    let texts = texts.map(|(name, text)| (name.as_str(), text.clone()));
-    for (name, text) in lines.into_iter().chain(texts) {
-        if !text.is_empty() {
-            line(out, &format!("{name}: {text}"))?;
+    let undelivered: Vec<Value> = found.undelivered.iter().map(notification_json).collect();
+    let json = json!({
+        "alert": alert_json(alert),
+        "receivers": found.receivers,
+        "undelivered": undelivered,
+    });
+    out.show(&json, |out| {
+        let pairs = |pairs: &std::collections::BTreeMap<String, String>| {
+            let pairs = pairs.iter().map(|(name, value)| format!("{name}={value}"));
+            pairs.collect::<Vec<_>>().join(", ")
+        };
+        let or_none = |time_: Option<SystemTime>| time_.map(rfc3339).unwrap_or_default();
+        let lines = [
+            ("id", alert.id.clone()),
+            ("name", alert.name.clone()),
+            ("state", alert.state.clone()),
+            ("application", place(&alert.application, &alert.environment)),
+            ("labels", pairs(&alert.labels)),
+            ("value", alert.value.clone()),
+            ("active since", rfc3339(alert.active)),
+            ("fired", or_none(alert.fired)),
+            ("resolved", or_none(alert.resolved)),
+            ("acknowledged by", alert.acknowledged_by.clone()),
+            ("reminder", or_none(alert.remind)),
+            ("silence", alert.silence.clone()),
+            ("receivers", found.receivers.join(", ")),
+            ("next step", or_none(alert.next_step)),
+        ];
+        let texts = alert.annotations.iter();
+        let texts = texts.map(|(name, text)| (name.as_str(), text.clone()));
+        for (name, text) in lines.into_iter().chain(texts) {
+            if !text.is_empty() {
+                line(out, &format!("{name}: {text}"))?;
+            }
         }
-    }
-    for notification in &found.undelivered {
-        let UndeliveredNotification { receiver, problem, .. } = notification;
-        line(out, &format!("not delivered to {receiver}: {problem}"))?;
-    }
-    Ok(())
+        for notification in &found.undelivered {
+            let UndeliveredNotification { receiver, problem, .. } = notification;
+            line(out, &format!("not delivered to {receiver}: {problem}"))?;
+        }
+        Ok(())
+    })
 }
 
 fn show_silences(out: &mut Out, silences: &[Silence]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let all = silences.iter().map(|silence| {
-                json!({
-                    "id": silence.id,
-                    "application": silence.application,
-                    "matchers": silence.matchers,
-                    "starts": rfc3339(silence.starts),
-                    "ends": rfc3339(silence.ends),
-                    "created_by": silence.created_by,
-                    "comment": silence.comment,
-                    "alerts": silence.alerts,
-                })
-            });
-            out.json(&json!({"silences": all.collect::<Vec<_>>()}))?;
-        }
-        OutputFormat::Simple => {
-            for silence in silences {
-                line(out, &format!("{}, {}", silence.id, silence.comment))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = silences.iter().map(|silence| {
-                vec![
-                    short(&silence.id),
-                    silence.application.clone(),
-                    silence.matchers.join(" "),
-                    rfc3339(silence.starts),
-                    rfc3339(silence.ends),
-                    silence.alerts.to_string(),
-                    silence.created_by.clone(),
-                    silence.comment.clone(),
-                ]
-            });
-            let names =
-                ["SILENCE", "APPLICATION", "MATCHERS", "FROM", "TO", "ALERTS", "BY", "COMMENT"];
-            table(out, &names, rows)?;
-        }
-    }
-    Ok(())
+    let all = silences.iter().map(|silence| {
+        json!({
+            "id": silence.id,
+            "application": silence.application,
+            "matchers": silence.matchers,
+            "starts": rfc3339(silence.starts),
+            "ends": rfc3339(silence.ends),
+            "created_by": silence.created_by,
+            "comment": silence.comment,
+            "alerts": silence.alerts,
+        })
+    });
+    let json = json!({"silences": all.collect::<Vec<_>>()});
+    let lines =
+        silences.iter().map(|silence| plain(&format!("{}, {}", silence.id, silence.comment)));
+    let rows = silences.iter().map(|silence| {
+        vec![
+            short(&silence.id),
+            silence.application.clone(),
+            silence.matchers.join(" "),
+            rfc3339(silence.starts),
+            rfc3339(silence.ends),
+            silence.alerts.to_string(),
+            silence.created_by.clone(),
+            silence.comment.clone(),
+        ]
+    });
+    let names = ["SILENCE", "APPLICATION", "MATCHERS", "FROM", "TO", "ALERTS", "BY", "COMMENT"];
+    out.list(&json, lines, &names, plain_rows(rows))
 }
 
 fn notification_json(notification: &UndeliveredNotification) -> Value {
@@ -390,36 +363,25 @@ fn show_undelivered(
     out: &mut Out,
     notifications: &[UndeliveredNotification],
 ) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let all: Vec<Value> = notifications.iter().map(notification_json).collect();
-            out.json(&json!({"notifications": all}))?;
-        }
-        OutputFormat::Simple => {
-            for notification in notifications {
-                let UndeliveredNotification { id, receiver, problem, .. } = notification;
-                line(out, &format!("{id}, {receiver}, {problem}"))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = notifications.iter().map(|notification| {
-                let next = notification.next.map(rfc3339);
-                vec![
-                    short(&notification.id),
-                    notification.receiver.clone(),
-                    notification.title.clone(),
-                    rfc3339(notification.created),
-                    notification.attempts.to_string(),
-                    next.unwrap_or_else(|| "on request".into()),
-                    notification.problem.clone(),
-                ]
-            });
-            let names =
-                ["NOTIFICATION", "RECEIVER", "TITLE", "CREATED", "ATTEMPTS", "NEXT", "PROBLEM"];
-            table(out, &names, rows)?;
-        }
-    }
-    Ok(())
+    let all: Vec<Value> = notifications.iter().map(notification_json).collect();
+    let json = json!({"notifications": all});
+    let lines = notifications.iter().map(|notification| {
+        plain(&format!("{}, {}, {}", notification.id, notification.receiver, notification.problem))
+    });
+    let rows = notifications.iter().map(|notification| {
+        let next = notification.next.map(rfc3339);
+        vec![
+            short(&notification.id),
+            notification.receiver.clone(),
+            notification.title.clone(),
+            rfc3339(notification.created),
+            notification.attempts.to_string(),
+            next.unwrap_or_else(|| "on request".into()),
+            notification.problem.clone(),
+        ]
+    });
+    let names = ["NOTIFICATION", "RECEIVER", "TITLE", "CREATED", "ATTEMPTS", "NEXT", "PROBLEM"];
+    out.list(&json, lines, &names, plain_rows(rows))
 }
 
 fn show_shifts(out: &mut Out, shifts: &[OnCallShift]) -> Result<(), Failure> {
@@ -427,40 +389,29 @@ fn show_shifts(out: &mut Out, shifts: &[OnCallShift]) -> Result<(), Failure> {
         "" => "nobody".to_owned(),
         user => user.to_owned(),
     };
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let all = shifts.iter().map(|shift| {
-                json!({
-                    "application": shift.application,
-                    "environment": shift.environment,
-                    "schedule": shift.schedule,
-                    "user": shift.user,
-                    "until": rfc3339(shift.until),
-                    "next_user": shift.next_user,
-                })
-            });
-            out.json(&json!({"shifts": all.collect::<Vec<_>>()}))?;
-        }
-        OutputFormat::Simple => {
-            for shift in shifts {
-                line(out, &format!("{}, {}", shift.schedule, user(shift)))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = shifts.iter().map(|shift| {
-                vec![
-                    place(&shift.application, &shift.environment),
-                    shift.schedule.clone(),
-                    user(shift),
-                    rfc3339(shift.until),
-                    shift.next_user.clone(),
-                ]
-            });
-            let names = ["APPLICATION", "SCHEDULE", "ON CALL", "UNTIL", "THEN"];
-            table(out, &names, rows)?;
-        }
-    }
-    Ok(())
+    let all = shifts.iter().map(|shift| {
+        json!({
+            "application": shift.application,
+            "environment": shift.environment,
+            "schedule": shift.schedule,
+            "user": shift.user,
+            "until": rfc3339(shift.until),
+            "next_user": shift.next_user,
+        })
+    });
+    let json = json!({"shifts": all.collect::<Vec<_>>()});
+    let lines = shifts.iter().map(|shift| plain(&format!("{}, {}", shift.schedule, user(shift))));
+    let rows = shifts.iter().map(|shift| {
+        vec![
+            place(&shift.application, &shift.environment),
+            shift.schedule.clone(),
+            user(shift),
+            rfc3339(shift.until),
+            shift.next_user.clone(),
+        ]
+    });
+    let names = ["APPLICATION", "SCHEDULE", "ON CALL", "UNTIL", "THEN"];
+    out.list(&json, lines, &names, plain_rows(rows))
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use serde_json::json;
 
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use meridian_domain::access::token::BOOTSTRAP_FILE;
 
 /// The name of the required user and of the required role, as in etcd.
@@ -70,15 +70,13 @@ impl Auth {
             }
             Verb::Status => {
                 let status = global.client()?.auth_status().await?;
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({
-                        "enabled": status.enabled, "revision": status.revision,
-                    }))?,
-                    OutputFormat::Simple | OutputFormat::Table => {
-                        let state = if status.enabled { "enabled" } else { "disabled" };
-                        out.line(format!("authentication is {state}"))?;
-                    }
-                }
+                let json = json!({
+                    "enabled": status.enabled, "revision": status.revision,
+                });
+                out.show(&json, |out| {
+                    let state = if status.enabled { "enabled" } else { "disabled" };
+                    Ok(out.line(format!("authentication is {state}"))?)
+                })?;
             }
             Verb::BootstrapToken { data_dir } => bootstrap_token(out, data_dir)?,
         }
@@ -130,11 +128,7 @@ async fn create_root(
 }
 
 fn report(out: &mut Out, enabled: bool, text: &str) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({"enabled": enabled}))?,
-        OutputFormat::Simple | OutputFormat::Table => out.line(text)?,
-    }
-    Ok(())
+    out.done(&json!({"enabled": enabled}), text)
 }
 
 fn bootstrap_token(out: &mut Out, data_dir: &std::path::Path) -> Result<(), Failure> {

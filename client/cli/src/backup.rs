@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
-use super::out::{Out, OutputFormat, member_id, size};
+use super::out::{Out, member_id, size};
 use super::snapshot::{Offline, RunOffline};
 use crate::time::rfc3339;
 
@@ -270,13 +270,8 @@ fn show_result(
             return Err(with_problems(failure, status));
         }
     };
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            out.json(&json!({"requested_index": index, "complete": point.map(point_json)}))?;
-        }
-        _ => out.line(text)?,
-    }
-    Ok(())
+    let json = json!({"requested_index": index, "complete": point.map(point_json)});
+    out.done(&json, text)
 }
 
 fn minute(minute: u32) -> String {
@@ -330,112 +325,101 @@ fn setting_rows(setting: &BackupSetting) -> Vec<(&'static str, String)> {
 }
 
 fn show_setting(out: &mut Out, setting: &BackupSetting) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        out.json(&json!({"setting": setting_json(setting)}))?;
-        return Ok(());
-    }
-    Ok(out.properties(HEADER, setting_rows(setting))?)
+    out.show(&json!({"setting": setting_json(setting)}), |out| {
+        Ok(out.properties(HEADER, setting_rows(setting))?)
+    })
 }
 
 fn show_status(out: &mut Out, status: &BackupStatus) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let writer = status.writer.as_ref();
-        out.json(&json!({
-            "setting": setting_json(&status.setting),
-            "muted": status.is_muted,
-            "writer": writer.map(|(id, name)| json!({"member_id": member_id(*id), "name": name})),
-            "archived": status.archived.map(point_json),
-            "lag_seconds": status.lag.as_secs_f64(),
-            "full": status.full.map(point_json),
-            "verified": status.verified.map(point_json),
-            "verified_through": status.verified_through,
-            "activity": status.activity,
-            "problems": status.problems,
-        }))?;
-        return Ok(());
-    }
-    let mut rows = setting_rows(&status.setting);
-    if !status.setting.location.is_empty() {
-        let shown = |point: Option<BackupPoint>| match point {
-            Some(point) => format!("{} (log index {})", rfc3339(point.time), point.index),
-            None => "none yet".into(),
-        };
-        let writer = status.writer.as_ref();
-        let writer =
-            writer.map_or("none yet".into(), |(id, name)| format!("{name} ({})", member_id(*id)));
-        let lag = Duration::from_secs(status.lag.as_secs());
-        rows.extend([
-            ("writer", writer),
-            ("archived up to", shown(status.archived)),
-            ("archive lag", humantime::format_duration(lag).to_string()),
-            ("newest full backup", shown(status.full)),
-            ("last verified", shown(status.verified)),
-        ]);
-        if !status.activity.is_empty() {
-            rows.push(("now", status.activity.clone()));
+    let writer = status.writer.as_ref();
+    let json = json!({
+        "setting": setting_json(&status.setting),
+        "muted": status.is_muted,
+        "writer": writer.map(|(id, name)| json!({"member_id": member_id(*id), "name": name})),
+        "archived": status.archived.map(point_json),
+        "lag_seconds": status.lag.as_secs_f64(),
+        "full": status.full.map(point_json),
+        "verified": status.verified.map(point_json),
+        "verified_through": status.verified_through,
+        "activity": status.activity,
+        "problems": status.problems,
+    });
+    out.show(&json, |out| {
+        let mut rows = setting_rows(&status.setting);
+        if !status.setting.location.is_empty() {
+            let shown = |point: Option<BackupPoint>| match point {
+                Some(point) => format!("{} (log index {})", rfc3339(point.time), point.index),
+                None => "none yet".into(),
+            };
+            let writer = status.writer.as_ref();
+            let writer = writer
+                .map_or("none yet".into(), |(id, name)| format!("{name} ({})", member_id(*id)));
+            let lag = Duration::from_secs(status.lag.as_secs());
+            rows.extend([
+                ("writer", writer),
+                ("archived up to", shown(status.archived)),
+                ("archive lag", humantime::format_duration(lag).to_string()),
+                ("newest full backup", shown(status.full)),
+                ("last verified", shown(status.verified)),
+            ]);
+            if !status.activity.is_empty() {
+                rows.push(("now", status.activity.clone()));
+            }
         }
-    }
-    if status.is_muted {
-        let text = "the cluster is muted: run `meridian recover activate` first";
-        rows.push(("PROBLEM", text.to_owned()));
-    }
-    for problem in &status.problems {
-        rows.push(("PROBLEM", problem.clone()));
-    }
-    Ok(out.properties(HEADER, rows)?)
+        if status.is_muted {
+            let text = "the cluster is muted: run `meridian recover activate` first";
+            rows.push(("PROBLEM", text.to_owned()));
+        }
+        for problem in &status.problems {
+            rows.push(("PROBLEM", problem.clone()));
+        }
+        Ok(out.properties(HEADER, rows)?)
+    })
 }
 
 fn show_list(out: &mut Out, list: &BackupList) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let backups = list.backups.iter().map(|backup| {
-                json!({
-                    "index": backup.point.index,
-                    "time": rfc3339(backup.point.time),
-                    "stored_bytes": backup.stored_bytes,
-                    "version": backup.version,
-                    "verified": backup.verified.map(rfc3339),
-                    "keys": backup.keys,
-                })
-            });
-            out.json(&json!({
-                "archive": list.archive,
-                "newest": list.newest.map(point_json),
-                "backups": backups.collect::<Vec<_>>(),
-                "unreadable": list.unreadable,
-            }))?;
+    let backups = list.backups.iter().map(|backup| {
+        json!({
+            "index": backup.point.index,
+            "time": rfc3339(backup.point.time),
+            "stored_bytes": backup.stored_bytes,
+            "version": backup.version,
+            "verified": backup.verified.map(rfc3339),
+            "keys": backup.keys,
+        })
+    });
+    let json = json!({
+        "archive": list.archive,
+        "newest": list.newest.map(point_json),
+        "backups": backups.collect::<Vec<_>>(),
+        "unreadable": list.unreadable,
+    });
+    let lines = list.backups.iter().map(|backup| rfc3339(backup.point.time));
+    out.show_table(&json, lines, |out| {
+        let rows = list.backups.iter().map(|backup| {
+            vec![
+                rfc3339(backup.point.time),
+                backup.point.index.to_string(),
+                size(backup.stored_bytes),
+                backup.verified.map_or("no".into(), rfc3339),
+                backup.version.clone(),
+            ]
+        });
+        let header = ["FULL BACKUP", "LOG INDEX", "SIZE", "VERIFIED", "VERSION"];
+        out.table(&header, rows.collect())?;
+        if let Some(newest) = list.newest {
+            let index = newest.index;
+            let newest = rfc3339(newest.time);
+            out.line(format!(
+                "Newest point: {newest} (log index {index}), archive {}",
+                list.archive
+            ))?;
         }
-        OutputFormat::Simple => {
-            for backup in &list.backups {
-                out.line(rfc3339(backup.point.time))?;
-            }
+        for unreadable in &list.unreadable {
+            out.line(out.colour(unreadable, false))?;
         }
-        OutputFormat::Table => {
-            let rows = list.backups.iter().map(|backup| {
-                vec![
-                    rfc3339(backup.point.time),
-                    backup.point.index.to_string(),
-                    size(backup.stored_bytes),
-                    backup.verified.map_or("no".into(), rfc3339),
-                    backup.version.clone(),
-                ]
-            });
-            let header = ["FULL BACKUP", "LOG INDEX", "SIZE", "VERIFIED", "VERSION"];
-            out.table(&header, rows.collect())?;
-            if let Some(newest) = list.newest {
-                let index = newest.index;
-                let newest = rfc3339(newest.time);
-                out.line(format!(
-                    "Newest point: {newest} (log index {index}), archive {}",
-                    list.archive
-                ))?;
-            }
-            for unreadable in &list.unreadable {
-                out.line(out.colour(unreadable, false))?;
-            }
-        }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use meridian_client::Client;
 use serde_json::json;
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use crate::time::rfc3339;
 
 /// Maximum number of shares that are read.
@@ -46,35 +46,33 @@ impl BreakGlass {
         match &self.verb {
             Verb::Make { needed, shares } => {
                 let created = client.break_glass_make(*needed, *shares).await?;
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => {
-                        out.json(&json!({"needed": needed, "shares": created}))?;
+                out.show(&json!({"needed": needed, "shares": created}), |out| {
+                    for share in &created {
+                        out.line(share)?;
                     }
-                    _ => {
-                        for share in &created {
-                            out.line(share)?;
-                        }
-                        eprintln!(
-                            "{needed} of these {shares} shares give all permissions. Give each share to another person \
-                             now: they are not stored and not shown again."
-                        );
-                    }
-                }
+                    eprintln!(
+                        "{needed} of these {shares} shares give all permissions. Give each share to another person \
+                         now: they are not stored and not shown again."
+                    );
+                    Ok(())
+                })?;
             }
             Verb::Status => {
                 let status = client.break_glass_status().await?;
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({
-                        "needed": status.needed,
-                        "made": status.made,
-                        "generation": status.generation,
-                    }))?,
-                    _ if status.made == 0 => out.line("there are no shares")?,
-                    _ => out.line(format!(
+                let json = json!({
+                    "needed": status.needed,
+                    "made": status.made,
+                    "generation": status.generation,
+                });
+                let text = if status.made == 0 {
+                    "there are no shares".to_owned()
+                } else {
+                    format!(
                         "{} of {} shares give all permissions (generation {})",
                         status.needed, status.made, status.generation
-                    ))?,
-                }
+                    )
+                };
+                out.done(&json, text)?;
             }
             Verb::Open { reason } => {
                 if std::io::stdin().is_terminal() {
@@ -84,17 +82,11 @@ impl BreakGlass {
                     read().map_err(|error| Failure::io("cannot read the shares", &error))?;
                 let opened = client.break_glass_open(shares, reason).await?;
                 let until = rfc3339(opened.expires);
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => {
-                        out.json(&json!({"token": opened.token, "expires": until}))?;
-                    }
-                    _ => {
-                        out.line(&opened.token)?;
-                        eprintln!(
-                            "the token gives all permissions until {until}; use it with --token"
-                        );
-                    }
-                }
+                out.show(&json!({"token": opened.token, "expires": until}), |out| {
+                    out.line(&opened.token)?;
+                    eprintln!("the token gives all permissions until {until}; use it with --token");
+                    Ok(())
+                })?;
             }
         }
         Ok(ExitCode::SUCCESS)

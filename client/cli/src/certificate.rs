@@ -28,7 +28,7 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 /// Clocks of other hosts may be behind.
 const CLOCK_DIFFERENCE: Duration = Duration::minutes(5);
@@ -115,10 +115,8 @@ impl Certificate {
                 issue_for_client(&directory.directory, name, validity.days)?
             }
         };
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => out.json(&json!({"certificate": files.0, "key": files.1}))?,
-            _ => out.line(format!("{}\n{}", files.0.display(), files.1.display()))?,
-        }
+        let text = format!("{}\n{}", files.0.display(), files.1.display());
+        out.done(&json!({"certificate": files.0, "key": files.1}), text)?;
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -15,7 +15,7 @@ use super::config::{
     show_changes, submit_edits, submit_files, time, wire,
 };
 use super::failure::Failure;
-use super::out::{Out, OutputFormat, plain};
+use super::out::{Out, plain};
 use crate::{exceptions, person, time};
 
 #[derive(Debug, Args)]
@@ -248,10 +248,8 @@ impl Verb {
             Self::Apply { id } => {
                 let request = api::ApplyChangeRequest { id: id.clone() };
                 let revision = client.change_apply(request).await?.revision;
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({"id": id, "revision": revision}))?,
-                    _ => out.line(format!("revision {revision} by change {id}"))?,
-                }
+                let text = format!("revision {revision} by change {id}");
+                out.done(&json!({"id": id, "revision": revision}), text)?;
             }
             Self::Rebase { id } => {
                 let request = api::RebaseChangeRequest { id: id.clone() };
@@ -283,27 +281,21 @@ async fn show(client: &Client, out: &mut Out, id: &str) -> Result<(), Failure> {
         api::ChangeHistoryRequest { id: id.into(), ..api::ChangeHistoryRequest::default() };
     let changes = client.change_history(request).await?.changes;
     let had = effect::of_applied(client, id).await;
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let effect = had.as_ref().map(plan_json);
-        return Ok(out.json(&json!({"changes": changes_json(&changes), "effect": effect}))?);
-    }
-    show_changes(out, &changes)?;
-    match had {
-        // The simple form is for scripts, which expect only the edits.
-        Some(had) if out.format_or(OutputFormat::Table) == OutputFormat::Table => {
-            effects(out, &had)
+    let effect = had.as_ref().map(plan_json);
+    let json = json!({"changes": changes_json(&changes), "effect": effect});
+    out.show(&json, |out| {
+        show_changes(out, &changes)?;
+        match had {
+            // The simple form is for scripts, which expect only the edits.
+            Some(had) if !out.is_simple() => effects(out, &had),
+            _ => Ok(()),
         }
-        _ => Ok(()),
-    }
+    })
 }
 
 /// Says what happened to a change.
 fn show_state(out: &mut Out, id: &str, state: &str) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({"id": id}))?,
-        _ => out.line(format!("change {id} {state}"))?,
-    }
-    Ok(())
+    out.done(&json!({"id": id}), format!("change {id} {state}"))
 }
 
 /// The edit that reverts a change.
@@ -337,49 +329,42 @@ async fn plan_waiting_change(
 
 async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
     let all = client.change_waiting(api::ListWaitingRequest {}).await?.changes;
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let each = all.iter().map(|change| {
-                let not_before = Some(time(change.not_before_unix_ms)).filter(|at| !at.is_empty());
-                json!({"id": change.id, "author": change.author, "author_name": change.author_name,
-                    "at": time(change.unix_ms), "hash": change.hash,
-                    "reason": change.reason, "ticket": change.ticket, "not_before": not_before,
-                    "problems": change.problems, "remarks": remarks_json(&change.remarks),
-                    "approvals": change.approvals.iter().map(|approval| &approval.who).collect::<Vec<_>>()})
-            });
-            out.json(&json!({"changes": each.collect::<Vec<_>>()}))?;
-        }
-        OutputFormat::Simple => {
+    let each = all.iter().map(|change| {
+        let not_before = Some(time(change.not_before_unix_ms)).filter(|at| !at.is_empty());
+        json!({"id": change.id, "author": change.author, "author_name": change.author_name,
+            "at": time(change.unix_ms), "hash": change.hash,
+            "reason": change.reason, "ticket": change.ticket, "not_before": not_before,
+            "problems": change.problems, "remarks": remarks_json(&change.remarks),
+            "approvals": change.approvals.iter().map(|approval| &approval.who).collect::<Vec<_>>()})
+    });
+    let json = json!({"changes": each.collect::<Vec<_>>()});
+    out.show(&json, |out| {
+        if out.is_simple() {
             for change in &all {
                 out.line(&change.id)?;
             }
             show_problems(&all);
+            return Ok(());
         }
-        OutputFormat::Table => {
-            let rows = all.into_iter().map(|change| {
-                let approvers: Vec<String> = change
-                    .approvals
-                    .iter()
-                    .map(|one| person::shown(&one.who_name, &one.who))
-                    .collect();
-                let not_before = time(change.not_before_unix_ms);
-                let problems = change.problems.iter().map(|problem| plain(problem));
-                vec![
-                    change.id,
-                    person::shown(&change.author_name, &change.author),
-                    time(change.unix_ms),
-                    approvers.join(", "),
-                    not_before,
-                    plain(&change.reason),
-                    problems.collect::<Vec<_>>().join("\n"),
-                ]
-            });
-            let header =
-                ["CHANGE", "AUTHOR", "CREATED", "APPROVED BY", "NOT BEFORE", "REASON", "PROBLEM"];
-            out.table(&header, rows.collect())?;
-        }
-    }
-    Ok(())
+        let rows = all.into_iter().map(|change| {
+            let approvers: Vec<String> =
+                change.approvals.iter().map(|one| person::shown(&one.who_name, &one.who)).collect();
+            let not_before = time(change.not_before_unix_ms);
+            let problems = change.problems.iter().map(|problem| plain(problem));
+            vec![
+                change.id,
+                person::shown(&change.author_name, &change.author),
+                time(change.unix_ms),
+                approvers.join(", "),
+                not_before,
+                plain(&change.reason),
+                problems.collect::<Vec<_>>().join("\n"),
+            ]
+        });
+        let header =
+            ["CHANGE", "AUTHOR", "CREATED", "APPROVED BY", "NOT BEFORE", "REASON", "PROBLEM"];
+        Ok(out.table(&header, rows.collect())?)
+    })
 }
 
 /// Names the changes that cannot take effect on standard error, because each line of the list is the name of a change.

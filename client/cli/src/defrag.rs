@@ -7,7 +7,7 @@ use meridian_client::Client;
 use serde_json::json;
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use super::status::client_for_members;
 
 /// Defragments one endpoint after another.
@@ -23,12 +23,8 @@ impl Defrag {
         let client = if self.cluster { client_for_members(client).await? } else { client.clone() };
         for endpoint in client.endpoints() {
             client.defragment(&endpoint).await?;
-            match out.format_or(OutputFormat::Simple) {
-                OutputFormat::Json => {
-                    out.json(&json!({"endpoint": endpoint, "defragmented": true}))?;
-                }
-                _ => out.line(format!("Finished defragmenting {endpoint}"))?,
-            }
+            let json = json!({"endpoint": endpoint, "defragmented": true});
+            out.done(&json, format!("Finished defragmenting {endpoint}"))?;
         }
         Ok(ExitCode::SUCCESS)
     }

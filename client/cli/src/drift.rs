@@ -16,7 +16,7 @@ use super::config::{difference_json, differences, effective_document_name, time}
 use super::failure::Failure;
 use super::files::edits_for_directory;
 use super::instances::{InstanceList, split};
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 /// The maximum number of instances in the output.
 const INSTANCES_MAX: usize = 1_000;
@@ -147,7 +147,7 @@ async fn instances(
         (true, false) => Outcome::Unknown,
         (true, true) => Outcome::Same,
     };
-    if outcome != Outcome::Same || out.format_or(OutputFormat::Table) == OutputFormat::Json {
+    if outcome != Outcome::Same || out.is_json() {
         found.print(out)?;
     } else if found.unheard.is_empty() {
         out.line(NO_DRIFT)?;
@@ -173,51 +173,53 @@ fn print(
 ) -> Result<Outcome, Failure> {
     let has_drift = !report.documents.is_empty() || !report.settings.is_empty();
     let outcome = if has_drift { Outcome::Differs } else { Outcome::Same };
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        out.json(&to_json(report, secrets))?;
-        return Ok(outcome);
-    }
-    if !has_drift {
-        out.line(NO_DRIFT)?;
-    }
-    for found in &report.documents {
-        let target = [&found.environment, &found.region, &found.labels];
-        let name = effective_document_name(&found.application, &found.document, target);
-        out.line(name)?;
-        differences(out, &found.differences)?;
-    }
-    for setting in &report.settings {
-        out.line(&setting.subject)?;
-        differences(out, &setting.differences)?;
-    }
-    for changed in &report.layers {
-        let layer = changed.layer.clone().unwrap_or_default();
-        let application = if layer.application.is_empty() { "*" } else { &layer.application };
-        out.line(format!(
-            "last change of {application}/{} at {}: revision {} by {} at {}, change {}",
-            layer.document,
-            layer.place,
-            changed.revision,
-            changed.who,
-            time(changed.unix_ms),
-            changed.change
-        ))?;
-    }
-    if report.excepted > 0 {
-        eprintln!("differences with an exception: {}", report.excepted);
-    }
-    if report.hidden > 0 {
-        eprintln!("documents that you may not read, and that were not compared: {}", report.hidden);
-    }
-    match secrets {
-        Some(0) => {}
-        Some(1) => eprintln!("1 secret not compared: {SECRETS}"),
-        Some(secrets) => eprintln!("{secrets} secrets not compared: {SECRETS}"),
-        None => eprintln!("secrets were not compared: {SECRETS}"),
-    }
-    for problem in &report.problems {
-        eprintln!("this exception does not apply: {problem}");
-    }
+    out.show(&to_json(report, secrets), |out| {
+        if !has_drift {
+            out.line(NO_DRIFT)?;
+        }
+        for found in &report.documents {
+            let target = [&found.environment, &found.region, &found.labels];
+            let name = effective_document_name(&found.application, &found.document, target);
+            out.line(name)?;
+            differences(out, &found.differences)?;
+        }
+        for setting in &report.settings {
+            out.line(&setting.subject)?;
+            differences(out, &setting.differences)?;
+        }
+        for changed in &report.layers {
+            let layer = changed.layer.clone().unwrap_or_default();
+            let application = if layer.application.is_empty() { "*" } else { &layer.application };
+            out.line(format!(
+                "last change of {application}/{} at {}: revision {} by {} at {}, change {}",
+                layer.document,
+                layer.place,
+                changed.revision,
+                changed.who,
+                time(changed.unix_ms),
+                changed.change
+            ))?;
+        }
+        if report.excepted > 0 {
+            eprintln!("differences with an exception: {}", report.excepted);
+        }
+        if report.hidden > 0 {
+            eprintln!(
+                "documents that you may not read, and that were not compared: {}",
+                report.hidden
+            );
+        }
+        match secrets {
+            Some(0) => {}
+            Some(1) => eprintln!("1 secret not compared: {SECRETS}"),
+            Some(secrets) => eprintln!("{secrets} secrets not compared: {SECRETS}"),
+            None => eprintln!("secrets were not compared: {SECRETS}"),
+        }
+        for problem in &report.problems {
+            eprintln!("this exception does not apply: {problem}");
+        }
+        Ok(())
+    })?;
     Ok(outcome)
 }
 
@@ -266,6 +268,7 @@ fn to_json(report: &api::DriftReport, secrets: Option<usize>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     #[test]

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::failure::Failure;
 use super::lock::interrupted;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 /// Campaigns and leads until interrupted, or observes the leader.
 #[derive(Debug, Args)]
@@ -61,18 +61,13 @@ impl Elect {
 }
 
 fn show(out: &mut Out, leader: &KeyValue) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            let mut object = serde_json::Map::new();
-            out.insert_bytes(&mut object, "key", &leader.key);
-            out.insert_bytes(&mut object, "value", &leader.value);
-            object.insert("token".into(), json!(leader.create_revision));
-            out.json(&object.into())?;
-        }
-        _ => {
-            out.bytes(&leader.key)?;
-            out.bytes(&leader.value)?;
-        }
-    }
-    Ok(())
+    let mut object = serde_json::Map::new();
+    out.insert_bytes(&mut object, "key", &leader.key);
+    out.insert_bytes(&mut object, "value", &leader.value);
+    object.insert("token".into(), json!(leader.create_revision));
+    let json = object.into();
+    out.show(&json, |out| {
+        out.bytes(&leader.key)?;
+        Ok(out.bytes(&leader.value)?)
+    })
 }

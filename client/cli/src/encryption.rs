@@ -16,7 +16,7 @@ use meridian_private_file as private_file;
 use serde_json::{Value, json};
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use super::password::{prompt, prompt_new};
 use super::status::client_for_members;
 use crate::time::rfc3339;
@@ -202,31 +202,26 @@ async fn check_unused(client: &Client, slot: u32) -> Result<(), Failure> {
 }
 
 fn show(out: &mut Out, json: &Value, text: &str) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(json)?,
-        _ => out.line(text)?,
-    }
-    Ok(())
+    out.done(json, text)
 }
 
 fn show_added(out: &mut Out, slot: &KeySlot, shares: &[String]) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        let mut json = slot_json(slot);
-        if let Some(object) = json.as_object_mut() {
-            object.insert("shares".into(), json!(shares));
-        }
-        return Ok(out.json(&json)?);
+    let mut json = slot_json(slot);
+    if let Some(object) = json.as_object_mut() {
+        object.insert("shares".into(), json!(shares));
     }
-    out.line(format!("added slot {} ({})", slot.id, slot.method))?;
-    if let Some((needed, _)) = slot.shares {
-        out.line(format!(
-            "\n{needed} of these shares open the keys. They are not stored and cannot be shown again. Give each person one:\n"
-        ))?;
-        for share in shares {
-            out.line(share)?;
+    out.show(&json, |out| {
+        out.line(format!("added slot {} ({})", slot.id, slot.method))?;
+        if let Some((needed, _)) = slot.shares {
+            out.line(format!(
+                "\n{needed} of these shares open the keys. They are not stored and cannot be shown again. Give each person one:\n"
+            ))?;
+            for share in shares {
+                out.line(share)?;
+            }
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 /// The next step if a secret does not open the keys.
@@ -365,43 +360,43 @@ fn show_status(out: &mut Out, answers: &[Answer]) -> Result<(), Failure> {
     // All members have the same slots, unless they still begin to share them.
     let slots = known.iter().find(|status| status.locked.is_none());
     let slots = slots.or(known.first());
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let members: Vec<Value> = answers.iter().map(answer_json).collect();
-        let shown = slots.map(|status| status.slots.iter().map(slot_json).collect::<Vec<_>>());
-        return Ok(out.json(&json!({
-            "slots": shown.unwrap_or_default(),
-            "recoverable": slots.is_some_and(|status| status.is_recoverable),
-            "members": members,
-        }))?);
-    }
-    if let Some(status) = slots {
-        let row = |slot: &KeySlot| {
-            let method = match slot.shares {
-                Some((needed, total)) => format!("{} ({needed} of {total})", slot.method),
-                None => slot.method.clone(),
+    let members: Vec<Value> = answers.iter().map(answer_json).collect();
+    let shown = slots.map(|status| status.slots.iter().map(slot_json).collect::<Vec<_>>());
+    let json = json!({
+        "slots": shown.unwrap_or_default(),
+        "recoverable": slots.is_some_and(|status| status.is_recoverable),
+        "members": members,
+    });
+    out.show(&json, |out| {
+        if let Some(status) = slots {
+            let row = |slot: &KeySlot| {
+                let method = match slot.shares {
+                    Some((needed, total)) => format!("{} ({needed} of {total})", slot.method),
+                    None => slot.method.clone(),
+                };
+                vec![slot.id.to_string(), method, slot.key_id.clone(), slot.members.join(", ")]
             };
-            vec![slot.id.to_string(), method, slot.key_id.clone(), slot.members.join(", ")]
-        };
-        let rows = status.slots.iter().map(row).collect();
-        out.table(&["SLOT", "METHOD", "KEY ID", "USED BY"], rows)?;
-        if let Some(warning) = warning(&status.slots) {
-            out.line(warning)?;
+            let rows = status.slots.iter().map(row).collect();
+            out.table(&["SLOT", "METHOD", "KEY ID", "USED BY"], rows)?;
+            if let Some(warning) = warning(&status.slots) {
+                out.line(warning)?;
+            }
+            out.line("")?;
         }
-        out.line("")?;
-    }
-    let rows = answers.iter().map(cells).collect();
-    let header = ["ENDPOINT", "NAME", "SLOT", "STORAGE KEY", "ENCRYPTED", "KEYS FOR SECRETS"];
-    out.table(&header, rows)?;
-    for (endpoint, status) in answers {
-        let Ok(status) = status else { continue };
-        if let Some((_, hint)) = &status.locked {
-            out.line(format!("{endpoint}: {hint}"))?;
+        let rows = answers.iter().map(cells).collect();
+        let header = ["ENDPOINT", "NAME", "SLOT", "STORAGE KEY", "ENCRYPTED", "KEYS FOR SECRETS"];
+        out.table(&header, rows)?;
+        for (endpoint, status) in answers {
+            let Ok(status) = status else { continue };
+            if let Some((_, hint)) = &status.locked {
+                out.line(format!("{endpoint}: {hint}"))?;
+            }
+            if !status.problem.is_empty() {
+                out.line(format!("{endpoint}: {}", status.problem))?;
+            }
         }
-        if !status.problem.is_empty() {
-            out.line(format!("{endpoint}: {}", status.problem))?;
-        }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 /// What would lose the data.

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::config::{ChangeOptions, submit_edits};
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct Env {
@@ -113,37 +113,26 @@ impl Env {
                     (environment.name, state, environment.refused_exceptions)
                 });
                 let rows: Vec<(String, api::EnvironmentState, Vec<String>)> = rows.collect();
-                match out.format_or(OutputFormat::Table) {
-                    OutputFormat::Json => {
-                        let each = rows.iter().map(|(name, state, refused)| {
-                            json!({"name": name, "parent": state.parent, "profiles": state.profiles,
-                                "approvals": state.approvals, "description": state.description, "refuses": refused})
-                        });
-                        out.json(&json!({"environments": each.collect::<Vec<_>>()}))?;
+                let each = rows.iter().map(|(name, state, refused)| {
+                    json!({"name": name, "parent": state.parent, "profiles": state.profiles,
+                        "approvals": state.approvals, "description": state.description, "refuses": refused})
+                });
+                let json = json!({"environments": each.collect::<Vec<_>>()});
+                let lines: Vec<String> = rows.iter().map(|(name, ..)| name.clone()).collect();
+                let rows = rows.into_iter().map(|(name, state, refused)| {
+                    let mut protection = match state.approvals {
+                        0 => String::new(),
+                        1 => "1 approval".into(),
+                        approvals => format!("{approvals} approvals"),
+                    };
+                    for exception in refused {
+                        protection += &format!(" (refuses {exception})");
                     }
-                    OutputFormat::Simple => {
-                        for (name, ..) in rows {
-                            out.line(name)?;
-                        }
-                    }
-                    OutputFormat::Table => {
-                        let rows = rows.into_iter().map(|(name, state, refused)| {
-                            let mut protection = match state.approvals {
-                                0 => String::new(),
-                                1 => "1 approval".into(),
-                                approvals => format!("{approvals} approvals"),
-                            };
-                            for exception in refused {
-                                protection += &format!(" (refuses {exception})");
-                            }
-                            let profiles = state.profiles.join(", ");
-                            vec![name, state.parent, profiles, protection, state.description]
-                        });
-                        let header =
-                            ["ENVIRONMENT", "PARENT", "PROFILES", "PROTECTED", "DESCRIPTION"];
-                        out.table(&header, rows.collect())?;
-                    }
-                }
+                    let profiles = state.profiles.join(", ");
+                    vec![name, state.parent, profiles, protection, state.description]
+                });
+                let header = ["ENVIRONMENT", "PARENT", "PROFILES", "PROTECTED", "DESCRIPTION"];
+                out.list(&json, lines, &header, rows.collect())?;
             }
             EnvVerb::Create { name, state, options } => {
                 // Base revision 0: the name must not exist yet.
@@ -244,25 +233,17 @@ impl App {
                 let rows = applications(client).await?.into_iter();
                 let rows = rows
                     .map(|application| (application.name, application.state.unwrap_or_default()));
-                match out.format_or(OutputFormat::Table) {
-                    OutputFormat::Json => {
-                        let each = rows.map(|(name, state)| {
-                            json!({"name": name, "profiles": state.profiles, "description": state.description})
-                        });
-                        out.json(&json!({"applications": each.collect::<Vec<_>>()}))?;
-                    }
-                    OutputFormat::Simple => {
-                        for (name, _) in rows {
-                            out.line(name)?;
-                        }
-                    }
-                    OutputFormat::Table => {
-                        let rows = rows.map(|(name, state)| {
-                            vec![name, state.profiles.join(", "), state.description]
-                        });
-                        out.table(&["APPLICATION", "PROFILES", "DESCRIPTION"], rows.collect())?;
-                    }
-                }
+                let all: Vec<_> = rows.collect();
+                let each = all.iter().map(|(name, state)| {
+                    json!({"name": name, "profiles": state.profiles, "description": state.description})
+                });
+                let json = json!({"applications": each.collect::<Vec<_>>()});
+                let lines: Vec<String> = all.iter().map(|(name, _)| name.clone()).collect();
+                let rows = all
+                    .into_iter()
+                    .map(|(name, state)| vec![name, state.profiles.join(", "), state.description]);
+                let header = ["APPLICATION", "PROFILES", "DESCRIPTION"];
+                out.list(&json, lines, &header, rows.collect())?;
             }
             AppVerb::Create { name, state, options } => {
                 // Base revision 0: the name must not exist yet.

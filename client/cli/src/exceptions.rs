@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::config::time;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat, plain};
+use crate::out::{Out, plain};
 
 /// All uses of exceptions that nobody has reviewed, newest first.
 async fn open(client: &Client) -> Result<Vec<api::OpenException>, Failure> {
@@ -24,34 +24,20 @@ async fn open(client: &Client) -> Result<Vec<api::OpenException>, Failure> {
 
 pub(crate) async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
     let all = open(client).await?;
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let each = all.iter().map(|one| {
-                json!({"id": one.id, "exception": one.exception, "author": one.author, "author_name": one.author_name,
-                    "at": time(one.unix_ms),
-                    "revision": one.revision, "reason": one.reason, "environments": one.environments,
-                    "bypassed": one.bypassed, "may_review": one.may_review})
-            });
-            out.json(&json!({"exceptions": each.collect::<Vec<_>>()}))?;
-        }
-        OutputFormat::Simple => all.iter().try_for_each(|one| out.line(&one.id))?,
-        OutputFormat::Table => {
-            let rows = all.into_iter().map(|one| {
-                let (at, environments) = (time(one.unix_ms), one.environments.join(", "));
-                vec![
-                    one.id,
-                    one.exception,
-                    environments,
-                    plain(&one.author_name),
-                    at,
-                    plain(&one.reason),
-                ]
-            });
-            let header = ["CHANGE", "EXCEPTION", "ENVIRONMENTS", "AUTHOR", "TIME", "REASON"];
-            out.table(&header, rows.collect())?;
-        }
-    }
-    Ok(())
+    let each = all.iter().map(|one| {
+        json!({"id": one.id, "exception": one.exception, "author": one.author, "author_name": one.author_name,
+            "at": time(one.unix_ms),
+            "revision": one.revision, "reason": one.reason, "environments": one.environments,
+            "bypassed": one.bypassed, "may_review": one.may_review})
+    });
+    let json = json!({"exceptions": each.collect::<Vec<_>>()});
+    let lines: Vec<String> = all.iter().map(|one| one.id.clone()).collect();
+    let rows = all.into_iter().map(|one| {
+        let (at, environments) = (time(one.unix_ms), one.environments.join(", "));
+        vec![one.id, one.exception, environments, plain(&one.author_name), at, plain(&one.reason)]
+    });
+    let header = ["CHANGE", "EXCEPTION", "ENVIRONMENTS", "AUTHOR", "TIME", "REASON"];
+    out.list(&json, lines, &header, rows.collect())
 }
 
 /// Reviews changes by name, and all uses of the exception `all` that the caller may review.
@@ -68,16 +54,13 @@ pub(crate) async fn review(
             open.filter(|one| one.may_review && one.exception == *exception).map(|one| one.id),
         );
     }
-    let is_json = out.format_or(OutputFormat::Simple) == OutputFormat::Json;
     for id in &ids {
         client
             .change_review(api::ReviewExceptionRequest { id: id.clone(), text: text.into() })
             .await?;
-        if !is_json {
-            out.line(format!("change {id} is reviewed"))?;
-        }
+        out.note(format!("change {id} is reviewed"))?;
     }
-    if is_json {
+    if out.is_json() {
         out.json(&json!({"reviewed": ids}))?;
     } else if ids.is_empty() {
         out.line("there is nothing of this kind that you may review")?;

@@ -3,9 +3,11 @@
 use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
-use meridian_client::{Error, Kind};
+use meridian_client::{ConnectionProblem, Error, Kind};
+use meridian_domain::rejection::{Detail, Rejection};
 use serde_json::json;
 
+use super::details::Details;
 use super::out::{OutputFormat, plain, plain_lines};
 
 /// An error of a command. The exit codes are documented in [`super::EXIT_CODES`].
@@ -16,18 +18,31 @@ pub struct Failure {
     hint: Option<String>,
     /// The error of the client library, for `-o json`.
     error: Option<Error>,
+    details: Details,
     /// The reader of standard output closed it: nothing is reported.
     is_output_closed: bool,
 }
 
 impl Failure {
     fn with_code(code: u8, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), hint: None, error: None, is_output_closed: false }
+        Self {
+            code,
+            message: message.into(),
+            hint: None,
+            error: None,
+            details: Details::default(),
+            is_output_closed: false,
+        }
     }
 
     /// Exit code 1: the request was rejected, or another error.
     pub fn general(message: impl Into<String>) -> Self {
         Self::with_code(1, message)
+    }
+
+    /// Exit code 1: the command has applied the rules of a member itself, and they reject the input.
+    pub(crate) fn rejected(rejection: &Rejection) -> Self {
+        Self { details: Details::of_rejection(rejection), ..Self::general(rejection.to_string()) }
     }
 
     /// Exit code 2: the command line is invalid.
@@ -95,8 +110,8 @@ impl Failure {
 
     /// Rewrites the message, for example to name files.
     #[must_use]
-    pub fn with_message(mut self, rewrite: impl FnOnce(&str) -> String) -> Self {
-        self.message = rewrite(&self.message);
+    pub(crate) fn with_message(mut self, rewrite: impl FnOnce(&str, &Details) -> String) -> Self {
+        self.message = rewrite(&self.message, &self.details);
         self
     }
 
@@ -114,6 +129,11 @@ impl Failure {
     /// The message, without the next step.
     pub fn message(&self) -> &str {
         &self.message
+    }
+
+    /// The fields of the error.
+    pub(crate) fn details(&self) -> &Details {
+        &self.details
     }
 
     /// The kind of object that does not exist, see [`Error::missing`].
@@ -212,15 +232,24 @@ impl From<Error> for Failure {
             Kind::Unavailable | Kind::TimedOut | Kind::Busy => 4,
             _ => 1,
         };
+        let details = Details::of_error(&error);
         let hint = match error.hint() {
             Some(hint) if error.code() == Some("PERMISSION_DENIED") => {
-                let role = role_for(hint);
+                let permission = details.get(Detail::Permission).unwrap_or_default();
+                let role = role_for(permission, details.get(Detail::Scope) == Some("cluster"));
                 Some(format!("{hint}\n{role}"))
             }
             Some(hint) => Some(hint.to_owned()),
             None => next_step(&error),
         };
-        Self { code, message: error.to_string(), hint, error: Some(error), is_output_closed: false }
+        Self {
+            code,
+            message: error.to_string(),
+            hint,
+            error: Some(error),
+            details,
+            is_output_closed: false,
+        }
     }
 }
 
@@ -239,19 +268,14 @@ const CUSTODIANS: &str = "administrators do not have it: `meridian access bind a
 
 const TENANT_CUSTODIANS: &str = "administrators do not have it: `meridian access bind add NAME meridian:key-custodian` gives it to another user";
 
-/// How to get the permission that a rejection names, such as `this requires keys.slot on the cluster`.
-fn role_for(needed: &str) -> &'static str {
-    let is_for_keys = needed.starts_with("this requires keys.");
-    if needed.starts_with("this requires audit.manage") {
-        AUDIT_MANAGERS
-    } else if needed.starts_with("this requires audit.") {
-        AUDITORS
-    } else if is_for_keys && needed.contains("on the cluster") {
-        CUSTODIANS
-    } else if is_for_keys {
-        TENANT_CUSTODIANS
-    } else {
-        ROLES
+/// How to get a permission, such as `keys.slot`.
+fn role_for(permission: &str, is_on_cluster: bool) -> &'static str {
+    match permission.split_once('.') {
+        Some(("audit", "manage")) => AUDIT_MANAGERS,
+        Some(("audit", _)) => AUDITORS,
+        Some(("keys", _)) if is_on_cluster => CUSTODIANS,
+        Some(("keys", _)) => TENANT_CUSTODIANS,
+        _ => ROLES,
     }
 }
 
@@ -298,15 +322,16 @@ pub(super) const NO_LOGIN: &str = "without a majority of the members, nobody can
     whether that is the reason. `meridian status` also works with a token or a certificate";
 
 fn next_step_by_kind(error: &Error) -> Option<String> {
+    let problem = error.connection_problem();
     let text = match error.kind() {
         Kind::Unavailable => return Some(connection_step(error)),
         _ if error.outcome_unknown() => OUTCOME_UNKNOWN,
         Kind::TimedOut if error.operation() == "log in" => NO_LOGIN,
         Kind::TimedOut => "see `meridian status`, or allow more time with --timeout",
-        Kind::Misuse if error.message().contains("CA certificate") => {
+        Kind::Misuse if problem == Some(ConnectionProblem::NoAuthority) => {
             "set --cacert to the certificate authority of the members, or use http:// if they do not use TLS"
         }
-        Kind::Misuse if error.message().contains("the certificates for") => {
+        Kind::Misuse if problem == Some(ConnectionProblem::UnusableCertificates) => {
             "--cacert, --cert and --key are PEM files; the key must belong to the certificate and have no passphrase: \
              `openssl pkey -in FILE -out NEW` writes it without one"
         }
@@ -340,61 +365,72 @@ const OUTCOME_UNKNOWN: &str =
 /// Where commands look for a member that the user has not named.
 pub(super) const DEFAULT_ENDPOINT: &str = "http://127.0.0.1:2379";
 
-/// The next step if no member answers. The errors of the TLS library show on which side TLS is missing.
+/// The next step if no member answers.
 fn connection_step(error: &Error) -> String {
     let status = match error.endpoint() {
         Some(endpoint) => format!("see `meridian status --endpoints {endpoint}`"),
         None => "see `meridian status`".into(),
     };
-    let (endpoint, text) = (endpoint(error), error.message());
-    let was_cut_off = text.starts_with("the connection was lost") && !error.outcome_unknown();
-    if text.contains("InvalidContentType") {
-        format!("{endpoint} does not use TLS: connect with http://")
-    } else if text.contains("frame with invalid size") {
-        format!("{endpoint} seems to use TLS: connect with https:// and --cacert")
-    } else if was_cut_off && endpoint.starts_with("https://") {
-        // A member that requires a client certificate reports it after the handshake, or only closes the connection.
-        format!(
-            "if the members require client certificates, use --cert and --key with one that they accept: the log of the \
-             member says why it closed the connection\notherwise {status}"
-        )
-    } else if was_cut_off {
-        // A TLS port may close a plain-text connection before its answer is read.
-        format!(
-            "if the members use TLS, connect with https://; otherwise {status}: without a majority of members, nothing can \
-             be written"
-        )
-    } else if text.contains("not valid for name") {
-        "connect with a name in the certificate, or issue a certificate that contains this one"
-            .into()
-    } else if text.contains("certificate expired") || text.contains("not valid yet") {
-        "replace the certificate of the member, which does not need a restart; if the certificate is valid now, correct the \
-         clock of this host"
-            .into()
-    } else if text.contains("extended key usage") {
-        "issue a certificate for the member that allows the authentication of servers and clients"
-            .into()
-    } else if text.contains("certificate") || text.contains("UnknownIssuer") {
-        "set --cacert to the certificate authority of the members, and --cert and --key if they require client \
-         certificates"
-            .into()
-    } else if text.starts_with("cannot connect") && !has_port(endpoint) {
-        format!("{endpoint} has no port; members usually listen on 2379: {endpoint}:2379")
-    } else if text.starts_with("cannot connect") && endpoint != DEFAULT_ENDPOINT {
-        format!(
-            "start this member again, or name others with --endpoints or MERIDIAN_ENDPOINTS; without a majority of \
-             members, nothing can be written\n\
-             (no connection to {endpoint}; use https:// and --cacert if it uses TLS)"
-        )
-    } else if text.starts_with("cannot connect") {
-        format!(
-            "start a member with `meridian dev`, or name running members with --endpoints or MERIDIAN_ENDPOINTS\n\
-             (no connection to {endpoint}; use https:// and --cacert if it uses TLS)"
-        )
-    } else if error.outcome_unknown() {
-        OUTCOME_UNKNOWN.into()
-    } else {
-        format!("{status}; without a majority of members, nothing can be written")
+    let endpoint = endpoint(error);
+    match error.connection_problem() {
+        Some(ConnectionProblem::MemberWithoutTls) => {
+            format!("{endpoint} does not use TLS: connect with http://")
+        }
+        Some(ConnectionProblem::MemberWithTls) => {
+            format!("{endpoint} seems to use TLS: connect with https:// and --cacert")
+        }
+        _ if error.outcome_unknown() => OUTCOME_UNKNOWN.into(),
+        Some(ConnectionProblem::Closed) if endpoint.starts_with("https://") => {
+            // A member that requires a client certificate reports it after the handshake, or only closes the connection.
+            format!(
+                "if the members require client certificates, use --cert and --key with one that they accept: the log of the \
+                 member says why it closed the connection\notherwise {status}"
+            )
+        }
+        Some(ConnectionProblem::Closed) => {
+            // A TLS port may close a plain-text connection before its answer is read.
+            format!(
+                "if the members use TLS, connect with https://; otherwise {status}: without a majority of members, nothing can \
+                 be written"
+            )
+        }
+        Some(ConnectionProblem::WrongName) => {
+            "connect with a name in the certificate, or issue a certificate that contains this one"
+                .into()
+        }
+        Some(ConnectionProblem::Expired) => {
+            "replace the certificate of the member, which does not need a restart; if the certificate is valid now, correct the \
+             clock of this host"
+                .into()
+        }
+        Some(ConnectionProblem::WrongUsage) => {
+            "issue a certificate for the member that allows the authentication of servers and clients"
+                .into()
+        }
+        Some(ConnectionProblem::Untrusted) => {
+            "set --cacert to the certificate authority of the members, and --cert and --key if they require client \
+             certificates"
+                .into()
+        }
+        Some(ConnectionProblem::Unreachable) if !has_port(endpoint) => {
+            format!("{endpoint} has no port; members usually listen on 2379: {endpoint}:2379")
+        }
+        Some(ConnectionProblem::Unreachable) if endpoint != DEFAULT_ENDPOINT => {
+            format!(
+                "start this member again, or name others with --endpoints or MERIDIAN_ENDPOINTS; without a majority of \
+                 members, nothing can be written\n\
+                 (no connection to {endpoint}; use https:// and --cacert if it uses TLS)"
+            )
+        }
+        Some(ConnectionProblem::Unreachable) => {
+            format!(
+                "start a member with `meridian dev`, or name running members with --endpoints or MERIDIAN_ENDPOINTS\n\
+                 (no connection to {endpoint}; use https:// and --cacert if it uses TLS)"
+            )
+        }
+        _ => {
+            format!("{status}; without a majority of members, nothing can be written")
+        }
     }
 }
 
@@ -420,17 +456,18 @@ mod tests {
 
     #[test]
     fn a_denied_caller_learns_which_role_has_the_permission() {
-        let on_cluster = "this requires keys.slot on the cluster";
-        for (needed, role) in [
-            (on_cluster, "meridian:cluster-key-custodian --cluster"),
-            ("this requires keys.rotate", "meridian:key-custodian"),
-            ("this requires audit.read", "meridian:auditor"),
-            ("this requires audit.verify on the cluster", "meridian:cluster-auditor"),
-            ("this requires audit.manage", "meridian:tenant-admin"),
-            ("this requires audit.manage on the cluster", "meridian:cluster-admin"),
-            ("this requires read on raw:audit.txt", "access grant add"),
+        for (permission, is_on_cluster, role) in [
+            ("keys.slot", true, "meridian:cluster-key-custodian --cluster"),
+            ("keys.rotate", false, "meridian:key-custodian"),
+            ("audit.read", false, "meridian:auditor"),
+            ("audit.verify", true, "meridian:cluster-auditor"),
+            ("audit.manage", false, "meridian:tenant-admin"),
+            ("audit.manage", true, "meridian:cluster-admin"),
+            ("read", false, "access grant add"),
+            // The member sends no details.
+            ("", false, "access grant add"),
         ] {
-            assert!(role_for(needed).contains(role), "{needed}");
+            assert!(role_for(permission, is_on_cluster).contains(role), "{permission}");
         }
     }
 

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::config::{ChangeOptions, submit_change, submit_edits, time};
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use crate::time;
 
 /// Freeze windows.
@@ -81,35 +81,24 @@ async fn list_freezes(client: &Client, out: &mut Out) -> Result<(), Failure> {
         .into_iter()
         .map(|freeze| (freeze.name, freeze.state.unwrap_or_default()))
         .collect();
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let each = all.iter().map(|(name, state)| {
-                json!({"name": name, "environment": state.environment,
-                    "from": time(state.from_unix_ms), "until": time(state.until_unix_ms),
-                    "reason": state.reason})
-            });
-            out.json(&json!({"freezes": each.collect::<Vec<_>>()}))?;
-        }
-        OutputFormat::Simple => {
-            for (name, _) in all {
-                out.line(name)?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = all.into_iter().map(|(name, state)| {
-                let environment = match state.environment.as_str() {
-                    "" => "(all)".to_owned(),
-                    name => name.to_owned(),
-                };
-                let until = time(state.until_unix_ms);
-                let from = time(state.from_unix_ms);
-                vec![name, environment, from, until, state.reason]
-            });
-            let header = ["FREEZE", "ENVIRONMENT", "FROM", "UNTIL", "REASON"];
-            out.table(&header, rows.collect())?;
-        }
-    }
-    Ok(())
+    let each = all.iter().map(|(name, state)| {
+        json!({"name": name, "environment": state.environment,
+            "from": time(state.from_unix_ms), "until": time(state.until_unix_ms),
+            "reason": state.reason})
+    });
+    let json = json!({"freezes": each.collect::<Vec<_>>()});
+    let lines: Vec<String> = all.iter().map(|(name, _)| name.clone()).collect();
+    let rows = all.into_iter().map(|(name, state)| {
+        let environment = match state.environment.as_str() {
+            "" => "(all)".to_owned(),
+            name => name.to_owned(),
+        };
+        let until = time(state.until_unix_ms);
+        let from = time(state.from_unix_ms);
+        vec![name, environment, from, until, state.reason]
+    });
+    let header = ["FREEZE", "ENVIRONMENT", "FROM", "UNTIL", "REASON"];
+    out.list(&json, lines, &header, rows.collect())
 }
 
 impl Freeze {
@@ -124,12 +113,8 @@ impl Freeze {
                 };
                 let frozen = client.freeze_now(request).await?;
                 let until = time(frozen.until_unix_ms);
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => {
-                        out.json(&json!({"revision": frozen.revision, "until": until}))?;
-                    }
-                    _ => out.line(format!("frozen until {until}"))?,
-                }
+                let json = json!({"revision": frozen.revision, "until": until});
+                out.done(&json, format!("frozen until {until}"))?;
             }
             FreezeVerb::Set { name, env, from, until, last, options } => {
                 let from_unix_ms = from.unwrap_or_else(|| unix_ms(SystemTime::now()));
@@ -193,25 +178,14 @@ impl Label {
             LabelVerb::List => {
                 let all = client.config_labels(api::ListLabelsRequest {}).await?;
                 let all = all.labels;
-                match out.format_or(OutputFormat::Table) {
-                    OutputFormat::Json => {
-                        let each = all
-                            .iter()
-                            .map(|label| json!({"name": label.name, "revision": label.revision}));
-                        out.json(&json!({"labels": each.collect::<Vec<_>>()}))?;
-                    }
-                    OutputFormat::Simple => {
-                        for label in all {
-                            out.line(format!("{} {}", label.name, label.revision))?;
-                        }
-                    }
-                    OutputFormat::Table => {
-                        let rows = all
-                            .into_iter()
-                            .map(|label| vec![label.name, label.revision.to_string()]);
-                        out.table(&["LABEL", "REVISION"], rows.collect())?;
-                    }
-                }
+                let each =
+                    all.iter().map(|label| json!({"name": label.name, "revision": label.revision}));
+                let json = json!({"labels": each.collect::<Vec<_>>()});
+                let lines: Vec<String> =
+                    all.iter().map(|label| format!("{} {}", label.name, label.revision)).collect();
+                let rows =
+                    all.into_iter().map(|label| vec![label.name, label.revision.to_string()]);
+                out.list(&json, lines, &["LABEL", "REVISION"], rows.collect())?;
             }
             LabelVerb::Set { name, revision, options } => {
                 let edit =

@@ -6,7 +6,7 @@ use meridian_client::{Client, GuardOptions};
 use serde_json::json;
 
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct DirectOptions {
@@ -62,11 +62,9 @@ impl DirectOptions {
             Err(error) if matches!(error.kind(), meridian_client::Kind::Denied) => None,
             planned => Some(planned?),
         };
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-            out.json(&json!({"id": id, "hash": planned.map(|planned| planned.hash)}))?;
-            return Ok(true);
-        }
-        out.line(format!("change {id} is waiting; `meridian change plan {id}` shows its effect"))?;
+        let json = json!({"id": id, "hash": planned.map(|planned| planned.hash)});
+        let text = format!("change {id} is waiting; `meridian change plan {id}` shows its effect");
+        out.done(&json, text)?;
         Ok(true)
     }
 }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::config::time;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct Halt {
@@ -52,13 +52,9 @@ impl Halt {
         let request =
             api::SetHaltRequest { cluster: global.tenant().is_none(), reason: self.reason.clone() };
         let revision = client.halt(request).await?.revision;
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => out.json(&json!({"revision": revision}))?,
-            _ => out.line(format!(
-                "automation of {} is halted; `meridian resume` continues",
-                subject(global)
-            ))?,
-        }
+        let text =
+            format!("automation of {} is halted; `meridian resume` continues", subject(global));
+        out.done(&json!({"revision": revision}), text)?;
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -74,15 +70,11 @@ impl Resume {
             api::ResumeRequest { cluster: global.tenant().is_none(), reason: self.reason.clone() };
         let revision = client.resume(request).await?.revision;
         let missed = missed(&client).await;
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => {
-                out.json(&json!({"revision": revision, "missed": missed_json(&missed)}))?;
-            }
-            _ => {
-                out.line(format!("automation of {} continues", subject(global)))?;
-                show_missed(out, &missed)?;
-            }
-        }
+        let json = json!({"revision": revision, "missed": missed_json(&missed)});
+        out.show(&json, |out| {
+            out.line(format!("automation of {} continues", subject(global)))?;
+            show_missed(out, &missed)
+        })?;
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -119,46 +111,46 @@ fn show_missed(out: &mut Out, missed: &[api::MissedChange]) -> Result<(), Failur
 }
 
 fn show(out: &mut Out, halts: &api::GetHaltsResponse) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        let past = halts.past.iter().map(|past| {
-            let halt = past.halt.clone().unwrap_or_default();
-            json!({
-                "cluster": past.cluster,
-                "author": halt.author,
-                "reason": halt.reason,
-                "since": time(halt.since_unix_ms),
-                "until": time(past.until_unix_ms),
-                "resumed_by": past.resumed_by,
-                "resume_reason": past.resume_reason,
-            })
-        });
-        out.json(&json!({
-            "tenant": halts.tenant.as_ref().map(halt_json),
-            "cluster": halts.cluster.as_ref().map(halt_json),
-            "past": past.collect::<Vec<_>>(),
-            "missed": missed_json(&halts.missed),
-        }))?;
-        return Ok(());
-    }
-    let current = [("cluster", &halts.cluster), ("tenant", &halts.tenant)];
-    for (subject, halt) in current {
-        if let Some(halt) = halt {
-            let (author, since) = (&halt.author, time(halt.since_unix_ms));
-            let reason = out.cell(halt.reason.as_bytes());
-            out.line(format!(
-                "automation of the {subject} is halted since {since} by {author}: {reason}"
-            ))?;
+    let past = halts.past.iter().map(|past| {
+        let halt = past.halt.clone().unwrap_or_default();
+        json!({
+            "cluster": past.cluster,
+            "author": halt.author,
+            "reason": halt.reason,
+            "since": time(halt.since_unix_ms),
+            "until": time(past.until_unix_ms),
+            "resumed_by": past.resumed_by,
+            "resume_reason": past.resume_reason,
+        })
+    });
+    let json = json!({
+        "tenant": halts.tenant.as_ref().map(halt_json),
+        "cluster": halts.cluster.as_ref().map(halt_json),
+        "past": past.collect::<Vec<_>>(),
+        "missed": missed_json(&halts.missed),
+    });
+    out.show(&json, |out| {
+        let current = [("cluster", &halts.cluster), ("tenant", &halts.tenant)];
+        for (subject, halt) in current {
+            if let Some(halt) = halt {
+                let (author, since) = (&halt.author, time(halt.since_unix_ms));
+                let reason = out.cell(halt.reason.as_bytes());
+                out.line(format!(
+                    "automation of the {subject} is halted since {since} by {author}: {reason}"
+                ))?;
+            }
         }
-    }
-    if halts.cluster.is_none() && halts.tenant.is_none() {
-        out.line("automation is not halted")?;
-    }
-    show_missed(out, &halts.missed)
+        if halts.cluster.is_none() && halts.tenant.is_none() {
+            out.line("automation is not halted")?;
+        }
+        show_missed(out, &halts.missed)
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     #[test]

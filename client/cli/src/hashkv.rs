@@ -7,7 +7,7 @@ use meridian_client::{Client, HashKv as Hash, Keys};
 use serde_json::json;
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use super::status::client_for_members;
 
 /// Hashes the keys of each endpoint at one revision. Fails if the hashes differ.
@@ -52,37 +52,26 @@ impl HashKv {
 }
 
 fn show(out: &mut Out, revision: i64, hashes: &[(String, Hash)]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let endpoints: Vec<_> = hashes
-                .iter()
-                .map(|(endpoint, hash)| {
-                    json!({
-                        "endpoint": endpoint,
-                        "hash": hash.hash,
-                        "hash_revision": hash.hash_revision,
-                        "compact_revision": hash.compact_revision,
-                    })
-                })
-                .collect();
-            out.json(&json!({"revision": revision, "endpoints": endpoints}))?;
-        }
-        OutputFormat::Table => {
-            let rows = hashes
-                .iter()
-                .map(|(endpoint, hash)| {
-                    let numbers = [hash.hash.to_string(), hash.hash_revision.to_string()];
-                    let compacted = hash.compact_revision.to_string();
-                    [vec![endpoint.clone()], numbers.to_vec(), vec![compacted]].concat()
-                })
-                .collect();
-            out.table(&["ENDPOINT", "HASH", "REVISION", "COMPACTED"], rows)?;
-        }
-        OutputFormat::Simple => {
-            for (endpoint, hash) in hashes {
-                out.line(format!("{endpoint}, {}", hash.hash))?;
-            }
-        }
-    }
-    Ok(())
+    let endpoints: Vec<_> = hashes
+        .iter()
+        .map(|(endpoint, hash)| {
+            json!({
+                "endpoint": endpoint,
+                "hash": hash.hash,
+                "hash_revision": hash.hash_revision,
+                "compact_revision": hash.compact_revision,
+            })
+        })
+        .collect();
+    let json = json!({"revision": revision, "endpoints": endpoints});
+    let lines = hashes.iter().map(|(endpoint, hash)| format!("{endpoint}, {}", hash.hash));
+    let rows = hashes
+        .iter()
+        .map(|(endpoint, hash)| {
+            let numbers = [hash.hash.to_string(), hash.hash_revision.to_string()];
+            let compacted = hash.compact_revision.to_string();
+            [vec![endpoint.clone()], numbers.to_vec(), vec![compacted]].concat()
+        })
+        .collect();
+    out.list(&json, lines, &["ENDPOINT", "HASH", "REVISION", "COMPACTED"], rows)
 }

@@ -42,8 +42,8 @@ fn complete_below(command: Command, parent: &str) -> Command {
     })
 }
 
-/// The examples of a command, and of those below it.
-fn examples(name: &str) -> Option<String> {
+/// The examples of a command such as `kv put`, and of those below it, as its help shows them.
+pub fn examples(name: &str) -> Option<String> {
     let name = format!("meridian {name}");
     let belongs = |line: &str| {
         let rest = line.strip_prefix(&name);

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::config::time;
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use crate::time;
 
 #[derive(Debug, Args)]
@@ -149,10 +149,8 @@ impl Incidents {
                 };
                 let opened = client.incident_open(request).await?;
                 let incident = opened.incident.unwrap_or_default();
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&incident_json(&incident))?,
-                    _ => out.line(format!("incident {} opened", incident.number))?,
-                }
+                let text = format!("incident {} opened", incident.number);
+                out.done(&incident_json(&incident), text)?;
             }
             Verb::List { all } => {
                 let request = api::ListIncidentsRequest { all: *all };
@@ -176,7 +174,7 @@ impl Incidents {
                 timeline(out, &client.incident_timeline(request).await?)?;
             }
             Verb::Report { number, format, revision, file } => {
-                let is_json = out.format_or(OutputFormat::Simple) == OutputFormat::Json;
+                let is_json = out.is_json();
                 let format = if is_json { &Format::Json } else { format };
                 let request = api::IncidentReportRequest {
                     number: *number,
@@ -239,11 +237,7 @@ async fn update(
 ) -> Result<(), Failure> {
     let number = request.number;
     let revision = client.incident_update(request).await?.revision;
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({"revision": revision}))?,
-        _ => out.line(format!("incident {number} updated"))?,
-    }
-    Ok(())
+    out.done(&json!({"revision": revision}), format!("incident {number} updated"))
 }
 
 /// A time; none if it is zero.
@@ -276,108 +270,101 @@ fn incident_json(incident: &api::Incident) -> Value {
 }
 
 fn list(out: &mut Out, incidents: &[api::Incident]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let incidents: Vec<Value> = incidents.iter().map(incident_json).collect();
-            out.json(&json!({"incidents": incidents}))?;
-        }
-        OutputFormat::Simple => {
-            for incident in incidents {
-                let title = out.cell(incident.title.as_bytes());
-                out.line(format!("{} {title}", incident.number))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = incidents.iter().map(|incident| {
-                vec![
-                    incident.number.to_string(),
-                    format!("SEV{}", incident.severity),
-                    incident.status.clone(),
-                    time(incident.started_unix_ms),
-                    incident.environment.clone(),
-                    out.cell(incident.title.as_bytes()),
-                ]
-            });
-            let rows = rows.collect();
-            let header = ["INCIDENT", "SEVERITY", "STATUS", "STARTED", "ENVIRONMENT", "TITLE"];
-            out.table(&header, rows)?;
-        }
-    }
-    Ok(())
+    let json = {
+        let incidents: Vec<Value> = incidents.iter().map(incident_json).collect();
+        json!({"incidents": incidents})
+    };
+    let lines: Vec<String> = incidents
+        .iter()
+        .map(|incident| format!("{} {}", incident.number, out.cell(incident.title.as_bytes())))
+        .collect();
+    let rows = incidents.iter().map(|incident| {
+        vec![
+            incident.number.to_string(),
+            format!("SEV{}", incident.severity),
+            incident.status.clone(),
+            time(incident.started_unix_ms),
+            incident.environment.clone(),
+            out.cell(incident.title.as_bytes()),
+        ]
+    });
+    let rows = rows.collect();
+    let header = ["INCIDENT", "SEVERITY", "STATUS", "STARTED", "ENVIRONMENT", "TITLE"];
+    out.list(&json, lines, &header, rows)
 }
 
 fn show(out: &mut Out, found: &api::GetIncidentResponse) -> Result<(), Failure> {
     let incident = found.incident.clone().unwrap_or_default();
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        let log = found.log.iter().map(|entry| {
-            json!({"at": time(entry.unix_ms), "author": entry.author, "kind": entry.kind, "text": entry.text})
-        });
-        let log: Value = log.collect();
-        let mut value = incident_json(&incident);
-        if let Some(value) = value.as_object_mut() {
-            value.insert("log".into(), log);
+    let log = found.log.iter().map(|entry| {
+        json!({"at": time(entry.unix_ms), "author": entry.author, "kind": entry.kind, "text": entry.text})
+    });
+    let log: Value = log.collect();
+    let mut value = incident_json(&incident);
+    if let Some(value) = value.as_object_mut() {
+        value.insert("log".into(), log);
+    }
+    out.show(&value, |out| {
+        let title = out.cell(incident.title.as_bytes());
+        let (number, severity, status) = (incident.number, incident.severity, &incident.status);
+        out.line(format!("incident {number}, SEV{severity}, {status}: {title}"))?;
+        for role in &incident.roles {
+            let person = out.cell(role.person.as_bytes());
+            out.line(format!("{}: {person}", role.role))?;
         }
-        return Ok(out.json(&value)?);
-    }
-    let title = out.cell(incident.title.as_bytes());
-    let (number, severity, status) = (incident.number, incident.severity, &incident.status);
-    out.line(format!("incident {number}, SEV{severity}, {status}: {title}"))?;
-    for role in &incident.roles {
-        let person = out.cell(role.person.as_bytes());
-        out.line(format!("{}: {person}", role.role))?;
-    }
-    for (at, action) in incident.actions.iter().enumerate() {
-        let mark = if action.done { "x" } else { " " };
-        let owner = match action.owner.as_str() {
-            "" => String::new(),
-            owner => format!(", {}", out.cell(owner.as_bytes())),
-        };
-        let text = out.cell(action.text.as_bytes());
-        out.line(format!("[{mark}] {}. {text}{owner}", at + 1))?;
-    }
-    for entry in &found.log {
-        let text = out.cell(entry.text.as_bytes());
-        out.line(format!("{} {}: {text}", time(entry.unix_ms), entry.author))?;
-    }
-    Ok(())
+        for (at, action) in incident.actions.iter().enumerate() {
+            let mark = if action.done { "x" } else { " " };
+            let owner = match action.owner.as_str() {
+                "" => String::new(),
+                owner => format!(", {}", out.cell(owner.as_bytes())),
+            };
+            let text = out.cell(action.text.as_bytes());
+            out.line(format!("[{mark}] {}. {text}{owner}", at + 1))?;
+        }
+        for entry in &found.log {
+            let text = out.cell(entry.text.as_bytes());
+            out.line(format!("{} {}: {text}", time(entry.unix_ms), entry.author))?;
+        }
+        Ok(())
+    })
 }
 
 fn timeline(out: &mut Out, found: &api::IncidentTimelineResponse) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let events = found.events.iter().map(|event| {
-            json!({"at": time(event.unix_ms), "source": event.source, "actor": event.actor, "text": event.text,
-                "revision": event.revision, "record": event.record, "count": event.count})
-        });
-        return Ok(out.json(&json!({
-            "events": events.collect::<Vec<_>>(),
-            "omitted": found.omitted,
-            "audited": found.audited,
-            "revision": found.revision,
-        }))?);
-    }
-    let rows = found.events.iter().map(|event| {
-        let text = out.cell(event.text.as_bytes());
-        let text = match event.count {
-            0 | 1 => text,
-            count => format!("{text} ({count} times)"),
-        };
-        let record = event.record.map(|record| record.to_string());
-        vec![time(event.unix_ms), event.actor.clone(), text, record.unwrap_or_default()]
+    let events = found.events.iter().map(|event| {
+        json!({"at": time(event.unix_ms), "source": event.source, "actor": event.actor, "text": event.text,
+            "revision": event.revision, "record": event.record, "count": event.count})
     });
-    let rows = rows.collect();
-    out.table(&["TIME", "WHO", "WHAT", "RECORD"], rows)?;
-    if found.omitted > 0 {
-        eprintln!("later events are omitted: at least {}", found.omitted);
-    }
-    if !found.audited {
-        eprintln!("without the audit trail, which needs the permission `audit.read`");
-    }
-    Ok(())
+    let json = json!({
+        "events": events.collect::<Vec<_>>(),
+        "omitted": found.omitted,
+        "audited": found.audited,
+        "revision": found.revision,
+    });
+    out.show(&json, |out| {
+        let rows = found.events.iter().map(|event| {
+            let text = out.cell(event.text.as_bytes());
+            let text = match event.count {
+                0 | 1 => text,
+                count => format!("{text} ({count} times)"),
+            };
+            let record = event.record.map(|record| record.to_string());
+            vec![time(event.unix_ms), event.actor.clone(), text, record.unwrap_or_default()]
+        });
+        let rows = rows.collect();
+        out.table(&["TIME", "WHO", "WHAT", "RECORD"], rows)?;
+        if found.omitted > 0 {
+            eprintln!("later events are omitted: at least {}", found.omitted);
+        }
+        if !found.audited {
+            eprintln!("without the audit trail, which needs the permission `audit.read`");
+        }
+        Ok(())
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     #[test]

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::config::time;
 use super::failure::Failure;
-use super::out::{Out, OutputFormat, plain};
+use super::out::{Out, plain};
 
 /// The number of instances in one request.
 const PAGE: u32 = 1_000;
@@ -118,26 +118,10 @@ impl InstanceList {
     }
 
     pub(super) fn print(&self, out: &mut Out) -> Result<(), Failure> {
-        match out.format_or(OutputFormat::Table) {
-            OutputFormat::Json => out.json(&self.to_json())?,
-            OutputFormat::Simple => {
-                for cells in self.rows() {
-                    out.line(cells.join(" "))?;
-                }
-            }
-            OutputFormat::Table => {
-                let header = [
-                    "INSTANCE",
-                    "DOCUMENT",
-                    "ENVIRONMENT",
-                    "STATE",
-                    "REVISION",
-                    "LAST REPORT",
-                    "WHO",
-                ];
-                out.table(&header, self.rows())?;
-            }
-        }
+        let lines = self.rows().into_iter().map(|cells| cells.join(" "));
+        let header =
+            ["INSTANCE", "DOCUMENT", "ENVIRONMENT", "STATE", "REVISION", "LAST REPORT", "WHO"];
+        out.list(&self.to_json(), lines, &header, self.rows())?;
         self.warn();
         Ok(())
     }
@@ -307,49 +291,49 @@ impl Instances {
 }
 
 fn show(out: &mut Out, found: &InstanceList) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        return Ok(out.json(&found.to_json())?);
-    }
-    for instance in &found.instances {
-        let from = match instance.address.as_str() {
-            "" => String::new(),
-            address => format!(" from {address}"),
-        };
-        out.line(format!(
-            "{} of {}, reported {} ago by {}{from}",
-            instance.instance,
-            instance.application,
-            age(instance.age_ms),
-            instance.who
-        ))?;
-        for document in &instance.documents {
-            let mut line = format!("  {}", document.document);
-            for (what, value) in [
-                ("environment", &document.environment),
-                ("region", &document.region),
-                ("labels", &document.labels),
-            ] {
-                if !value.is_empty() {
-                    line += &format!(" {what} {value}");
+    out.show(&found.to_json(), |out| {
+        for instance in &found.instances {
+            let from = match instance.address.as_str() {
+                "" => String::new(),
+                address => format!(" from {address}"),
+            };
+            out.line(format!(
+                "{} of {}, reported {} ago by {}{from}",
+                instance.instance,
+                instance.application,
+                age(instance.age_ms),
+                instance.who
+            ))?;
+            for document in &instance.documents {
+                let mut line = format!("  {}", document.document);
+                for (what, value) in [
+                    ("environment", &document.environment),
+                    ("region", &document.region),
+                    ("labels", &document.labels),
+                ] {
+                    if !value.is_empty() {
+                        line += &format!(" {what} {value}");
+                    }
                 }
+                line += &format!(": {}, revision {}", state(document), revision(document));
+                if document.rejected_revision != 0 {
+                    line += &format!(", rejected {}", document.rejected_revision);
+                }
+                if document.since_unix_ms != 0 {
+                    line += &format!(", since {}", time(document.since_unix_ms));
+                }
+                out.line(out.colour(&line, document.state == "current"))?;
             }
-            line += &format!(": {}, revision {}", state(document), revision(document));
-            if document.rejected_revision != 0 {
-                line += &format!(", rejected {}", document.rejected_revision);
-            }
-            if document.since_unix_ms != 0 {
-                line += &format!(", since {}", time(document.since_unix_ms));
-            }
-            out.line(out.colour(&line, document.state == "current"))?;
         }
-    }
-    found.warn();
-    Ok(())
+        found.warn();
+        Ok(())
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     #[test]

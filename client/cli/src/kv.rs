@@ -14,7 +14,7 @@ use serde_json::json;
 
 use super::failure::Failure;
 use super::lease::parse_id;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct Kv {
@@ -141,20 +141,16 @@ fn value_from_stdin() -> Result<Vec<u8>, Failure> {
 
 /// Prints the result of a put.
 pub(super) fn show_written(out: &mut Out, written: &PutResult) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            let prev = written.prev_kv.as_ref().map(|kv| out.kv_json(kv));
-            out.json(&json!({"revision": written.revision, "prev_kv": prev}))?;
+    let prev = written.prev_kv.as_ref().map(|kv| out.kv_json(kv));
+    let json = json!({"revision": written.revision, "prev_kv": prev});
+    out.show(&json, |out| {
+        out.line("OK")?;
+        if let Some(kv) = &written.prev_kv {
+            out.bytes(&kv.key)?;
+            out.bytes(&kv.value)?;
         }
-        OutputFormat::Simple | OutputFormat::Table => {
-            out.line("OK")?;
-            if let Some(kv) = &written.prev_kv {
-                out.bytes(&kv.key)?;
-                out.bytes(&kv.value)?;
-            }
-        }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 #[derive(Debug, Args)]
@@ -248,10 +244,10 @@ impl GetArgs {
     }
 
     fn show(&self, out: &mut Out, found: &RangeResult) -> Result<(), Failure> {
-        let form = out.format_or(OutputFormat::Simple);
-        if form == OutputFormat::Simple && self.count_only {
+        let is_simple = !out.is_json() && !out.is_table();
+        if is_simple && self.count_only {
             out.line(found.count.to_string())?;
-        } else if form == OutputFormat::Simple && (self.keys_only || self.print_value_only) {
+        } else if is_simple && (self.keys_only || self.print_value_only) {
             for kv in &found.kvs {
                 out.bytes(if self.keys_only { &kv.key } else { &kv.value })?;
             }
@@ -264,22 +260,20 @@ impl GetArgs {
 
 /// Prints the result of a range request.
 pub(super) fn show_found(out: &mut Out, found: &RangeResult) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            let kvs: Vec<_> = found.kvs.iter().map(|kv| out.kv_json(kv)).collect();
-            out.json(&json!({
-                "revision": found.revision, "count": found.count, "more": found.more, "kvs": kvs,
-            }))?;
+    let json = |out: &Out| {
+        let kvs: Vec<_> = found.kvs.iter().map(|kv| out.kv_json(kv)).collect();
+        json!({"revision": found.revision, "count": found.count, "more": found.more, "kvs": kvs})
+    };
+    out.show_large(json, |out| {
+        if out.is_table() {
+            return Ok(out.kv_table(&found.kvs)?);
         }
-        OutputFormat::Table => out.kv_table(&found.kvs)?,
-        OutputFormat::Simple => {
-            for kv in &found.kvs {
-                out.bytes(&kv.key)?;
-                out.bytes(&kv.value)?;
-            }
+        for kv in &found.kvs {
+            out.bytes(&kv.key)?;
+            out.bytes(&kv.value)?;
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 #[derive(Debug, Args)]
@@ -306,22 +300,18 @@ impl DelArgs {
 
 /// Prints the result of a delete.
 pub(super) fn show_deleted(out: &mut Out, deleted: &DeleteResult) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            let kvs: Vec<_> = deleted.prev_kvs.iter().map(|kv| out.kv_json(kv)).collect();
-            out.json(&json!({
-                "revision": deleted.revision, "deleted": deleted.count, "prev_kvs": kvs,
-            }))?;
+    let json = |out: &Out| {
+        let kvs: Vec<_> = deleted.prev_kvs.iter().map(|kv| out.kv_json(kv)).collect();
+        json!({"revision": deleted.revision, "deleted": deleted.count, "prev_kvs": kvs})
+    };
+    out.show_large(json, |out| {
+        out.line(deleted.count.to_string())?;
+        for kv in &deleted.prev_kvs {
+            out.bytes(&kv.key)?;
+            out.bytes(&kv.value)?;
         }
-        OutputFormat::Simple | OutputFormat::Table => {
-            out.line(deleted.count.to_string())?;
-            for kv in &deleted.prev_kvs {
-                out.bytes(&kv.key)?;
-                out.bytes(&kv.value)?;
-            }
-        }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 #[derive(Debug, Args)]
@@ -338,15 +328,8 @@ impl CompactArgs {
         let compact = client.compact(self.revision);
         let compact = if self.physical { compact.physical() } else { compact };
         let revision = compact.await?;
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => {
-                out.json(&json!({"revision": revision, "compacted_revision": self.revision}))?;
-            }
-            OutputFormat::Simple | OutputFormat::Table => {
-                out.line(format!("compacted revision {}", self.revision))?;
-            }
-        }
-        Ok(())
+        let json = json!({"revision": revision, "compacted_revision": self.revision});
+        out.done(&json, format!("compacted revision {}", self.revision))
     }
 }
 

@@ -9,7 +9,7 @@ use meridian_domain::limits::LEASE_TTL_SECONDS_MAX;
 use serde_json::{Map, Value, json};
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat, lease_id};
+use super::out::{Out, lease_id};
 
 #[derive(Debug, Args)]
 pub(super) struct Lease {
@@ -72,34 +72,27 @@ impl Lease {
                 let grant = client.grant(Duration::from_secs(*ttl));
                 let lease = id.iter().fold(grant, |grant, id| grant.id(*id)).await?;
                 let (id, ttl) = (lease_id(lease.id()), lease.ttl().as_secs());
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({"id": id, "ttl": ttl}))?,
-                    _ => out.line(format!("lease {id} granted with TTL({ttl}s)"))?,
-                }
+                let text = format!("lease {id} granted with TTL({ttl}s)");
+                out.done(&json!({"id": id, "ttl": ttl}), text)?;
             }
             Verb::Revoke { id } => {
                 let revision = client.lease(*id).revoke().await?;
                 let id = lease_id(*id);
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({"id": id, "revision": revision}))?,
-                    _ => out.line(format!("lease {id} revoked"))?,
-                }
+                out.done(&json!({"id": id, "revision": revision}), format!("lease {id} revoked"))?;
             }
             Verb::KeepAlive { id, once } => keep_alive(client, out, *id, *once).await?,
             Verb::Timetolive { id, keys } => time_to_live(client, out, *id, *keys).await?,
             Verb::List => {
                 let leases: Vec<_> = client.leases().await?.into_iter().map(lease_id).collect();
-                match out.format_or(OutputFormat::Table) {
-                    OutputFormat::Json => out.json(&json!({"leases": leases}))?,
-                    OutputFormat::Table => {
-                        let rows = leases.into_iter().map(|id| vec![id]).collect();
-                        out.table(&["LEASE"], rows)?;
-                    }
-                    OutputFormat::Simple => {
+                out.show(&json!({"leases": leases}), |out| {
+                    if out.is_simple() {
                         out.line(format!("found {} leases", leases.len()))?;
                         leases.iter().try_for_each(|id| out.line(id))?;
+                        return Ok(());
                     }
-                }
+                    let rows = leases.into_iter().map(|id| vec![id]).collect();
+                    Ok(out.table(&["LEASE"], rows)?)
+                })?;
             }
         }
         Ok(ExitCode::SUCCESS)
@@ -119,10 +112,8 @@ async fn keep_alive(client: &Client, out: &mut Out, id: i64, once: bool) -> Resu
             error.into()
         })?;
         let text = format!("lease {} kept alive with TTL({}s)", lease_id(id), ttl.as_secs());
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => out.json(&json!({"id": lease_id(id), "ttl": ttl.as_secs()}))?,
-            _ => out.line(text)?,
-        }
+        let json = json!({"id": lease_id(id), "ttl": ttl.as_secs()});
+        out.done(&json, text)?;
         if once {
             return Ok(());
         }
@@ -143,29 +134,23 @@ async fn time_to_live(
             .hint("see `meridian lease list`"));
     };
     let (remaining, granted) = (remaining.as_secs(), status.granted.as_secs());
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            let keys = status.keys.iter().map(|key| {
-                let mut object = Map::new();
-                out.insert_bytes(&mut object, "key", key);
-                Value::Object(object)
-            });
-            let keys: Vec<_> = keys.collect();
-            out.json(&json!({
-                "id": id, "remaining_ttl": remaining, "granted_ttl": granted, "keys": keys,
-            }))?;
+    let keys = status.keys.iter().map(|key| {
+        let mut object = Map::new();
+        out.insert_bytes(&mut object, "key", key);
+        Value::Object(object)
+    });
+    let keys: Vec<_> = keys.collect();
+    let json = json!({
+        "id": id, "remaining_ttl": remaining, "granted_ttl": granted, "keys": keys,
+    });
+    out.show(&json, |out| {
+        let mut text = format!("lease {id} granted with TTL({granted}s), remaining({remaining}s)");
+        if with_keys {
+            let keys: Vec<_> = status.keys.iter().map(|key| out.cell(key)).collect();
+            text.push_str(&format!(", attached keys([{}])", keys.join(" ")));
         }
-        _ => {
-            let mut text =
-                format!("lease {id} granted with TTL({granted}s), remaining({remaining}s)");
-            if with_keys {
-                let keys: Vec<_> = status.keys.iter().map(|key| out.cell(key)).collect();
-                text.push_str(&format!(", attached keys([{}])", keys.join(" ")));
-            }
-            out.line(text)?;
-        }
-    }
-    Ok(())
+        Ok(out.line(text)?)
+    })
 }
 
 #[cfg(test)]

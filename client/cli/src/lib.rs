@@ -14,6 +14,7 @@ mod child;
 mod clients;
 mod confirmation;
 mod credentials;
+mod details;
 mod download;
 mod exceptions;
 pub mod failure;
@@ -89,6 +90,7 @@ mod subject;
 #[cfg(test)]
 mod tests;
 
+pub use self::help::examples;
 pub use self::synonyms::complete_error;
 pub use self::usage_error::report_usage;
 
@@ -101,7 +103,7 @@ use global_options::GlobalOptions;
 use out::Out;
 
 /// Exit codes, shown in the help of every command.
-const EXIT_CODES: &str = "\
+pub const EXIT_CODES: &str = "\
 Exit codes:
   0  success
   1  rejected, or another error
@@ -114,7 +116,7 @@ Exit codes:
 #[derive(Debug, Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "there is one per process")]
 enum Commands {
-    /// Put, get, delete and compact keys
+    /// Put, get, delete and compact key-value pairs, as etcdctl does
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Kv(WithGlobalOptions<kv::Kv>),
     /// Watch keys
@@ -305,7 +307,7 @@ enum Commands {
     /// Configure, watch and verify automatic backups
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Backup(WithGlobalOptions<backup::Backup>),
-    /// Manage the keys that encrypt the files of members and secrets
+    /// Manage encryption keys: those of the files of members, and of secrets
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Keys(WithGlobalOptions<encryption::Keys>),
     /// Save, inspect and restore snapshots
@@ -342,63 +344,72 @@ enum Commands {
     Completion(completion::Completion),
 }
 
-/// All commands by their heading in `meridian --help`.
-const GROUPS: [(&str, &[&str]); 7] = [
-    ("Servers", &["server", "dev"]),
+/// All commands by their heading in `meridian --help` and in the reference. The headings are the parts of the manual.
+pub const GROUPS: [(&str, &[&str]); 5] = [
+    ("Start", &["dev", "status", "completion"]),
     (
-        "Configuration",
+        "Use",
         &[
             "config",
+            "secret",
+            "flag",
+            "run",
+            "agent",
             "env",
             "app",
             "schema",
-            "flag",
-            "experiment",
-            "secret",
-            "rotation",
             "change",
-            "rollout",
             "freeze",
             "label",
-            "run",
-            "agent",
+            "validate",
+            "plan",
+            "apply",
+            "export",
+            "import",
             "instances",
             "drift",
-            "forecast",
+            "rollout",
+            "experiment",
+            "rotation",
+            "subject",
         ],
     ),
-    ("Configuration as files", &["validate", "plan", "apply", "export", "import"]),
-    ("Keys", &["kv", "watch", "txn", "lease", "lock", "elect"]),
+    ("Connect", &["kv", "watch", "txn", "lease", "lock", "elect"]),
     (
-        "Access and audit",
+        "Operate",
         &[
+            "server",
+            "member",
+            "certificate",
             "auth",
             "access",
-            "tenant",
-            "subject",
-            "audit",
-            "compliance",
             "break-glass",
-            "certificate",
-        ],
-    ),
-    ("Incidents", &["slo", "halt", "resume", "incident", "runbook", "chaos"]),
-    (
-        "Cluster operation",
-        &[
-            "status",
-            "member",
-            "placement",
-            "cost",
-            "backup",
+            "audit",
+            "tenant",
             "keys",
+            "backup",
             "snapshot",
-            "recover",
             "drill",
-            "alert",
+            "recover",
+            "placement",
             "alarm",
             "defrag",
             "hashkv",
+        ],
+    ),
+    (
+        "Further features",
+        &[
+            "alert",
+            "slo",
+            "incident",
+            "runbook",
+            "chaos",
+            "halt",
+            "resume",
+            "forecast",
+            "cost",
+            "compliance",
         ],
     ),
 ];

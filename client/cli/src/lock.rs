@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::child;
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct Lock {
@@ -83,15 +83,11 @@ impl Lock {
 
 /// Prints the key of the lock and holds the lock until interrupted.
 async fn hold(held: &AcquiredLock, out: &mut Out) -> Result<ExitCode, Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            let mut object = serde_json::Map::new();
-            out.insert_bytes(&mut object, "key", held.key());
-            object.insert("token".into(), json!(held.token()));
-            out.json(&object.into())?;
-        }
-        _ => out.bytes(held.key())?,
-    }
+    let mut object = serde_json::Map::new();
+    out.insert_bytes(&mut object, "key", held.key());
+    object.insert("token".into(), json!(held.token()));
+    let json = object.into();
+    out.show(&json, |out| Ok(out.bytes(held.key())?))?;
     tokio::select! {
         lost = held.lost() => Err(lost.into()),
         () = interrupted() => Ok(ExitCode::SUCCESS),

@@ -8,7 +8,7 @@ use meridian_domain::shell;
 use serde_json::{Value, json};
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat, member_id};
+use super::out::{Out, member_id};
 use super::status::client_for_members;
 
 #[derive(Debug, Args)]
@@ -104,10 +104,7 @@ impl Member {
                 let id = find(&client.members().await?, member)?;
                 move_leader(client, id).await?;
                 let id = member_id(id);
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({"leader": id}))?,
-                    _ => out.line(format!("leadership moved to {id}"))?,
-                }
+                out.done(&json!({"leader": id}), format!("leadership moved to {id}"))?;
             }
         }
         Ok(ExitCode::SUCCESS)
@@ -173,24 +170,13 @@ fn list(out: &mut Out, membership: &Membership) -> Result<(), Failure> {
             m.is_learner.to_string(),
         ]
     };
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let members: Vec<_> = membership.members.iter().map(to_json).collect();
-            let cluster = member_id(membership.cluster_id);
-            out.json(&json!({"cluster_id": cluster, "members": members}))?;
-        }
-        OutputFormat::Simple => {
-            for member in &membership.members {
-                out.line(cells(member).join(", "))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = membership.members.iter().map(cells).collect();
-            let header = ["ID", "STATUS", "NAME", "PEER URLS", "CLIENT URLS", "LEARNER"];
-            out.table(&header, rows)?;
-        }
-    }
-    Ok(())
+    let members: Vec<_> = membership.members.iter().map(to_json).collect();
+    let cluster = member_id(membership.cluster_id);
+    let json = json!({"cluster_id": cluster, "members": members});
+    let lines = membership.members.iter().map(|member| cells(member).join(", "));
+    let rows = membership.members.iter().map(cells).collect();
+    let header = ["ID", "STATUS", "NAME", "PEER URLS", "CLIENT URLS", "LEARNER"];
+    out.list(&json, lines, &header, rows)
 }
 
 /// Prints the result of an addition, with the flags for starting the new member.
@@ -208,38 +194,37 @@ fn added(
         member.peer_urls.iter().map(move |url| format!("{name}={url}"))
     });
     let cluster = named.collect::<Vec<_>>().join(",");
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        let members: Vec<_> = after.members.iter().map(to_json).collect();
-        out.json(&json!({
-            "cluster_id": member_id(after.cluster_id),
-            "added": member_id(id),
-            "members": members,
-            "initial_cluster": cluster,
-        }))?;
-        return Ok(());
-    }
-    let cluster_id = member_id(after.cluster_id);
-    out.line(format!("Member {} added to cluster {cluster_id}", member_id(id)))?;
-    let location = [("region", region), ("zone", zone)];
-    let location = location.into_iter().filter(|(_, name)| !name.is_empty());
-    let location: Vec<String> =
-        location.map(|(flag, name)| format!(" --{flag} {}", shell::quote(name))).collect();
-    let location = location.concat();
-    out.line("\nStart it with these flags, and with those that all members have, such as certificates:\n")?;
-    let (keys, next_step) = keys_for(slots);
-    out.line(format!(
-        "meridian server --name {}{location} --data-dir EMPTY-DIRECTORY --initial-cluster-state existing \\\n  \
-         --initial-advertise-peer-urls {urls} \\\n  --listen-peer-urls {urls} \\\n  --listen-client-urls {} \\\n  \
-         --initial-cluster {}{keys}",
-        shell::quote(name),
-        shell::quote(&client_url(peer_urls, &after.members)),
-        shell::quote(&cluster),
-        urls = shell::quote(&peer_urls.join(",")),
-    ))?;
-    if !next_step.is_empty() {
-        out.line(format!("\n{next_step}"))?;
-    }
-    Ok(())
+    let members: Vec<_> = after.members.iter().map(to_json).collect();
+    let json = json!({
+        "cluster_id": member_id(after.cluster_id),
+        "added": member_id(id),
+        "members": members,
+        "initial_cluster": cluster,
+    });
+    out.show(&json, |out| {
+        let cluster_id = member_id(after.cluster_id);
+        out.line(format!("Member {} added to cluster {cluster_id}", member_id(id)))?;
+        let location = [("region", region), ("zone", zone)];
+        let location = location.into_iter().filter(|(_, name)| !name.is_empty());
+        let location: Vec<String> =
+            location.map(|(flag, name)| format!(" --{flag} {}", shell::quote(name))).collect();
+        let location = location.concat();
+        out.line("\nStart it with these flags, and with those that all members have, such as certificates:\n")?;
+        let (keys, next_step) = keys_for(slots);
+        out.line(format!(
+            "meridian server --name {}{location} --data-dir EMPTY-DIRECTORY --initial-cluster-state existing \\\n  \
+             --initial-advertise-peer-urls {urls} \\\n  --listen-peer-urls {urls} \\\n  --listen-client-urls {} \\\n  \
+             --initial-cluster {}{keys}",
+            shell::quote(name),
+            shell::quote(&client_url(peer_urls, &after.members)),
+            shell::quote(&cluster),
+            urls = shell::quote(&peer_urls.join(",")),
+        ))?;
+        if !next_step.is_empty() {
+            out.line(format!("\n{next_step}"))?;
+        }
+        Ok(())
+    })
 }
 
 /// The flag that gives a new member the keys of the cluster, and what to do for it. Both are empty without encryption.
@@ -282,19 +267,15 @@ fn client_url(peer_urls: &[String], members: &[Record]) -> String {
 
 fn changed(out: &mut Out, after: &Membership, id: u64, what: &str) -> Result<(), Failure> {
     let (id, cluster) = (member_id(id), member_id(after.cluster_id));
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            let members: Vec<_> = after.members.iter().map(to_json).collect();
-            out.json(&json!({"cluster_id": cluster, "member": id, "members": members}))?;
-        }
-        _ => out.line(format!("Member {id} {what} cluster {cluster}"))?,
-    }
-    Ok(())
+    let members: Vec<_> = after.members.iter().map(to_json).collect();
+    let json = json!({"cluster_id": cluster, "member": id, "members": members});
+    out.done(&json, format!("Member {id} {what} cluster {cluster}"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     fn membership() -> Membership {

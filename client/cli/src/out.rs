@@ -6,6 +6,8 @@
 //! - `json`: for programs. One object per response, on one line; watches and elections print one object per change.
 //!   Field names are stable. A key or value that is UTF-8 has its usual name (`"key"`); any other is encoded in base64,
 //!   and its name ends in `_base64`. Ids are hexadecimal text.
+//!
+//! A command does not branch on the format. It passes all forms of its result to [`Out::done`], [`Out::list`] or [`Out::show`].
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -17,6 +19,7 @@ use meridian_client::KeyValue;
 use serde_json::{Map, Value, json};
 
 use super::clients::Clients;
+use super::failure::Failure;
 use super::table;
 
 /// The colours of [`Out::colour`], without the escape character.
@@ -114,9 +117,74 @@ impl Out {
         }
     }
 
-    /// The format selected by the user, or else the command's default `usual`.
-    pub fn format_or(&self, usual: OutputFormat) -> OutputFormat {
-        self.format.unwrap_or(usual)
+    /// Prints a result: `json`, or one line of `text`.
+    pub fn done(&mut self, json: &Value, text: impl AsRef<str>) -> Result<(), Failure> {
+        self.show(json, |out| Ok(out.line(text)?))
+    }
+
+    /// Prints a result: `json`, or what `text` writes.
+    pub fn show(
+        &mut self,
+        json: &Value,
+        text: impl FnOnce(&mut Self) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        if self.is_json() { Ok(self.json(json)?) } else { text(self) }
+    }
+
+    /// Like [`Self::show`], for results that can be large or frequent: the JSON is built only if it is printed.
+    pub fn show_large(
+        &mut self,
+        json: impl FnOnce(&Self) -> Value,
+        text: impl FnOnce(&mut Self) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        if self.is_json() { Ok(self.json(&json(self))?) } else { text(self) }
+    }
+
+    /// Prints a list: `json`, `lines` in the simple format, and by default a table.
+    pub fn list(
+        &mut self,
+        json: &Value,
+        lines: impl IntoIterator<Item: AsRef<str>>,
+        header: &[&str],
+        rows: Vec<Vec<String>>,
+    ) -> Result<(), Failure> {
+        self.show_table(json, lines, |out| Ok(out.table(header, rows)?))
+    }
+
+    /// Like [`Self::list`], if the default format has more than one table. `table` writes it.
+    pub fn show_table(
+        &mut self,
+        json: &Value,
+        lines: impl IntoIterator<Item: AsRef<str>>,
+        table: impl FnOnce(&mut Self) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        match self.format {
+            Some(OutputFormat::Json) => Ok(self.json(json)?),
+            Some(OutputFormat::Simple) => {
+                Ok(lines.into_iter().try_for_each(|line| self.line(line))?)
+            }
+            Some(OutputFormat::Table) | None => table(self),
+        }
+    }
+
+    /// Writes a line for people beside the result. The JSON format omits it.
+    pub fn note(&mut self, line: impl AsRef<str>) -> io::Result<()> {
+        if self.is_json() { Ok(()) } else { self.line(line) }
+    }
+
+    /// Whether the user has selected JSON. Only for commands that then do something else, not to print a result.
+    pub fn is_json(&self) -> bool {
+        self.format == Some(OutputFormat::Json)
+    }
+
+    /// Whether the user has selected plain lines, for a command that prints a table by default.
+    pub fn is_simple(&self) -> bool {
+        self.format == Some(OutputFormat::Simple)
+    }
+
+    /// Whether the user has selected a table, for a command that prints plain lines by default.
+    pub fn is_table(&self) -> bool {
+        self.format == Some(OutputFormat::Table)
     }
 
     /// Writes one line of text. A terminal gets no control characters of names and texts in it.
@@ -170,7 +238,7 @@ impl Out {
 
     /// Writes names with their values: as a table, or on lines of their own in the simple format.
     pub fn properties(&mut self, header: [&str; 2], rows: Vec<(&str, String)>) -> io::Result<()> {
-        if self.format_or(OutputFormat::Table) == OutputFormat::Simple {
+        if self.is_simple() {
             for (name, value) in rows {
                 self.line(format!("{name}: {value}"))?;
             }

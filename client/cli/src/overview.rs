@@ -5,21 +5,13 @@ use clap::builder::StyledStr;
 
 use crate::GROUPS;
 
-/// The heading of commands without a group.
-const OTHER: &str = "Other";
-
 /// Replaces the flat list of commands in the help text.
 pub(super) fn grouped(command: Command) -> Command {
-    let listed = GROUPS.iter().flat_map(|(_, names)| names.iter().copied());
-    let listed: Vec<&str> = listed.collect();
-    let others = command.get_subcommands().map(Command::get_name);
-    let others: Vec<&str> = others.filter(|name| !listed.contains(name)).collect();
-    let groups = GROUPS.iter().map(|(heading, names)| (*heading, *names));
     let width = command.get_subcommands().map(|one| one.get_name().len()).max().unwrap_or_default();
     let style = *command.get_styles().get_header();
     let literal = *command.get_styles().get_literal();
     let mut text = String::new();
-    for (heading, names) in groups.chain([(OTHER, others.as_slice())]) {
+    for (heading, names) in GROUPS {
         text += &format!("{style}{heading}:{style:#}\n");
         for name in names {
             let about = command
@@ -51,7 +43,7 @@ mod tests {
             GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
         listed.sort_unstable();
         let mut known: Vec<&str> = whole.get_subcommands().map(Command::get_name).collect();
-        known.retain(|name| !["help", "completion"].contains(name));
+        known.retain(|name| *name != "help");
         // `main.rs` adds these two.
         known.extend(["server", "dev"]);
         known.sort_unstable();

@@ -8,7 +8,7 @@ use meridian_client::{Client, Placement as State, PlacementPolicy, PlacementStep
 use serde_json::{Value, json};
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat, member_id};
+use super::out::{Out, member_id};
 use crate::input;
 use crate::time::rfc3339;
 
@@ -134,43 +134,38 @@ fn parse(text: &str) -> Result<PlacementPolicy, String> {
 }
 
 fn print_success(out: &mut Out, text: &str) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({"ok": true}))?,
-        _ => out.line(text)?,
-    }
-    Ok(())
+    out.done(&json!({"ok": true}), text)
 }
 
 fn show(out: &mut Out, placement: &State, names: &Names) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        return Ok(out.json(&to_json(placement))?);
-    }
-    let Some(policy) = &placement.policy else {
-        return Ok(out.line("no placement policy: votes and leadership stay where they are")?);
-    };
-    out.line(policy.to_string())?;
-    out.line("")?;
-    if placement.paused {
-        out.line("The controller is paused; `meridian placement resume` continues.")?;
-    }
-    let Some(progress) = &placement.progress else {
-        let text = "The leader has not checked the placement yet; try again in a few seconds.";
-        return Ok(out.line(text)?);
-    };
-    let next = format!("Next: {} ({})", progress.step, progress.reason);
-    out.line(names.insert(&next))?;
-    for missing in &progress.missing {
-        let role = if missing.voters { "voters" } else { "learners" };
-        let (region, answering, placed) = (&missing.region, missing.answering, missing.placed);
-        let text = format!("{region}: {answering} of {placed} {role} answer");
-        let text = out.colour(&text, false);
-        out.line(text)?;
-    }
-    if !progress.leader_preferred {
-        let text = out.colour("The leader is outside its preferred region.", false);
-        out.line(text)?;
-    }
-    Ok(())
+    out.show(&to_json(placement), |out| {
+        let Some(policy) = &placement.policy else {
+            return Ok(out.line("no placement policy: votes and leadership stay where they are")?);
+        };
+        out.line(policy.to_string())?;
+        out.line("")?;
+        if placement.paused {
+            out.line("The controller is paused; `meridian placement resume` continues.")?;
+        }
+        let Some(progress) = &placement.progress else {
+            let text = "The leader has not checked the placement yet; try again in a few seconds.";
+            return Ok(out.line(text)?);
+        };
+        let next = format!("Next: {} ({})", progress.step, progress.reason);
+        out.line(names.insert(&next))?;
+        for missing in &progress.missing {
+            let role = if missing.voters { "voters" } else { "learners" };
+            let (region, answering, placed) = (&missing.region, missing.answering, missing.placed);
+            let text = format!("{region}: {answering} of {placed} {role} answer");
+            let text = out.colour(&text, false);
+            out.line(text)?;
+        }
+        if !progress.leader_preferred {
+            let text = out.colour("The leader is outside its preferred region.", false);
+            out.line(text)?;
+        }
+        Ok(())
+    })
 }
 
 fn to_json(placement: &State) -> Value {
@@ -195,25 +190,18 @@ fn to_json(placement: &State) -> Value {
 }
 
 fn plan(out: &mut Out, steps: &[PlannedStep], names: &Names) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let steps = steps.iter();
-            let steps = steps.map(|step| json!({"step": step.step, "reason": step.reason}));
-            out.json(&json!({"steps": steps.collect::<Vec<_>>()}))?;
-        }
-        _ if steps.is_empty() => out.line("nothing to do: the cluster follows this policy")?,
-        OutputFormat::Simple => {
-            for step in steps {
-                out.line(names.insert(&format!("{}, {}", step.step, step.reason)))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = steps.iter();
-            let rows = rows.map(|it| vec![names.insert(&it.step), names.insert(&it.reason)]);
-            out.table(&["STEP", "REASON"], rows.collect())?;
-        }
+    if steps.is_empty() {
+        return out.done(&json!({"steps": []}), "nothing to do: the cluster follows this policy");
     }
-    Ok(())
+    let json = {
+        let steps = steps.iter();
+        let steps = steps.map(|step| json!({"step": step.step, "reason": step.reason}));
+        json!({"steps": steps.collect::<Vec<_>>()})
+    };
+    let lines = steps.iter().map(|step| names.insert(&format!("{}, {}", step.step, step.reason)));
+    let rows = steps.iter();
+    let rows = rows.map(|it| vec![names.insert(&it.step), names.insert(&it.reason)]);
+    out.list(&json, lines, &["STEP", "REASON"], rows.collect())
 }
 
 fn history(out: &mut Out, steps: &[PlacementStep], names: &Names) -> Result<(), Failure> {
@@ -226,30 +214,21 @@ fn history(out: &mut Out, steps: &[PlacementStep], names: &Names) -> Result<(), 
             step.error.clone().unwrap_or_else(|| "done".into()),
         ]
     };
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let steps = steps.iter().map(|step| {
-                json!({
-                    "time": rfc3339(step.time),
-                    "leader": member_id(step.leader_id),
-                    "step": step.step,
-                    "reason": step.reason,
-                    "error": step.error,
-                })
-            });
-            out.json(&json!({"steps": steps.collect::<Vec<_>>()}))?;
-        }
-        OutputFormat::Simple => {
-            for step in steps {
-                out.line(cells(step).join(", "))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = steps.iter().map(cells).collect();
-            out.table(&["TIME", "LEADER", "STEP", "REASON", "RESULT"], rows)?;
-        }
-    }
-    Ok(())
+    let json = {
+        let steps = steps.iter().map(|step| {
+            json!({
+                "time": rfc3339(step.time),
+                "leader": member_id(step.leader_id),
+                "step": step.step,
+                "reason": step.reason,
+                "error": step.error,
+            })
+        });
+        json!({"steps": steps.collect::<Vec<_>>()})
+    };
+    let lines = steps.iter().map(|step| cells(step).join(", "));
+    let rows = steps.iter().map(cells).collect();
+    out.list(&json, lines, &["TIME", "LEADER", "STEP", "REASON", "RESULT"], rows)
 }
 
 #[cfg(test)]
@@ -257,6 +236,7 @@ mod tests {
     use meridian_client::PlacementProgress;
 
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     const TOML: &str = "survive = \"region\"\nleader = [\"a\"]\nvoters = { a = 1, b = 1, c = 1 }\n";

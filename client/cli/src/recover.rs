@@ -22,7 +22,7 @@ use super::archive::ArchiveAccess;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
 use super::member::parse_id;
-use super::out::{Out, OutputFormat, member_id};
+use super::out::{Out, member_id};
 use super::snapshot::{Offline, RunOffline};
 
 #[derive(Debug, Args)]
@@ -143,10 +143,8 @@ impl Recover {
                     Some(lost) => client.replace_cluster(*lost).await?,
                     None => client.activate_cluster().await?,
                 };
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({"epoch": epoch, "muted": false}))?,
-                    _ => out.line(format!("The cluster is active (epoch {epoch})"))?,
-                }
+                let text = format!("The cluster is active (epoch {epoch})");
+                out.done(&json!({"epoch": epoch, "muted": false}), text)?;
                 return Ok(ExitCode::SUCCESS);
             }
         };

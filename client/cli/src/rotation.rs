@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 
 use super::failure::Failure;
 use super::guard::DirectOptions;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use crate::time::{duration, rfc3339};
 
 /// Polling interval of `run --wait`.
@@ -250,10 +250,7 @@ impl Rotations {
         if guard.show_proposal(client, out).await? {
             return Ok(ExitCode::SUCCESS);
         }
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => out.json(&json!({"ok": true}))?,
-            _ => out.line(text)?,
-        }
+        out.done(&json!({"ok": true}), text)?;
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -263,7 +260,7 @@ impl AccountVerb {
         match self {
             Self::Create { target, ttl } => {
                 let (account, value) = client.account_create(target, *ttl).await?;
-                if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+                if out.is_json() {
                     let mut object = Map::new();
                     object.insert("name".into(), json!(account.name));
                     object.insert("expires".into(), json!(rfc3339(account.expires)));
@@ -276,10 +273,7 @@ impl AccountVerb {
             Self::List => show_accounts(out, &client.accounts().await?)?,
             Self::Revoke { account } => {
                 client.account_revoke(account).await?;
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({"ok": true}))?,
-                    _ => out.line(format!("{account} ends now"))?,
-                }
+                out.done(&json!({"ok": true}), format!("{account} ends now"))?;
             }
         }
         Ok(())
@@ -293,36 +287,20 @@ fn show_accounts(out: &mut Out, accounts: &[ShortLivedAccount]) -> Result<(), Fa
         _ => "active",
     };
     let expires = |account: &ShortLivedAccount| rfc3339(account.expires);
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let all = accounts.iter().map(|account| {
-                json!({
-                    "name": account.name,
-                    "target": account.target,
-                    "expires": expires(account),
-                    "state": state(account),
-                })
-            });
-            out.json(&json!({"accounts": all.collect::<Vec<_>>()}))?;
-        }
-        OutputFormat::Simple => {
-            for account in accounts {
-                out.line(format!("{}, {}", account.name, state(account)))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = accounts.iter().map(|account| {
-                vec![
-                    account.name.clone(),
-                    account.target.clone(),
-                    state(account).into(),
-                    expires(account),
-                ]
-            });
-            out.table(&["ACCOUNT", "TARGET", "STATE", "EXPIRES"], rows.collect())?;
-        }
-    }
-    Ok(())
+    let all = accounts.iter().map(|account| {
+        json!({
+            "name": account.name,
+            "target": account.target,
+            "expires": expires(account),
+            "state": state(account),
+        })
+    });
+    let json = json!({"accounts": all.collect::<Vec<_>>()});
+    let lines = accounts.iter().map(|account| format!("{}, {}", account.name, state(account)));
+    let rows = accounts.iter().map(|account| {
+        vec![account.name.clone(), account.target.clone(), state(account).into(), expires(account)]
+    });
+    out.list(&json, lines, &["ACCOUNT", "TARGET", "STATE", "EXPIRES"], rows.collect())
 }
 
 /// Requests a rotation, and waits for it if `wait` is set.
@@ -411,75 +389,64 @@ fn state(rotation: &Rotation) -> &str {
 }
 
 fn show_list(out: &mut Out, rotations: &[Rotation]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let all: Vec<Value> = rotations.iter().map(to_json).collect();
-            out.json(&json!({"rotations": all}))?;
-        }
-        OutputFormat::Simple => {
-            for rotation in rotations {
-                out.line(format!("{}, {}", rotation.secret, state(rotation)))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = rotations.iter().map(|rotation| {
-                let or_never = |at: Option<SystemTime>| at.map_or_else(|| "-".into(), rfc3339);
-                vec![
-                    rotation.secret.clone(),
-                    rotation.policy.kind.clone(),
-                    state(rotation).into(),
-                    or_never(rotation.rotated),
-                    or_never(rotation.next),
-                ]
-            });
-            out.table(&["SECRET", "KIND", "STATE", "ROTATED", "NEXT"], rows.collect())?;
-        }
-    }
-    Ok(())
+    let all: Vec<Value> = rotations.iter().map(to_json).collect();
+    let json = json!({"rotations": all});
+    let lines =
+        rotations.iter().map(|rotation| format!("{}, {}", rotation.secret, state(rotation)));
+    let rows = rotations.iter().map(|rotation| {
+        let or_never = |at: Option<SystemTime>| at.map_or_else(|| "-".into(), rfc3339);
+        vec![
+            rotation.secret.clone(),
+            rotation.policy.kind.clone(),
+            state(rotation).into(),
+            or_never(rotation.rotated),
+            or_never(rotation.next),
+        ]
+    });
+    out.list(&json, lines, &["SECRET", "KIND", "STATE", "ROTATED", "NEXT"], rows.collect())
 }
 
 fn show(out: &mut Out, rotation: &Rotation) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        return Ok(out.json(&to_json(rotation))?);
-    }
-    let policy = &rotation.policy;
-    let schedule = match (policy.interval, policy.at_minute) {
-        (None, _) => "only on request".into(),
-        (Some(interval), None) => format!("every {}", duration(interval)),
-        (Some(interval), Some(at)) => {
-            let (hour, minute) = (at / 60, at % 60);
-            format!("every {} at {hour:02}:{minute:02} UTC", duration(interval))
+    out.show(&to_json(rotation), |out| {
+        let policy = &rotation.policy;
+        let schedule = match (policy.interval, policy.at_minute) {
+            (None, _) => "only on request".into(),
+            (Some(interval), None) => format!("every {}", duration(interval)),
+            (Some(interval), Some(at)) => {
+                let (hour, minute) = (at / 60, at % 60);
+                format!("every {} at {hour:02}:{minute:02} UTC", duration(interval))
+            }
+        };
+        out.line(format!("{}: {}", rotation.secret, state(rotation)))?;
+        let target = match policy.target.as_str() {
+            "" => policy.kind.clone(),
+            target => format!("{target} ({})", policy.kind),
+        };
+        let rows = [
+            ("Target", Some(target)),
+            ("Schedule", Some(schedule)),
+            ("Grace period", policy.grace.map(duration)),
+            ("Rotated", rotation.rotated.map(rfc3339)),
+            ("Next rotation", rotation.next.map(rfc3339)),
+            ("Old value until", rotation.grace_until.map(rfc3339)),
+        ];
+        for (label, text) in rows {
+            if let Some(text) = text {
+                out.line(format!("  {label:<16}{text}"))?;
+            }
         }
-    };
-    out.line(format!("{}: {}", rotation.secret, state(rotation)))?;
-    let target = match policy.target.as_str() {
-        "" => policy.kind.clone(),
-        target => format!("{target} ({})", policy.kind),
-    };
-    let rows = [
-        ("Target", Some(target)),
-        ("Schedule", Some(schedule)),
-        ("Grace period", policy.grace.map(duration)),
-        ("Rotated", rotation.rotated.map(rfc3339)),
-        ("Next rotation", rotation.next.map(rfc3339)),
-        ("Old value until", rotation.grace_until.map(rfc3339)),
-    ];
-    for (label, text) in rows {
-        if let Some(text) = text {
-            out.line(format!("  {label:<16}{text}"))?;
+        if let Some(problem) = &rotation.problem {
+            let (failures, at) = (rotation.failures, rfc3339(problem.time));
+            let text = format!("{failures} failures, last at {at}: {}", problem.explanation);
+            let text = out.colour(&text, false);
+            out.line(text)?;
         }
-    }
-    if let Some(problem) = &rotation.problem {
-        let (failures, at) = (rotation.failures, rfc3339(problem.time));
-        let text = format!("{failures} failures, last at {at}: {}", problem.explanation);
-        let text = out.colour(&text, false);
-        out.line(text)?;
-    }
-    if rotation.needs_operator {
-        let name = &rotation.secret;
-        out.line(format!("When the reason is fixed, run `meridian rotation resolve {name}`."))?;
-    }
-    Ok(())
+        if rotation.needs_operator {
+            let name = &rotation.secret;
+            out.line(format!("When the reason is fixed, run `meridian rotation resolve {name}`."))?;
+        }
+        Ok(())
+    })
 }
 
 #[cfg(test)]

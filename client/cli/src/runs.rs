@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::config::time;
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use super::person;
 
 #[derive(Debug, Args)]
@@ -170,11 +170,7 @@ impl StepName {
 }
 
 fn print_success(out: &mut Out, revision: i64, text: &str) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({"revision": revision}))?,
-        _ => out.line(text)?,
-    }
-    Ok(())
+    out.done(&json!({"revision": revision}), text)
 }
 
 fn step_json(step: &api::RunStep) -> Value {
@@ -201,25 +197,27 @@ fn print_problems(problems: &[String]) {
 
 fn procedures(out: &mut Out, response: &api::ListProceduresResponse) -> Result<(), Failure> {
     let found = &response.procedures;
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
+    let json = {
         let found = found.iter().map(|procedure| {
             let steps: Vec<Value> = procedure.steps.iter().map(step_json).collect();
             json!({"name": procedure.name, "description": procedure.description, "owner": procedure.owner, "steps": steps})
         });
         let found: Vec<Value> = found.collect();
-        return Ok(out.json(&json!({"procedures": found, "problems": response.problems}))?);
-    }
-    print_problems(&response.problems);
-    let rows = found.iter().map(|procedure| {
-        vec![
-            procedure.name.clone(),
-            procedure.steps.len().to_string(),
-            procedure.owner.clone(),
-            out.cell(procedure.description.as_bytes()),
-        ]
-    });
-    let rows = rows.collect();
-    Ok(out.table(&["NAME", "STEPS", "OWNER", "DESCRIPTION"], rows)?)
+        json!({"procedures": found, "problems": response.problems})
+    };
+    out.show(&json, |out| {
+        print_problems(&response.problems);
+        let rows = found.iter().map(|procedure| {
+            vec![
+                procedure.name.clone(),
+                procedure.steps.len().to_string(),
+                procedure.owner.clone(),
+                out.cell(procedure.description.as_bytes()),
+            ]
+        });
+        let rows = rows.collect();
+        Ok(out.table(&["NAME", "STEPS", "OWNER", "DESCRIPTION"], rows)?)
+    })
 }
 
 fn run_json(run: &api::Run) -> Value {
@@ -240,56 +238,58 @@ fn run_json(run: &api::Run) -> Value {
 }
 
 fn list(out: &mut Out, runs: &[api::Run]) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
+    let json = {
         let runs: Vec<Value> = runs.iter().map(run_json).collect();
-        return Ok(out.json(&json!({"runs": runs}))?);
-    }
-    let row = |run: &api::Run| {
-        vec![
-            run.number.to_string(),
-            run.name.clone(),
-            run.document.clone(),
-            run.state.clone(),
-            person::shown(&run.author_name, &run.author),
-            time(run.started_unix_ms),
-        ]
+        json!({"runs": runs})
     };
-    let rows = runs.iter().map(row).collect();
-    let header = ["RUN", "NAME", "DOCUMENT", "STATE", "AUTHOR", "STARTED"];
-    Ok(out.table(&header, rows)?)
+    out.show(&json, |out| {
+        let row = |run: &api::Run| {
+            vec![
+                run.number.to_string(),
+                run.name.clone(),
+                run.document.clone(),
+                run.state.clone(),
+                person::shown(&run.author_name, &run.author),
+                time(run.started_unix_ms),
+            ]
+        };
+        let rows = runs.iter().map(row).collect();
+        let header = ["RUN", "NAME", "DOCUMENT", "STATE", "AUTHOR", "STARTED"];
+        Ok(out.table(&header, rows)?)
+    })
 }
 
 fn show(out: &mut Out, run: &api::Run) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        return Ok(out.json(&run_json(run))?);
-    }
-    let stopped = match run.stopped.as_str() {
-        "" => String::new(),
-        why => format!(" ({})", out.cell(why.as_bytes())),
-    };
-    out.line(format!("run {}, {} {}: {}{stopped}", run.number, run.kind, run.name, run.state))?;
-    let rows = run.steps.iter().map(|step| {
-        let missing = step.approvals as usize > step.approved_by.len();
-        let next = match step.state.as_str() {
-            "waiting" if missing => "needs approval".to_owned(),
-            "active" if step.kind == "person" => out.cell(step.command.as_bytes()),
-            _ => out.cell(step.note.as_bytes()),
+    out.show(&run_json(run), |out| {
+        let stopped = match run.stopped.as_str() {
+            "" => String::new(),
+            why => format!(" ({})", out.cell(why.as_bytes())),
         };
-        vec![
-            step.id.clone(),
-            step.kind.clone(),
-            step.state.clone(),
-            out.cell(step.description.as_bytes()),
-            next,
-        ]
-    });
-    let rows = rows.collect();
-    Ok(out.table(&["STEP", "BY", "STATE", "DESCRIPTION", "NOTE"], rows)?)
+        out.line(format!("run {}, {} {}: {}{stopped}", run.number, run.kind, run.name, run.state))?;
+        let rows = run.steps.iter().map(|step| {
+            let missing = step.approvals as usize > step.approved_by.len();
+            let next = match step.state.as_str() {
+                "waiting" if missing => "needs approval".to_owned(),
+                "active" if step.kind == "person" => out.cell(step.command.as_bytes()),
+                _ => out.cell(step.note.as_bytes()),
+            };
+            vec![
+                step.id.clone(),
+                step.kind.clone(),
+                step.state.clone(),
+                out.cell(step.description.as_bytes()),
+                next,
+            ]
+        });
+        let rows = rows.collect();
+        Ok(out.table(&["STEP", "BY", "STATE", "DESCRIPTION", "NOTE"], rows)?)
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     #[test]

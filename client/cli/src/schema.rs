@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::config::binding::{compile_catalogue, violations};
+use meridian_domain::rejection::Detail;
 use meridian_domain::schema::catalogue::ENTRIES;
 use serde_json::{Value, json};
 
@@ -15,7 +16,7 @@ use super::config::{
     submit_edits, time, violation,
 };
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct Schema {
@@ -299,8 +300,7 @@ impl Schema {
 /// Adds the file, and the line of the invalid keyword, to an error about a schema.
 fn name_schema_file(failure: Failure, file: Option<&Path>) -> Failure {
     let failure = name_invalid_file(failure, file, None);
-    let keyword = failure.message().split_once("is invalid: /").map(|(_, path)| format!("/{path}"));
-    let path = keyword.as_deref().and_then(|text| text.split_once(": ")).map(|(path, _)| path);
+    let path = failure.details().get(Detail::Path).filter(|path| path.starts_with('/'));
     let content =
         file.filter(|file| file.as_os_str() != "-").map(|file| (file, read_content(file, None)));
     match (path, content) {
@@ -317,12 +317,11 @@ fn report_violations(
     mut violations: Vec<api::ChangeViolation>,
     sources: &Sources,
 ) -> Result<ExitCode, Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        let each = violations
-            .iter()
-            .map(|found| json!({"path": found.path, "rule": found.rule, "value": found.value}));
-        out.json(&json!({"violations": each.collect::<Vec<_>>()}))?;
-    } else {
+    let each = violations
+        .iter()
+        .map(|found| json!({"path": found.path, "rule": found.rule, "value": found.value}));
+    let json = json!({"violations": each.collect::<Vec<_>>()});
+    out.show(&json, |out| {
         sources.name_in_violations(&mut violations);
         for found in &violations {
             violation(out, found)?;
@@ -330,7 +329,8 @@ fn report_violations(
         if violations.is_empty() {
             out.line("valid")?;
         }
-    }
+        Ok(())
+    })?;
     Ok(if violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(1) })
 }
 
@@ -345,21 +345,13 @@ fn catalogue(out: &mut Out, noun: Option<&str>, example: bool) -> Result<(), Fai
             ]
         });
         let rows: Vec<Vec<String>> = rows.collect();
-        match out.format_or(OutputFormat::Table) {
-            OutputFormat::Json => {
-                let each = ENTRIES.iter().map(|entry| {
-                    json!({"noun": entry.noun, "group": entry.text("x-meridian-group"),
-                        "title": entry.text("title"), "systems": entry.systems()})
-                });
-                out.json(&json!({"catalogue": each.collect::<Vec<_>>()}))?;
-            }
-            OutputFormat::Simple => {
-                for entry in ENTRIES {
-                    out.line(entry.noun)?;
-                }
-            }
-            OutputFormat::Table => out.table(&["SCHEMA", "GROUP", "TITLE", "MODELLED ON"], rows)?,
-        }
+        let each = ENTRIES.iter().map(|entry| {
+            json!({"noun": entry.noun, "group": entry.text("x-meridian-group"),
+                "title": entry.text("title"), "systems": entry.systems()})
+        });
+        let json = json!({"catalogue": each.collect::<Vec<_>>()});
+        let lines = ENTRIES.iter().map(|entry| entry.noun);
+        out.list(&json, lines, &["SCHEMA", "GROUP", "TITLE", "MODELLED ON"], rows)?;
         return Ok(());
     };
     let noun = noun.strip_prefix("catalogue:").unwrap_or(noun);
@@ -378,35 +370,24 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
         let every = if compatibility.transitive { ", every version" } else { "" };
         format!("{}{every}", compatibility.mode)
     };
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let each = all.iter().map(|schema| {
-                json!({"name": schema.name, "latest": schema.latest, "compatibility": mode(schema),
-                    "revision": schema.revision})
-            });
-            out.json(&json!({"schemas": each.collect::<Vec<_>>()}))?;
-        }
-        OutputFormat::Simple => {
-            for schema in all {
-                out.line(format!("{}/{}", schema.name, schema.latest))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = all.iter().map(|schema| {
-                let stamp = schema.stamp.clone().unwrap_or_default();
-                vec![
-                    schema.name.clone(),
-                    schema.latest.to_string(),
-                    mode(schema),
-                    stamp.who,
-                    time(stamp.unix_ms),
-                ]
-            });
-            let header = ["SCHEMA", "LATEST", "COMPATIBILITY", "AUTHOR", "TIME"];
-            out.table(&header, rows.collect())?;
-        }
-    }
-    Ok(())
+    let each = all.iter().map(|schema| {
+        json!({"name": schema.name, "latest": schema.latest, "compatibility": mode(schema),
+            "revision": schema.revision})
+    });
+    let json = json!({"schemas": each.collect::<Vec<_>>()});
+    let lines = all.iter().map(|schema| format!("{}/{}", schema.name, schema.latest));
+    let rows = all.iter().map(|schema| {
+        let stamp = schema.stamp.clone().unwrap_or_default();
+        vec![
+            schema.name.clone(),
+            schema.latest.to_string(),
+            mode(schema),
+            stamp.who,
+            time(stamp.unix_ms),
+        ]
+    });
+    let header = ["SCHEMA", "LATEST", "COMPATIBILITY", "AUTHOR", "TIME"];
+    out.list(&json, lines, &header, rows.collect())
 }
 
 async fn bindings(client: &Client, out: &mut Out) -> Result<(), Failure> {
@@ -423,25 +404,14 @@ async fn bindings(client: &Client, out: &mut Out) -> Result<(), Failure> {
         }
         None => String::new(),
     };
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let each = all.iter().map(
-                |binding| json!({"what": target(binding), "schema": binding.schema, "revision": binding.revision}),
-            );
-            out.json(&json!({"bindings": each.collect::<Vec<_>>()}))?;
-        }
-        OutputFormat::Simple => {
-            for binding in &all {
-                out.line(format!("{} {}", binding.schema, target(binding)))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = all.iter().map(|binding| {
-                let stamp = binding.stamp.clone().unwrap_or_default();
-                vec![target(binding), binding.schema.clone(), stamp.who, time(stamp.unix_ms)]
-            });
-            out.table(&["TARGET", "SCHEMA", "AUTHOR", "TIME"], rows.collect())?;
-        }
-    }
-    Ok(())
+    let each = all.iter().map(
+        |binding| json!({"what": target(binding), "schema": binding.schema, "revision": binding.revision}),
+    );
+    let json = json!({"bindings": each.collect::<Vec<_>>()});
+    let lines = all.iter().map(|binding| format!("{} {}", binding.schema, target(binding)));
+    let rows = all.iter().map(|binding| {
+        let stamp = binding.stamp.clone().unwrap_or_default();
+        vec![target(binding), binding.schema.clone(), stamp.who, time(stamp.unix_ms)]
+    });
+    out.list(&json, lines, &["TARGET", "SCHEMA", "AUTHOR", "TIME"], rows.collect())
 }

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use clap::Args;
 use futures::future::join_all;
-use meridian_client::{Client, Error, Member, MemberStatus, MeridianStatus};
+use meridian_client::{Client, ConnectionProblem, Error, Member, MemberStatus, MeridianStatus};
 use serde_json::{Value, json};
 
 use super::failure::{Failure, NO_LOGIN};
-use super::out::{Out, OutputFormat, member_id, size};
+use super::out::{Out, member_id, size};
 
 /// Shows the status of each endpoint. Fails if one of them does not respond.
 #[derive(Debug, Args)]
@@ -73,7 +73,8 @@ impl Status {
             return Ok(ExitCode::SUCCESS);
         };
         let leader = some_answer.then_some(has_leader);
-        let hint = next_step((error.code(), error.message()), is_without_login(&error), leader);
+        let hint =
+            next_step((error.code(), error.connection_problem()), is_without_login(&error), leader);
         let failure = Failure::from(error);
         Err(match hint {
             Some(hint) => failure.hint(hint),
@@ -87,15 +88,17 @@ fn is_without_login(error: &Error) -> bool {
     error.operation() == "log in" && error.is_retryable()
 }
 
-/// What to do about an endpoint that failed with this code and message, unless the general hint for the error says it.
+/// What to do about an endpoint that failed with this code or problem, unless the general hint for the error says it.
 /// `is_without_login`: a password could not be checked. `has_leader` is `None` if no other endpoint answers.
 fn next_step(
-    (code, message): (Option<&str>, &str),
+    (code, problem): (Option<&str>, Option<ConnectionProblem>),
     is_without_login: bool,
     has_leader: Option<bool>,
 ) -> Option<&'static str> {
     // The member runs. Neither a majority nor a restart repairs a certificate or opens its keys.
-    if code == Some("MEMBER_SEALED") || message.contains("certificate") {
+    if code == Some("MEMBER_SEALED")
+        || problem.is_some_and(ConnectionProblem::is_rejected_certificate)
+    {
         return None;
     }
     if is_without_login {
@@ -133,42 +136,31 @@ fn with_urls_of(client: &Client, members: Vec<Member>) -> Result<Client, Failure
 }
 
 fn show(out: &mut Out, answers: &[Answer]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let endpoints: Vec<_> = answers.iter().map(to_json).collect();
-            out.json(&json!({"endpoints": endpoints}))?;
-        }
-        OutputFormat::Simple => {
-            for answer in answers {
-                out.line(cells(answer).join(", "))?;
-            }
-        }
-        OutputFormat::Table => {
-            let row = |answer| {
-                let mut row = cells(answer);
-                row.insert(3, place(answer));
-                row.insert(row.len().saturating_sub(1), staleness(answer));
-                row
-            };
-            let rows = answers.iter().map(row).collect();
-            let header = [
-                "ENDPOINT",
-                "ID",
-                "NAME",
-                "REGION",
-                "VERSION",
-                "DB SIZE",
-                "ROLE",
-                "TERM",
-                "INDEX",
-                "APPLIED",
-                "STALENESS",
-                "ERRORS",
-            ];
-            out.table(&header, rows)?;
-        }
-    }
-    Ok(())
+    let endpoints: Vec<_> = answers.iter().map(to_json).collect();
+    let json = json!({"endpoints": endpoints});
+    let lines = answers.iter().map(|answer| cells(answer).join(", "));
+    let row = |answer| {
+        let mut row = cells(answer);
+        row.insert(3, place(answer));
+        row.insert(row.len().saturating_sub(1), staleness(answer));
+        row
+    };
+    let rows = answers.iter().map(row).collect();
+    let header = [
+        "ENDPOINT",
+        "ID",
+        "NAME",
+        "REGION",
+        "VERSION",
+        "DB SIZE",
+        "ROLE",
+        "TERM",
+        "INDEX",
+        "APPLIED",
+        "STALENESS",
+        "ERRORS",
+    ];
+    out.list(&json, lines, &header, rows)
 }
 
 /// Region and zone of a member, as far as they are set.
@@ -276,6 +268,7 @@ fn to_json(answer: &Answer) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     fn answers() -> Vec<Answer> {
@@ -328,15 +321,15 @@ mod tests {
 
     #[test]
     fn a_member_that_runs_is_not_blamed_on_a_majority_or_replaced() {
-        let expired = (None, "cannot connect: invalid peer certificate: certificate expired");
-        let sealed = (Some("MEMBER_SEALED"), "meridian: this member waits for the key of its data");
+        let expired = (None, Some(ConnectionProblem::Expired));
+        let sealed = (Some("MEMBER_SEALED"), None);
         for error in [expired, sealed] {
             for has_leader in [None, Some(false), Some(true)] {
                 assert_eq!(next_step(error, true, has_leader), None);
                 assert_eq!(next_step(error, false, has_leader), None);
             }
         }
-        let down = (None, "cannot connect: connection refused");
+        let down = (None, Some(ConnectionProblem::Unreachable));
         assert_eq!(next_step(down, true, None), Some(NO_LOGIN));
         assert_eq!(next_step(down, false, None), None);
         assert!(next_step(down, false, Some(true)).is_some_and(|hint| hint.contains("replace")));

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use super::audit::trusted_keys;
 use super::confirmation::confirm;
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use crate::time::rfc3339;
 
 #[derive(Debug, Args)]
@@ -109,10 +109,7 @@ impl Subjects {
                 };
                 let text = verify(&text, &keys, subject.as_deref());
                 let text = text.map_err(|error| Failure::general(format!("{shown}: {error}")))?;
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({"valid": true, "text": text}))?,
-                    _ => out.line(format!("{shown} is valid"))?,
-                }
+                out.done(&json!({"valid": true, "text": text}), format!("{shown} is valid"))?;
             }
         }
         Ok(ExitCode::SUCCESS)
@@ -129,23 +126,19 @@ pub(super) fn show_certificate(
     out: &mut Out,
     certificate: &ErasureCertificate,
 ) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({
-            "number": certificate.number,
-            "complete": certificate.is_complete,
-            "certificate": certificate.note,
-        }))?,
-        _ => out.raw(certificate.note.as_bytes())?,
-    }
-    Ok(())
+    let json = json!({
+        "number": certificate.number,
+        "complete": certificate.is_complete,
+        "certificate": certificate.note,
+    });
+    out.show(&json, |out| Ok(out.raw(certificate.note.as_bytes())?))
 }
 
 fn show_names(out: &mut Out, what: &str, names: &[String]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({what: names}))?,
-        _ => names.iter().try_for_each(|name| out.line(out_of_control(name)))?,
-    }
-    Ok(())
+    out.show(&json!({what: names}), |out| {
+        names.iter().try_for_each(|name| out.line(out_of_control(name)))?;
+        Ok(())
+    })
 }
 
 /// Names of subjects can contain any character, also those that control a terminal.
@@ -158,30 +151,30 @@ fn out_of_control(name: &str) -> String {
 }
 
 fn show_erasures(out: &mut Out, erasures: &[Erasure]) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let each = erasures.iter().map(|erasure| {
-            json!({
-                "number": erasure.number,
-                "tenant": erasure.is_tenant,
-                "erased": rfc3339(erasure.erased),
-                "author": erasure.author,
-                "values": erasure.values,
-            })
-        });
-        let each: Vec<Value> = each.collect();
-        return Ok(out.json(&json!({"erasures": each}))?);
-    }
-    let row = |erasure: &Erasure| {
-        let what = if erasure.is_tenant { "tenant" } else { "subject" };
-        vec![
-            erasure.number.to_string(),
-            what.into(),
-            rfc3339(erasure.erased),
-            erasure.author.clone(),
-            erasure.values.to_string(),
-        ]
-    };
-    let rows = erasures.iter().map(row).collect();
-    let header = ["CERTIFICATE", "ERASED", "TIME", "BY", "VALUES"];
-    Ok(out.table(&header, rows)?)
+    let each = erasures.iter().map(|erasure| {
+        json!({
+            "number": erasure.number,
+            "tenant": erasure.is_tenant,
+            "erased": rfc3339(erasure.erased),
+            "author": erasure.author,
+            "values": erasure.values,
+        })
+    });
+    let each: Vec<Value> = each.collect();
+    let json = json!({"erasures": each});
+    out.show(&json, |out| {
+        let row = |erasure: &Erasure| {
+            let what = if erasure.is_tenant { "tenant" } else { "subject" };
+            vec![
+                erasure.number.to_string(),
+                what.into(),
+                rfc3339(erasure.erased),
+                erasure.author.clone(),
+                erasure.values.to_string(),
+            ]
+        };
+        let rows = erasures.iter().map(row).collect();
+        let header = ["CERTIFICATE", "ERASED", "TIME", "BY", "VALUES"];
+        Ok(out.table(&header, rows)?)
+    })
 }

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::failure::Failure;
 use super::kv::KeysArgs;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 /// Watches keys until interrupted, and reconnects if a member fails.
 #[derive(Debug, Args)]
@@ -67,11 +67,14 @@ impl Watch {
 
 /// Prints the events of a response, or its revision if there are none.
 fn show(out: &mut Out, changes: &Changes) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+    let json = |out: &Out| {
         let events: Vec<_> = changes.events.iter().map(|event| event_json(out, event)).collect();
-        out.json(&json!({"revision": changes.revision, "events": events}))?;
-        return Ok(());
-    }
+        json!({"revision": changes.revision, "events": events})
+    };
+    out.show_large(json, |out| show_events(out, changes))
+}
+
+fn show_events(out: &mut Out, changes: &Changes) -> Result<(), Failure> {
     if changes.events.is_empty() {
         out.line(format!("progress notify: {}", changes.revision))?;
     }
@@ -123,6 +126,7 @@ fn event_json(out: &Out, event: &Event) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     fn changes() -> Changes {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use meridian_archive::encryption::Identity;
 use meridian_cli::failure::Failure;
-use meridian_cli::out::{Out, OutputFormat};
+use meridian_cli::out::Out;
 use meridian_cli::recover::time;
 use meridian_private_file as private_file;
 use serde_json::json;
@@ -30,13 +30,12 @@ pub(crate) fn keygen(path: &Path, out: &mut Out) -> Result<(), Failure> {
         }
         _ => Failure::io(&format!("cannot write {shown}"), &error),
     })?;
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => out.json(&json!({"file": shown.to_string(), "public_key": public}))?,
-        OutputFormat::Simple => out.line(public)?,
-        OutputFormat::Table => out.line(format!(
+    let json = json!({"file": shown.to_string(), "public_key": public});
+    let lines = [&public];
+    out.show_table(&json, lines, |out| {
+        Ok(out.line(format!(
             "Public key: {public}\n\nThe private key is in {shown}. Keep this file offline, and a copy at another place: without it, no \
              backup can be restored. Then run:\n\nmeridian backup set --location LOCATION --recipient {public}"
-        ))?,
-    }
-    Ok(())
+        ))?)
+    })
 }

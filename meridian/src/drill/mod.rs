@@ -21,7 +21,7 @@ use std::time::Instant;
 
 use meridian_cli::drill::Drill;
 use meridian_cli::failure::Failure;
-use meridian_cli::out::{Out, OutputFormat};
+use meridian_cli::out::Out;
 use meridian_cli::snapshot::spinner;
 use meridian_domain::epoch::Epoch;
 use meridian_node::backup::secrets::StoredSecrets;
@@ -54,11 +54,7 @@ pub(super) fn run(args: &Drill, out: &mut Out) -> Result<(), Failure> {
     let removed = scratch.remove();
     report.finish(outcome.and(removed));
     files.write(&report)?;
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        out.json(&report.to_json())?;
-    } else {
-        out.line(report.to_text())?;
-    }
+    out.done(&report.to_json(), report.to_text())?;
     report.verdict()
 }
 

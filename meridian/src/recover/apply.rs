@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use meridian_archive::Origin;
 use meridian_cli::failure::Failure;
-use meridian_cli::out::{Out, OutputFormat, member_id};
+use meridian_cli::out::{Out, member_id};
 use meridian_cli::recover::{Apply, time};
 use meridian_cli::snapshot::spinner;
 use meridian_domain::epoch::Epoch;
@@ -208,53 +208,51 @@ impl Recovered {
         let (member, cluster) = (member_id(self.ids.member), member_id(self.ids.cluster));
         let (dir, source) = (args.new_data_dir.display(), self.best.path.display());
         let best = &self.best;
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-            out.json(&json!({
-                "data_dir": dir.to_string(),
-                "member_id": member,
-                "cluster_id": cluster,
-                "epoch": self.epoch,
-                "source": source.to_string(),
-                "term": best.last.term,
-                "index": best.last.index,
-                "last_write": time(best.last_write_ms),
-                "writes_may_be_lost": self.may_lose,
-                "lost_cluster_id": member_id(best.cluster),
-                "server_flags": self.source.flags(),
-                "secrets": self.source.next_step(&args.new_data_dir),
-            }))?;
-            return Ok(());
-        }
-        out.line(format!(
-            "Recovered {source} up to entry {} as the new cluster {cluster}, epoch {}",
-            best.last, self.epoch
-        ))?;
-        out.line(plan::loss(best, self.may_lose))?;
-        let (name, token) = (&settings.name, &settings.cluster.initial_cluster_token);
-        let own = shown_urls(settings);
-        let urls = own.join(",");
-        if let Some(next_step) = self.source.next_step(&args.new_data_dir) {
-            out.line(format!("\n{next_step}."))?;
-        }
-        let flags = self.source.flags().join(" ");
-        let flags = if flags.is_empty() { flags } else { format!(" \\\n  {flags}") };
-        out.line(format!(
-            "\nStart its first member, with the other flags that it had:\n\nmeridian server --data-dir {dir} --name {name} \
-             \\\n  --initial-cluster-token {token} --initial-advertise-peer-urls {urls}{flags}"
-        ))?;
-        if own == [UNKNOWN_URL] {
+        let json = json!({
+            "data_dir": dir.to_string(),
+            "member_id": member,
+            "cluster_id": cluster,
+            "epoch": self.epoch,
+            "source": source.to_string(),
+            "term": best.last.term,
+            "index": best.last.index,
+            "last_write": time(best.last_write_ms),
+            "writes_may_be_lost": self.may_lose,
+            "lost_cluster_id": member_id(best.cluster),
+            "server_flags": self.source.flags(),
+            "secrets": self.source.next_step(&args.new_data_dir),
+        });
+        out.show(&json, |out| {
             out.line(format!(
-                "\nReplace {UNKNOWN_URL} in all commands with the peer URL at which other members reach this one. When it is ready, \
-                 set this URL for the cluster, too:\n\nmeridian member update {member} --peer-urls {UNKNOWN_URL}"
+                "Recovered {source} up to entry {} as the new cluster {cluster}, epoch {}",
+                best.last, self.epoch
             ))?;
-        }
-        self.show_other_members(args, settings, &flags, out)?;
-        out.line(format!(
-            "\nCheck the data. Then enable the delivery of audit records, scheduled changes and the expiry of leases, and stop \
-             members of the lost cluster that return:\n\nmeridian recover activate --replaces {}",
-            member_id(best.cluster)
-        ))?;
-        Ok(())
+            out.line(plan::loss(best, self.may_lose))?;
+            let (name, token) = (&settings.name, &settings.cluster.initial_cluster_token);
+            let own = shown_urls(settings);
+            let urls = own.join(",");
+            if let Some(next_step) = self.source.next_step(&args.new_data_dir) {
+                out.line(format!("\n{next_step}."))?;
+            }
+            let flags = self.source.flags().join(" ");
+            let flags = if flags.is_empty() { flags } else { format!(" \\\n  {flags}") };
+            out.line(format!(
+                "\nStart its first member, with the other flags that it had:\n\nmeridian server --data-dir {dir} --name {name} \
+                 \\\n  --initial-cluster-token {token} --initial-advertise-peer-urls {urls}{flags}"
+            ))?;
+            if own == [UNKNOWN_URL] {
+                out.line(format!(
+                    "\nReplace {UNKNOWN_URL} in all commands with the peer URL at which other members reach this one. When it is ready, \
+                     set this URL for the cluster, too:\n\nmeridian member update {member} --peer-urls {UNKNOWN_URL}"
+                ))?;
+            }
+            self.show_other_members(args, settings, &flags, out)?;
+            Ok(out.line(format!(
+                "\nCheck the data. Then enable the delivery of audit records, scheduled changes and the expiry of leases, and stop \
+                 members of the lost cluster that return:\n\nmeridian recover activate --replaces {}",
+                member_id(best.cluster)
+            ))?)
+        })
     }
 
     /// Prints how the other members of the lost cluster join the new one. `flags` are those that all members need.

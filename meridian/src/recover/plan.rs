@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use meridian_cli::failure::Failure;
-use meridian_cli::out::{Out, OutputFormat, member_id};
+use meridian_cli::out::{Out, member_id};
 use meridian_cli::password::prompt;
 use meridian_cli::recover::{Copies, SilentEndpoint, time};
 use meridian_cli::snapshot::spinner;
@@ -94,31 +94,32 @@ pub(super) fn run(
         return Err(Failure::general(errors.join("; ")).hint("name a copy that can be read"));
     };
     let may_lose = may_lose_writes(&usable, best);
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
+    let json = {
         let silent = silent.iter();
         let silent = silent.map(|it| json!({"endpoint": it.endpoint, "reason": it.reason}));
-        out.json(&json!({
+        json!({
             "copies": opened.iter().map(to_json).collect::<Vec<_>>(),
             "most_recent": best.path.display().to_string(),
             "writes_may_be_lost": may_lose,
             "endpoints": silent.collect::<Vec<_>>(),
-        }))?;
-        return Ok(());
-    }
-    let header = ["COPY", "CLUSTER", "EPOCH", "LAST ENTRY", "LAST WRITE", "STATE"];
-    out.table(&header, opened.iter().map(cells).collect())?;
-    for SilentEndpoint { endpoint, reason } in silent {
-        out.line(format!("No majority answers at {endpoint}: {reason}"))?;
-    }
-    for damage in usable.iter().flat_map(|copy| &copy.damage) {
-        out.line(format!("Not needed: {damage}"))?;
-    }
-    out.line(format!("Most recent: {}", best.path.display()))?;
-    out.line(loss(best, may_lose))?;
-    if usable.len() < opened.len() {
-        out.line("A copy that cannot be read may be more recent.")?;
-    }
-    Ok(())
+        })
+    };
+    out.show(&json, |out| {
+        let header = ["COPY", "CLUSTER", "EPOCH", "LAST ENTRY", "LAST WRITE", "STATE"];
+        out.table(&header, opened.iter().map(cells).collect())?;
+        for SilentEndpoint { endpoint, reason } in silent {
+            out.line(format!("No majority answers at {endpoint}: {reason}"))?;
+        }
+        for damage in usable.iter().flat_map(|copy| &copy.damage) {
+            out.line(format!("Not needed: {damage}"))?;
+        }
+        out.line(format!("Most recent: {}", best.path.display()))?;
+        out.line(loss(best, may_lose))?;
+        if usable.len() < opened.len() {
+            out.line("A copy that cannot be read may be more recent.")?;
+        }
+        Ok(())
+    })
 }
 
 /// Says what may be lost.

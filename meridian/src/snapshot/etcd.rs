@@ -12,7 +12,7 @@ use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
 
 use meridian_cli::failure::Failure;
-use meridian_cli::out::{Out, OutputFormat, size};
+use meridian_cli::out::{Out, size};
 use meridian_cli::snapshot::spinner;
 use meridian_domain::hex::hex;
 use meridian_storage::disk::OsDisk;
@@ -125,41 +125,37 @@ pub(super) fn show(out: &mut Out, path: &Path, inspection: &Inspection) -> Resul
         Checksum::Invalid => return check_hash(path, inspection.checksum, false),
     };
     let shown = sum.clone().unwrap_or_else(|| "none".into());
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => out.json(&json!({
-            "format": "etcd",
-            "bytes": inspection.bytes,
-            "sha256": sum,
-            "revision": inspection.revision,
-            "compact_revision": inspection.compacted,
-            "keys": inspection.keys,
-            "versions": inspection.versions,
-            "leases": inspection.leases,
-            "auth_enabled": inspection.auth,
-            "saved_from_meridian": is_of_meridian(path),
-        }))?,
-        OutputFormat::Simple => out.line(format!(
-            "{shown}, {}, {}, {}",
-            inspection.revision,
-            inspection.keys,
-            size(inspection.bytes)
-        ))?,
-        OutputFormat::Table => {
-            let rows = [
-                ("format", "etcd (one tenant)".to_owned()),
-                ("revision", inspection.revision.to_string()),
-                ("compacted", inspection.compacted.to_string()),
-                ("keys", inspection.keys.to_string()),
-                ("versions", inspection.versions.to_string()),
-                ("leases", inspection.leases.to_string()),
-                ("size", size(inspection.bytes)),
-                ("SHA-256", shown),
-            ];
-            let rows = rows.map(|(name, value)| vec![name.to_owned(), value]);
-            let read = if sum.is_some() { "VERIFIED" } else { "READ" };
-            out.table(&["SNAPSHOT", read], rows.to_vec())?;
-        }
-    }
+    let json = json!({
+        "format": "etcd",
+        "bytes": inspection.bytes,
+        "sha256": sum,
+        "revision": inspection.revision,
+        "compact_revision": inspection.compacted,
+        "keys": inspection.keys,
+        "versions": inspection.versions,
+        "leases": inspection.leases,
+        "auth_enabled": inspection.auth,
+        "saved_from_meridian": is_of_meridian(path),
+    });
+    let lines = [format!(
+        "{shown}, {}, {}, {}",
+        inspection.revision,
+        inspection.keys,
+        size(inspection.bytes)
+    )];
+    let rows = [
+        ("format", "etcd (one tenant)".to_owned()),
+        ("revision", inspection.revision.to_string()),
+        ("compacted", inspection.compacted.to_string()),
+        ("keys", inspection.keys.to_string()),
+        ("versions", inspection.versions.to_string()),
+        ("leases", inspection.leases.to_string()),
+        ("size", size(inspection.bytes)),
+        ("SHA-256", shown),
+    ];
+    let rows = rows.map(|(name, value)| vec![name.to_owned(), value]);
+    let read = if sum.is_some() { "VERIFIED" } else { "READ" };
+    out.list(&json, lines, &["SNAPSHOT", read], rows.to_vec())?;
     warn(path, inspection);
     Ok(())
 }

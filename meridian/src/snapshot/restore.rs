@@ -30,7 +30,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use meridian_archive::Origin;
 use meridian_cli::failure::Failure;
-use meridian_cli::out::{Out, OutputFormat, member_id};
+use meridian_cli::out::{Out, member_id};
 use meridian_cli::snapshot::{Restore, spinner};
 use meridian_domain::epoch::Epoch;
 use meridian_domain::shell;
@@ -269,7 +269,7 @@ fn show(args: &Restore, out: &mut Out, restored: &Restored) -> Result<(), Failur
     let Restored { ids, point, source, next_epoch } = restored;
     let (member, cluster) = (member_id(ids.member), member_id(ids.cluster));
     let dir = args.data_dir.display();
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+    let json = {
         let dir = dir.to_string();
         let next_step = source.next_step(&args.data_dir);
         let mut object = json!({
@@ -282,35 +282,35 @@ fn show(args: &Restore, out: &mut Out, restored: &Restored) -> Result<(), Failur
         if let (Some(point), Value::Object(object)) = (point, &mut object) {
             object.insert("restored".into(), point.to_json());
         }
-        out.json(&object)?;
-        return Ok(());
-    }
-    if let Some(point) = point {
-        out.line(point.to_text())?;
-    }
-    out.line(format!("Restored member {member} of the new cluster {cluster} to {dir}"))?;
-    let other = "\nRestore the other members, if any,";
-    out.line(match point {
-        None => format!("{other} from the same file with the same flags:"),
-        Some(point) => format!(
-            "{other} from the same archive with the same flags, but select the point with {}:",
-            point.flags_for_other_members()
-        ),
-    })?;
-    out.line("members with a different cluster id reject each other.")?;
-    if let Some(epoch) = next_epoch {
-        out.line(format!(
-            "\nIf clients have already used another cluster that was restored from this {}, restore it with --epoch {epoch} or \
-             higher:\notherwise they get the same revisions and tokens of locks again.",
-            if point.is_some() { "archive" } else { "file" }
-        ))?;
-    }
-    if let Some(next_step) = source.next_step(&args.data_dir) {
-        out.line(format!("\n{next_step}."))?;
-    }
-    out.line("\nThen start with these flags, and the others that the member had:\n")?;
-    out.line(start_command(args, source))?;
-    Ok(())
+        object
+    };
+    out.show(&json, |out| {
+        if let Some(point) = point {
+            out.line(point.to_text())?;
+        }
+        out.line(format!("Restored member {member} of the new cluster {cluster} to {dir}"))?;
+        let other = "\nRestore the other members, if any,";
+        out.line(match point {
+            None => format!("{other} from the same file with the same flags:"),
+            Some(point) => format!(
+                "{other} from the same archive with the same flags, but select the point with {}:",
+                point.flags_for_other_members()
+            ),
+        })?;
+        out.line("members with a different cluster id reject each other.")?;
+        if let Some(epoch) = next_epoch {
+            out.line(format!(
+                "\nIf clients have already used another cluster that was restored from this {}, restore it with --epoch {epoch} or \
+                 higher:\notherwise they get the same revisions and tokens of locks again.",
+                if point.is_some() { "archive" } else { "file" }
+            ))?;
+        }
+        if let Some(next_step) = source.next_step(&args.data_dir) {
+            out.line(format!("\n{next_step}."))?;
+        }
+        out.line("\nThen start with these flags, and the others that the member had:\n")?;
+        Ok(out.line(start_command(args, source))?)
+    })
 }
 
 /// The command that starts the restored member.

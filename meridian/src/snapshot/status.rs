@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use meridian_cli::failure::Failure;
-use meridian_cli::out::{Out, OutputFormat, member_id, size};
+use meridian_cli::out::{Out, member_id, size};
 use meridian_cli::snapshot::spinner;
 use meridian_domain::hex::hex;
 use meridian_storage::disk::OsDisk;
@@ -46,62 +46,51 @@ fn show(out: &mut Out, inspection: &Inspection) -> Result<(), Failure> {
     let hash = hex(inspection.hash);
     let cluster = member_id(inspection.cluster);
     let keys: u64 = inspection.tenants.iter().map(|tenant| tenant.keys).sum();
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let tenants: Vec<_> = inspection
-                .tenants
-                .iter()
-                .map(|tenant| {
-                    json!({
-                        "id": tenant.tenant.0,
-                        "revision": tenant.revision,
-                        "keys": tenant.keys,
-                        "versions": tenant.versions,
-                        "bytes": tenant.bytes,
-                    })
-                })
-                .collect();
-            out.json(&json!({
-                "cluster_id": cluster,
-                "applied_term": inspection.applied.term,
-                "applied_index": inspection.applied.index,
-                "bytes": inspection.bytes,
-                "sha256": hash,
-                "keys": keys,
-                "tenants": tenants,
-            }))?;
-        }
-        OutputFormat::Simple => {
-            out.line(format!(
-                "{hash}, {}, {keys}, {}",
-                inspection.applied,
-                size(inspection.bytes)
-            ))?;
-        }
-        OutputFormat::Table => {
-            let rows = [
-                ("cluster", cluster),
-                ("log position", inspection.applied.to_string()),
-                ("size", size(inspection.bytes)),
-                ("SHA-256", hash),
-            ];
-            let rows = rows.map(|(name, value)| vec![name.to_owned(), value]);
-            out.table(&["SNAPSHOT", "VERIFIED"], rows.to_vec())?;
-            let rows = inspection
-                .tenants
-                .iter()
-                .map(|tenant| {
-                    vec![
-                        tenant.tenant.to_string(),
-                        tenant.revision.to_string(),
-                        tenant.keys.to_string(),
-                        tenant.versions.to_string(),
-                        size(tenant.bytes),
-                    ]
-                })
-                .collect();
-            out.table(&["TENANT ID", "REVISION", "KEYS", "VERSIONS", "BYTES"], rows)?;
-        }
-    }
-    Ok(())
+    let tenants: Vec<_> = inspection
+        .tenants
+        .iter()
+        .map(|tenant| {
+            json!({
+                "id": tenant.tenant.0,
+                "revision": tenant.revision,
+                "keys": tenant.keys,
+                "versions": tenant.versions,
+                "bytes": tenant.bytes,
+            })
+        })
+        .collect();
+    let json = json!({
+        "cluster_id": cluster,
+        "applied_term": inspection.applied.term,
+        "applied_index": inspection.applied.index,
+        "bytes": inspection.bytes,
+        "sha256": hash,
+        "keys": keys,
+        "tenants": tenants,
+    });
+    let lines = [format!("{hash}, {}, {keys}, {}", inspection.applied, size(inspection.bytes))];
+    let rows = [
+        ("cluster", cluster),
+        ("log position", inspection.applied.to_string()),
+        ("size", size(inspection.bytes)),
+        ("SHA-256", hash),
+    ];
+    let summary = rows.map(|(name, value)| vec![name.to_owned(), value]);
+    let rows = inspection
+        .tenants
+        .iter()
+        .map(|tenant| {
+            vec![
+                tenant.tenant.to_string(),
+                tenant.revision.to_string(),
+                tenant.keys.to_string(),
+                tenant.versions.to_string(),
+                size(tenant.bytes),
+            ]
+        })
+        .collect();
+    out.show_table(&json, lines, |out| {
+        out.table(&["SNAPSHOT", "VERIFIED"], summary.to_vec())?;
+        Ok(out.table(&["TENANT ID", "REVISION", "KEYS", "VERSIONS", "BYTES"], rows)?)
+    })
 }

@@ -280,9 +280,8 @@ async fn tls_errors_name_the_missing_flag() {
 async fn help_says_what_the_program_is_and_groups_its_commands() {
     let help = CommandOutput::of(command("", &["--help"]).output().await.unwrap());
     assert!(help.ok().starts_with("A replicated"), "{help:?}");
-    for heading in ["Configuration:", "Keys:", "Cluster operation:", "Options:"] {
-        assert_eq!(help.out.matches(heading).count(), 1, "{heading}: {help:?}");
-    }
+    let headings: Vec<&str> = help.out.lines().filter_map(|line| line.strip_suffix(':')).collect();
+    assert_eq!(headings, ["Start", "Use", "Connect", "Operate", "Further features", "Options"]);
     let secret = command("", &["kv", "get", "--help"])
         .env("MERIDIAN_USER", "root:s3cret")
         .env("MERIDIAN_PASSWORD", "s3cret")

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::scope::{ScopeArgs, WindowArgs};
 use super::{SUBJECT_HELP, parse_subject, report_change, show};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat, plain};
+use crate::out::{Out, plain};
 
 #[derive(Debug, Args)]
 pub(super) struct Bind {
@@ -95,29 +95,24 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
     let tokens = client.access_tokens().await?.into_iter();
     all.extend(tokens.map(|token| (Subject::Token(token.id), token.roles)));
     all.retain(|(_, roles)| !roles.is_empty());
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let row = |(subject, roles): &(Subject, Vec<Assignment>)| {
-                let roles: Vec<Value> =
-                    roles.iter().map(|held| show::assignment_json(out, held)).collect();
-                json!({"subject": subject.to_string(), "roles": roles})
-            };
-            let rows: Vec<Value> = all.iter().map(row).collect();
-            out.json(&json!({"bindings": rows}))?;
-        }
-        OutputFormat::Simple => {
+    let row = |(subject, roles): &(Subject, Vec<Assignment>)| {
+        let roles: Vec<Value> = roles.iter().map(|held| show::assignment_json(out, held)).collect();
+        json!({"subject": subject.to_string(), "roles": roles})
+    };
+    let rows: Vec<Value> = all.iter().map(row).collect();
+    let json = json!({"bindings": rows});
+    out.show(&json, |out| {
+        if out.is_simple() {
             for (subject, roles) in &all {
                 for held in roles {
                     out.line(plain(&format!("{subject} {}", show::assignment(held))))?;
                 }
             }
+            return Ok(());
         }
-        OutputFormat::Table => {
-            let row = |(subject, roles): &(Subject, Vec<Assignment>)| {
-                vec![subject.to_string(), show::assignments(roles)]
-            };
-            out.table(&["SUBJECT", "ROLES"], all.iter().map(row).collect())?;
-        }
-    }
-    Ok(())
+        let row = |(subject, roles): &(Subject, Vec<Assignment>)| {
+            vec![subject.to_string(), show::assignments(roles)]
+        };
+        Ok(out.table(&["SUBJECT", "ROLES"], all.iter().map(row).collect())?)
+    })
 }

@@ -12,7 +12,7 @@ use super::scope::{CheckedScopeArgs, parse_time};
 use super::{parse_subject, show};
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::time::rfc3339_ms;
 
 /// Explains whether the caller, or the subject in `--as`, has a permission. The exit code is 0 if it does, otherwise 1.
@@ -55,50 +55,51 @@ impl Can {
             from: self.from.clone(),
         };
         let explained = client.access_can(&question).await?;
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => {
-                let grant = explained.grant.as_ref().map(|(role, grant)| {
-                    let mut object = show::grant_json(out, grant);
-                    if let Some(object) = object.as_object_mut() {
-                        object.insert("role".into(), (**role).into());
-                    }
-                    object
-                });
-                let through = explained.through.as_ref().map(|(subject, held)| {
-                    json!({"subject": subject.to_string(), "assignment": show::assignment_json(out, held)})
-                });
-                out.json(&json!({
-                    "allowed": explained.allowed,
-                    "enforced": explained.enforced,
-                    "why": explained.why,
-                    "grant": grant,
-                    "through": through,
-                }))?;
+        let json = {
+            let grant = explained.grant.as_ref().map(|(role, grant)| {
+                let mut object = show::grant_json(out, grant);
+                if let Some(object) = object.as_object_mut() {
+                    object.insert("role".into(), (**role).into());
+                }
+                object
+            });
+            let through = explained.through.as_ref().map(|(subject, held)| {
+                json!({"subject": subject.to_string(), "assignment": show::assignment_json(out, held)})
+            });
+            json!({
+                "allowed": explained.allowed,
+                "enforced": explained.enforced,
+                "why": explained.why,
+                "grant": grant,
+                "through": through,
+            })
+        };
+        out.show(&json, |out| {
+            out.line(out.colour(&explained.why, explained.allowed))?;
+            if let Some((role, grant)) = &explained.grant {
+                let effect = match grant.effect {
+                    Effect::Allow => "allows",
+                    Effect::Deny => "denies",
+                };
+                let when = show::conditions(&grant.conditions);
+                out.line(format!(
+                    "  grant {role}#{} {effect} {} on {}{}{when}",
+                    grant.number,
+                    grant.verbs.to_string().replace(',', ", "),
+                    grant.scope,
+                    if when.is_empty() { "" } else { ", " },
+                ))?;
             }
-            OutputFormat::Simple | OutputFormat::Table => {
-                out.line(out.colour(&explained.why, explained.allowed))?;
-                if let Some((role, grant)) = &explained.grant {
-                    let effect = match grant.effect {
-                        Effect::Allow => "allows",
-                        Effect::Deny => "denies",
-                    };
-                    let when = show::conditions(&grant.conditions);
-                    out.line(format!(
-                        "  grant {role}#{} {effect} {} on {}{}{when}",
-                        grant.number,
-                        grant.verbs.to_string().replace(',', ", "),
-                        grant.scope,
-                        if when.is_empty() { "" } else { ", " },
-                    ))?;
-                }
-                if let Some((subject, held)) = &explained.through {
-                    out.line(format!("  {subject} has {}", show::assignment(held)))?;
-                }
-                if !explained.enforced {
-                    out.line("  not enforced: authentication is disabled, so every caller has all permissions")?;
-                }
+            if let Some((subject, held)) = &explained.through {
+                out.line(format!("  {subject} has {}", show::assignment(held)))?;
             }
-        }
+            if !explained.enforced {
+                out.line(
+                    "  not enforced: authentication is disabled, so every caller has all permissions",
+                )?;
+            }
+            Ok(())
+        })?;
         Ok(if explained.allowed { ExitCode::SUCCESS } else { ExitCode::from(1) })
     }
 }
@@ -106,44 +107,43 @@ impl Can {
 /// `whoami`.
 pub(super) async fn whoami(client: &Client, out: &mut Out) -> Result<(), Failure> {
     let me = client.access_whoami().await?;
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        let roles: Vec<Value> = me
-            .roles
-            .iter()
-            .map(|held| {
-                json!({
-                    "subject": held.subject.to_string(),
-                    "assignment": show::assignment_json(out, &held.assignment),
-                })
+    let roles: Vec<Value> = me
+        .roles
+        .iter()
+        .map(|held| {
+            json!({
+                "subject": held.subject.to_string(),
+                "assignment": show::assignment_json(out, &held.assignment),
             })
-            .collect();
-        out.json(&json!({
-            "tenant": me.tenant,
-            "authenticated": me.authenticated,
-            "actor": me.actor,
-            "proof": me.proof,
-            "groups": me.groups,
-            "roles": roles,
-            "until": me.until_unix_ms.map(rfc3339_ms),
-        }))?;
-        return Ok(());
-    }
-    if !me.authenticated {
-        out.line(format!(
-            "anonymous: authentication is disabled in tenant {}, and every caller has all permissions",
-            me.tenant
-        ))?;
-        return Ok(());
-    }
-    out.line(format!("{} in tenant {}, by {}", me.actor, me.tenant, me.proof))?;
-    for group in &me.groups {
-        out.line(format!("  member of {group}"))?;
-    }
-    for held in &me.roles {
-        out.line(format!("  {} has {}", held.subject, show::assignment(&held.assignment)))?;
-    }
-    if let Some(until) = me.until_unix_ms {
-        out.line(format!("  these permissions change at {}", rfc3339_ms(until)))?;
-    }
-    Ok(())
+        })
+        .collect();
+    let json = json!({
+        "tenant": me.tenant,
+        "authenticated": me.authenticated,
+        "actor": me.actor,
+        "proof": me.proof,
+        "groups": me.groups,
+        "roles": roles,
+        "until": me.until_unix_ms.map(rfc3339_ms),
+    });
+    out.show(&json, |out| {
+        if !me.authenticated {
+            out.line(format!(
+                "anonymous: authentication is disabled in tenant {}, and every caller has all permissions",
+                me.tenant
+            ))?;
+            return Ok(());
+        }
+        out.line(format!("{} in tenant {}, by {}", me.actor, me.tenant, me.proof))?;
+        for group in &me.groups {
+            out.line(format!("  member of {group}"))?;
+        }
+        for held in &me.roles {
+            out.line(format!("  {} has {}", held.subject, show::assignment(&held.assignment)))?;
+        }
+        if let Some(until) = me.until_unix_ms {
+            out.line(format!("  these permissions change at {}", rfc3339_ms(until)))?;
+        }
+        Ok(())
+    })
 }

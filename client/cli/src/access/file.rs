@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::rules_file::{self, ParsedRules, Rules};
 use super::{policy, role, show};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// Applies a file of rules. Objects that the file does not name stay unchanged; roles and subjects that it names are
 /// replaced completely. Applying a file twice changes nothing the second time.
@@ -46,15 +46,12 @@ impl Apply {
             client.access_policy_set(&policy).await?;
             applied.push("policy".into());
         }
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => out.json(&json!({"applied": applied}))?,
-            OutputFormat::Simple | OutputFormat::Table => {
-                for one in applied {
-                    out.line(format!("{one}: applied"))?;
-                }
+        out.show(&json!({"applied": applied}), |out| {
+            for one in applied {
+                out.line(format!("{one}: applied"))?;
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }
 

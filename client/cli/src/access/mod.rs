@@ -31,7 +31,7 @@ use meridian_client::access::{AccessChange, Subject};
 
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct Access {
@@ -134,11 +134,7 @@ impl Access {
 
 /// Reports a change: a sentence for people, or the revision as JSON.
 fn report_change(out: &mut Out, revision: i64, what: impl AsRef<str>) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&serde_json::json!({"revision": revision}))?,
-        OutputFormat::Simple | OutputFormat::Table => out.line(what)?,
-    }
-    Ok(())
+    out.done(&serde_json::json!({"revision": revision}), what)
 }
 
 /// Parses a subject: `alice` is a user; all others begin with their kind.

@@ -17,7 +17,7 @@ use super::rules_file::{self, PolicyForm, TrustForm};
 use super::scope::{parse_auth_method, parse_network};
 use super::{report_change, show};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::time::duration;
 
 #[derive(Debug, Args)]
@@ -150,10 +150,7 @@ impl Policy {
         let Some(revision) = revision else {
             return show_policy(out, &status);
         };
-        match out.format_or(OutputFormat::Table) {
-            OutputFormat::Json => report_change(out, revision, ""),
-            OutputFormat::Simple | OutputFormat::Table => show_policy(out, &status),
-        }
+        if out.is_json() { report_change(out, revision, "") } else { show_policy(out, &status) }
     }
 }
 
@@ -184,11 +181,8 @@ pub(super) fn to_json(out: &Out, policy: &Rules) -> Value {
 }
 
 fn show_policy(out: &mut Out, status: &PolicyStatus) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let object = to_json(out, &status.policy);
-        return Ok(out.json(&object)?);
-    }
-    Ok(out.properties(["POLICY", ""], policy_rows(status))?)
+    let json = to_json(out, &status.policy);
+    out.show(&json, |out| Ok(out.properties(["POLICY", ""], policy_rows(status))?))
 }
 
 /// The names and values of a policy for people.
@@ -251,15 +245,12 @@ impl Trust {
         match &self.verb {
             TrustVerb::Show => {
                 let object = trust_json(&client.access_trust().await?);
-                if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-                    out.json(&object)?;
-                } else {
+                out.show(&object, |out| {
                     let text = serde_json::to_string_pretty(&object).map_err(|error| {
                         Failure::general(format!("cannot write the trust settings: {error}"))
                     })?;
-                    out.line(text)?;
-                }
-                Ok(())
+                    Ok(out.line(text)?)
+                })
             }
             TrustVerb::Set { file } => {
                 let trust = rules_file::read::<TrustForm>(file)?.read()?;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::show;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 pub(super) async fn run(
     client: &Client,
@@ -20,22 +20,17 @@ pub(super) async fn run(
         )
     })?;
     let preview = client.access_preview(&change).await?;
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            let object = to_json(out, &preview);
-            out.json(&object)?;
+    let json = to_json(out, &preview);
+    out.show(&json, |out| {
+        let lines = lines(&preview);
+        if lines.is_empty() {
+            out.line("nobody gains or loses permissions")?;
         }
-        OutputFormat::Simple | OutputFormat::Table => {
-            let lines = lines(&preview);
-            if lines.is_empty() {
-                out.line("nobody gains or loses permissions")?;
-            }
-            for line in lines {
-                out.line(line)?;
-            }
+        for line in lines {
+            out.line(line)?;
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 fn lines(preview: &Preview) -> Vec<String> {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{report_change, show};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat, plain};
+use crate::out::{Out, plain};
 
 #[derive(Debug, Args)]
 pub(super) struct Role {
@@ -131,59 +131,44 @@ pub(super) fn to_json(out: &Out, role_state: &AccessRole) -> Value {
 }
 
 fn list(out: &mut Out, roles: &[AccessRole]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let roles: Vec<Value> = roles.iter().map(|role| to_json(out, role)).collect();
-            out.json(&json!({"roles": roles}))?;
-        }
-        OutputFormat::Simple => {
-            for role_state in roles {
-                out.line(plain(&role_state.role.name))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = roles.iter().map(|role_state| {
-                let grants = role_state.role.grants.len();
-                let meaning = match &role_state.shipped {
-                    Some(meaning) => meaning.clone(),
-                    None if grants == 1 => "1 grant".into(),
-                    None => format!("{grants} grants"),
-                };
-                vec![role_state.role.name.to_string(), role_state.role.parents.join(", "), meaning]
-            });
-            let rows = rows.collect();
-            out.table(&["ROLE", "PARENTS", "DESCRIPTION"], rows)?;
-        }
-    }
-    Ok(())
+    let json = {
+        let roles: Vec<Value> = roles.iter().map(|role| to_json(out, role)).collect();
+        json!({"roles": roles})
+    };
+    let lines = roles.iter().map(|role_state| plain(&role_state.role.name));
+    let rows = roles.iter().map(|role_state| {
+        let grants = role_state.role.grants.len();
+        let meaning = match &role_state.shipped {
+            Some(meaning) => meaning.clone(),
+            None if grants == 1 => "1 grant".into(),
+            None => format!("{grants} grants"),
+        };
+        vec![role_state.role.name.to_string(), role_state.role.parents.join(", "), meaning]
+    });
+    let rows = rows.collect();
+    out.list(&json, lines, &["ROLE", "PARENTS", "DESCRIPTION"], rows)
 }
 
 fn show_one(out: &mut Out, role_state: &AccessRole) -> Result<(), Failure> {
     let role = &role_state.role;
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let object = to_json(out, role_state);
-            out.json(&object)?;
+    let json = to_json(out, role_state);
+    out.show(&json, |out| {
+        if let Some(meaning) = &role_state.shipped {
+            out.line(format!("{}: {meaning}", role.name))?;
         }
-        OutputFormat::Simple | OutputFormat::Table => {
-            if let Some(meaning) = &role_state.shipped {
-                out.line(format!("{}: {meaning}", role.name))?;
-            }
-            if !role.parents.is_empty() {
-                out.line(format!("inherits from {}", role.parents.join(", ")))?;
-            }
-            let rows = role.grants.iter().map(|grant| {
-                vec![
-                    format!("{}#{}", role.name, grant.number),
-                    if grant.effect == Effect::Allow { "allow" } else { "deny" }.to_owned(),
-                    grant.verbs.to_string().replace(',', ", "),
-                    grant.scope.to_string(),
-                    show::conditions(&grant.conditions),
-                ]
-            });
-            let rows = rows.collect();
-            out.table(&["GRANT", "EFFECT", "VERBS", "SCOPE", "CONDITIONS"], rows)?;
+        if !role.parents.is_empty() {
+            out.line(format!("inherits from {}", role.parents.join(", ")))?;
         }
-    }
-    Ok(())
+        let rows = role.grants.iter().map(|grant| {
+            vec![
+                format!("{}#{}", role.name, grant.number),
+                if grant.effect == Effect::Allow { "allow" } else { "deny" }.to_owned(),
+                grant.verbs.to_string().replace(',', ", "),
+                grant.scope.to_string(),
+                show::conditions(&grant.conditions),
+            ]
+        });
+        let rows = rows.collect();
+        Ok(out.table(&["GRANT", "EFFECT", "VERBS", "SCOPE", "CONDITIONS"], rows)?)
+    })
 }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::scope::{ScopeArgs, parse_network};
 use super::{report_change, show};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat, plain};
+use crate::out::{Out, plain};
 use crate::time::rfc3339_ms;
 
 #[derive(Debug, Args)]
@@ -121,33 +121,27 @@ impl IssueArgs {
             bound_to: self.bound_to.clone(),
         };
         let issued = client.access_token_issue(&issue).await?;
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => {
-                let mut object = to_json(out, &issued.token);
-                if let Some(object) = object.as_object_mut() {
-                    object.insert("secret".into(), issued.secret.into());
-                }
-                out.json(&object)?;
-            }
-            // Only the token is printed to standard output, so that it can be saved to a file or variable.
-            OutputFormat::Simple | OutputFormat::Table => {
-                let token = &issued.token;
-                eprintln!(
-                    "token {} for {} expires {}; it is not shown again",
-                    token.id,
-                    holder(token),
-                    rfc3339_ms(token.expires_ms)
-                );
-                if token.is_unconfirmed {
-                    eprintln!(
-                        "it has only permissions that you have, unless another administrator runs `meridian access token confirm {}`",
-                        token.id
-                    );
-                }
-                out.line(issued.secret)?;
-            }
+        let mut object = to_json(out, &issued.token);
+        if let Some(object) = object.as_object_mut() {
+            object.insert("secret".into(), issued.secret.as_str().into());
         }
-        Ok(())
+        // Only the token is printed to standard output, so that it can be saved to a file or variable.
+        out.show(&object, |out| {
+            let token = &issued.token;
+            eprintln!(
+                "token {} for {} expires {}; it is not shown again",
+                token.id,
+                holder(token),
+                rfc3339_ms(token.expires_ms)
+            );
+            if token.is_unconfirmed {
+                eprintln!(
+                    "it has only permissions that you have, unless another administrator runs `meridian access token confirm {}`",
+                    token.id
+                );
+            }
+            Ok(out.line(issued.secret)?)
+        })
     }
 }
 
@@ -174,34 +168,23 @@ fn to_json(out: &Out, token: &TokenInfo) -> Value {
 }
 
 fn list(out: &mut Out, tokens: &[TokenInfo]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let rows: Vec<Value> = tokens.iter().map(|token| to_json(out, token)).collect();
-            out.json(&json!({"tokens": rows}))?;
-        }
-        OutputFormat::Simple => {
-            for token in tokens {
-                out.line(&*token.id)?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = tokens.iter().map(|token| {
-                let mut from = wire::networks(&token.networks);
-                from.extend(token.bound_to.as_ref().map(|name| format!("with {name}")));
-                let mut issuers = token.issued_by.clone();
-                issuers.extend(token.is_unconfirmed.then(|| "not confirmed".into()));
-                vec![
-                    token.id.to_string(),
-                    plain(holder(token)),
-                    rfc3339_ms(token.expires_ms),
-                    from.join("\n"),
-                    show::assignments(&token.roles),
-                    issuers.join("\n"),
-                ]
-            });
-            let rows = rows.collect();
-            out.table(&["TOKEN", "HOLDER", "EXPIRES", "BOUND TO", "ROLES", "ISSUED BY"], rows)?;
-        }
-    }
-    Ok(())
+    let rows: Vec<Value> = tokens.iter().map(|token| to_json(out, token)).collect();
+    let json = json!({"tokens": rows});
+    let lines = tokens.iter().map(|token| &*token.id);
+    let rows = tokens.iter().map(|token| {
+        let mut from = wire::networks(&token.networks);
+        from.extend(token.bound_to.as_ref().map(|name| format!("with {name}")));
+        let mut issuers = token.issued_by.clone();
+        issuers.extend(token.is_unconfirmed.then(|| "not confirmed".into()));
+        vec![
+            token.id.to_string(),
+            plain(holder(token)),
+            rfc3339_ms(token.expires_ms),
+            from.join("\n"),
+            show::assignments(&token.roles),
+            issuers.join("\n"),
+        ]
+    });
+    let rows = rows.collect();
+    out.list(&json, lines, &["TOKEN", "HOLDER", "EXPIRES", "BOUND TO", "ROLES", "ISSUED BY"], rows)
 }

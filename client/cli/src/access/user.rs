@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{report_change, show};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat, plain};
+use crate::out::{Out, plain};
 use crate::password;
 
 #[derive(Debug, Args)]
@@ -122,36 +122,25 @@ impl User {
 
 async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
     let users = client.access_users().await?;
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let mut rows = vec![];
-            for user in &users {
-                let roles: Vec<Value> =
-                    user.roles.iter().map(|held| show::assignment_json(out, held)).collect();
-                rows.push(json!({
-                    "name": user.name, "has_password": user.has_password,
-                    "disabled": user.disabled, "roles": roles,
-                }));
-            }
-            out.json(&json!({"users": rows}))?;
-        }
-        OutputFormat::Simple => {
-            for user in &users {
-                out.line(plain(&user.name))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = users.iter().map(|user| {
-                let state = match (user.disabled, user.has_password) {
-                    (true, _) => "disabled",
-                    (false, true) => "password",
-                    (false, false) => "no password",
-                };
-                vec![plain(&user.name), state.to_owned(), show::assignments(&user.roles)]
-            });
-            let rows = rows.collect();
-            out.table(&["USER", "STATE", "ROLES"], rows)?;
-        }
+    let mut rows = vec![];
+    for user in &users {
+        let roles: Vec<Value> =
+            user.roles.iter().map(|held| show::assignment_json(out, held)).collect();
+        rows.push(json!({
+            "name": user.name, "has_password": user.has_password,
+            "disabled": user.disabled, "roles": roles,
+        }));
     }
-    Ok(())
+    let json = json!({"users": rows});
+    let lines = users.iter().map(|user| plain(&user.name));
+    let rows = users.iter().map(|user| {
+        let state = match (user.disabled, user.has_password) {
+            (true, _) => "disabled",
+            (false, true) => "password",
+            (false, false) => "no password",
+        };
+        vec![plain(&user.name), state.to_owned(), show::assignments(&user.roles)]
+    });
+    let rows = rows.collect();
+    out.list(&json, lines, &["USER", "STATE", "ROLES"], rows)
 }

@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::download::Download;
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, OutputFormat, size};
+use crate::out::{Out, size};
 
 /// Downloads records to a temporary file, flushes it and renames it to `path`.
 pub(super) async fn run(
@@ -42,15 +42,13 @@ pub(super) async fn run(
         );
     }
     let file = path.display().to_string();
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({"file": file, "bytes": bytes, "records": records}))?,
-        _ => out.line(format!(
-            "{records} records saved at {file} ({}); verify them anywhere with `meridian audit verify {}`",
-            size(bytes),
-            shell::quote(&file)
-        ))?,
-    }
-    Ok(())
+    let json = json!({"file": file, "bytes": bytes, "records": records});
+    let text = format!(
+        "{records} records saved at {file} ({}); verify them anywhere with `meridian audit verify {}`",
+        size(bytes),
+        shell::quote(&file)
+    );
+    out.done(&json, text)
 }
 
 /// The number of records that an export omits, because no signed checkpoint covers them. Without any checkpoint, it omits none.

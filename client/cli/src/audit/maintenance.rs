@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, OutputFormat, member_id};
+use crate::out::{Out, member_id};
 use meridian_domain::hex::hex;
 
 /// Prints signed checkpoints unchanged, so that the output can be saved and used for verification.
@@ -19,35 +19,34 @@ pub(super) async fn checkpoint(
 ) -> Result<(), Failure> {
     let client = global.client()?;
     let trail = client.audit_checkpoints(0, cluster).await?;
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        out.json(&json!({
-            "origin": trail.origin,
-            "size": trail.size,
-            "root": hex(trail.root),
-            "oldest": trail.oldest,
-            "checkpoints": trail.checkpoints,
-            "keys": trail.keys,
-        }))?;
-        return Ok(());
-    }
-    if keys {
-        for key in &trail.keys {
-            out.line(key)?;
+    let json = json!({
+        "origin": trail.origin,
+        "size": trail.size,
+        "root": hex(trail.root),
+        "oldest": trail.oldest,
+        "checkpoints": trail.checkpoints,
+        "keys": trail.keys,
+    });
+    out.show(&json, |out| {
+        if keys {
+            for key in &trail.keys {
+                out.line(key)?;
+            }
+            return Ok(());
         }
-        return Ok(());
-    }
-    let shown = if all { trail.checkpoints.len() } else { 1 };
-    let skipped = trail.checkpoints.len().saturating_sub(shown);
-    for note in trail.checkpoints.iter().skip(skipped) {
-        out.raw(note.as_bytes())?;
-    }
-    if trail.checkpoints.is_empty() {
-        return Err(Failure::not_found("there is no signed checkpoint yet").hint(
-             "the leader signs new records every --audit-checkpoint-interval; check that the trail has records \
-             and that the leader has a signing key",
-        ));
-    }
-    Ok(())
+        let shown = if all { trail.checkpoints.len() } else { 1 };
+        let skipped = trail.checkpoints.len().saturating_sub(shown);
+        for note in trail.checkpoints.iter().skip(skipped) {
+            out.raw(note.as_bytes())?;
+        }
+        if trail.checkpoints.is_empty() {
+            return Err(Failure::not_found("there is no signed checkpoint yet").hint(
+                "the leader signs new records every --audit-checkpoint-interval; check that the trail has records \
+                 and that the leader has a signing key",
+            ));
+        }
+        Ok(())
+    })
 }
 
 /// Prints lost journals, lagging sinks and unsigned records. The exit code is 1 if a journal is lost.
@@ -59,58 +58,54 @@ pub(super) async fn gaps(
     let client = global.client()?;
     let gaps = client.audit_gaps(cluster).await?;
     let lost = gaps.journals.iter().filter(|journal| journal.lost).count();
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let journals: Vec<_> = gaps
-                .journals
-                .iter()
-                .map(|journal| {
-                    json!({
-                        "member": member_id(journal.member),
-                        "incarnation": format!("{:x}", journal.incarnation),
-                        "last": journal.last,
-                        "lost": journal.lost,
-                    })
-                })
-                .collect();
-            let sinks: Vec<_> = gaps
+    let journals: Vec<_> = gaps
+        .journals
+        .iter()
+        .map(|journal| {
+            json!({
+                "member": member_id(journal.member),
+                "incarnation": format!("{:x}", journal.incarnation),
+                "last": journal.last,
+                "lost": journal.lost,
+            })
+        })
+        .collect();
+    let sinks: Vec<_> = gaps
                 .sinks
                 .iter()
                 .map(|sink| json!({"name": sink.name, "before": sink.before, "lag": gaps.size.saturating_sub(sink.before)}))
                 .collect();
-            out.json(&json!({
-                "journals": journals,
-                "sinks": sinks,
-                "unsigned": gaps.unsigned,
-                "size": gaps.size,
-            }))?;
-        }
-        _ => {
-            let journals = gaps.journals.iter().map(|journal| {
-                let state = if journal.lost { "LOST after" } else { "applied up to" };
-                vec![
-                    format!("journal of {}", member_id(journal.member)),
-                    format!("{:x}", journal.incarnation),
-                    format!("{state} {}", journal.last),
-                ]
-            });
-            let sinks = gaps.sinks.iter().map(|sink| {
-                let lag = gaps.size.saturating_sub(sink.before);
-                vec![
-                    format!("sink {}", sink.name),
-                    sink.before.to_string(),
-                    format!("{lag} records waiting"),
-                ]
-            });
-            let signed = vec![
-                "checkpoints".to_owned(),
-                gaps.size.saturating_sub(gaps.unsigned).to_string(),
-                format!("{} records waiting", gaps.unsigned),
-            ];
-            let rows: Vec<_> = journals.chain(sinks).chain([signed]).collect();
-            out.table(&["SOURCE", "POSITION", "STATE"], rows)?;
-        }
-    }
+    let json = json!({
+        "journals": journals,
+        "sinks": sinks,
+        "unsigned": gaps.unsigned,
+        "size": gaps.size,
+    });
+    out.show(&json, |out| {
+        let journals = gaps.journals.iter().map(|journal| {
+            let state = if journal.lost { "LOST after" } else { "applied up to" };
+            vec![
+                format!("journal of {}", member_id(journal.member)),
+                format!("{:x}", journal.incarnation),
+                format!("{state} {}", journal.last),
+            ]
+        });
+        let sinks = gaps.sinks.iter().map(|sink| {
+            let lag = gaps.size.saturating_sub(sink.before);
+            vec![
+                format!("sink {}", sink.name),
+                sink.before.to_string(),
+                format!("{lag} records waiting"),
+            ]
+        });
+        let signed = vec![
+            "checkpoints".to_owned(),
+            gaps.size.saturating_sub(gaps.unsigned).to_string(),
+            format!("{} records waiting", gaps.unsigned),
+        ];
+        let rows: Vec<_> = journals.chain(sinks).chain([signed]).collect();
+        Ok(out.table(&["SOURCE", "POSITION", "STATE"], rows)?)
+    })?;
     if lost > 0 {
         eprintln!(
             "{lost} journals were lost: records of their members after the shown position are missing on the trail"
@@ -134,10 +129,8 @@ pub(super) async fn prune(
     }
     let client = global.client()?;
     let oldest = client.audit_prune(before, cluster).await?;
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({"oldest": oldest}))?,
-        _ => out.line(format!("the first record with a body is {oldest}"))?,
-    }
+    let text = format!("the first record with a body is {oldest}");
+    out.done(&json!({"oldest": oldest}), text)?;
     if oldest < before {
         eprintln!("meridian: bodies are pruned in groups of 256 records");
     }

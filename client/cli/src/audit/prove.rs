@@ -11,7 +11,7 @@ use serde_json::json;
 use super::{show, verify};
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use meridian_domain::hex::hex;
 
 /// Requests a proof and verifies it locally. Only the keys of the server are trusted, and only if `keys` is empty.
@@ -42,44 +42,42 @@ pub(super) async fn run(
         let record = meridian_proto::record::audit::decode(&bytes).ok()?;
         Some(Entry { index, bytes, record })
     });
-    let form = out.format_or(OutputFormat::Table);
-    if form == OutputFormat::Json {
-        let path: Vec<String> = proof.path.iter().map(hex).collect();
-        let record = entry.as_ref().map(|entry| show::to_json(out, entry));
-        out.json(&json!({
-            "proven": true,
-            "index": index,
-            "size": proof.size,
-            "leaf": hex(proof.leaf),
-            "path": path,
-            "root": hex(root),
-            "checkpoint": proof.checkpoint,
-            "signed_by": signed_by,
-            "record": record,
-            "record_hex": proof.bytes.as_deref().map(hex),
-        }))?;
-        return Ok(ExitCode::SUCCESS);
-    }
-    let mut rows = vec![
-        vec!["record".to_owned(), index.to_string()],
-        vec!["tree".into(), format!("{} records", proof.size)],
-        vec!["leaf".into(), hex(proof.leaf)],
-    ];
-    for (step, hash) in proof.path.iter().enumerate() {
-        rows.push(vec![format!("path {step}"), hex(hash)]);
-    }
-    rows.push(vec!["root".into(), hex(root)]);
-    let signed = if signed_by.is_empty() {
-        "not by a trusted key: the root is only from the server".into()
-    } else {
-        signed_by.join(", ")
-    };
-    rows.push(vec!["signed".into(), signed]);
-    rows.push(match &entry {
-        Some(entry) => vec!["content".into(), show::line(out, entry)],
-        None => vec!["content".into(), "the body was pruned, or you may not read it".into()],
+    let path: Vec<String> = proof.path.iter().map(hex).collect();
+    let record = entry.as_ref().map(|entry| show::to_json(out, entry));
+    let json = json!({
+        "proven": true,
+        "index": index,
+        "size": proof.size,
+        "leaf": hex(proof.leaf),
+        "path": path,
+        "root": hex(root),
+        "checkpoint": proof.checkpoint,
+        "signed_by": signed_by,
+        "record": record,
+        "record_hex": proof.bytes.as_deref().map(hex),
     });
-    out.table(&["PROVEN", ""], rows)?;
+    out.show(&json, |out| {
+        let mut rows = vec![
+            vec!["record".to_owned(), index.to_string()],
+            vec!["tree".into(), format!("{} records", proof.size)],
+            vec!["leaf".into(), hex(proof.leaf)],
+        ];
+        for (step, hash) in proof.path.iter().enumerate() {
+            rows.push(vec![format!("path {step}"), hex(hash)]);
+        }
+        rows.push(vec!["root".into(), hex(root)]);
+        let signed = if signed_by.is_empty() {
+            "not by a trusted key: the root is only from the server".into()
+        } else {
+            signed_by.join(", ")
+        };
+        rows.push(vec!["signed".into(), signed]);
+        rows.push(match &entry {
+            Some(entry) => vec!["content".into(), show::line(out, entry)],
+            None => vec!["content".into(), "the body was pruned, or you may not read it".into()],
+        });
+        Ok(out.table(&["PROVEN", ""], rows)?)
+    })?;
     Ok(ExitCode::SUCCESS)
 }
 

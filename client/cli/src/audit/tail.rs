@@ -6,7 +6,7 @@ use meridian_client::audit;
 use super::{TrailOptions, show};
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::time::parse_past;
 
 /// Maximum number of rows in one table; further records begin a new one.
@@ -25,10 +25,7 @@ pub(super) async fn tail(
     let last = if from.is_some() { 0 } else { last };
     let mut tail = client.audit_tail(from.unwrap_or(0), last, follow, cluster);
     // A table needs an end, so `--follow` prints lines.
-    let default_format = if follow { OutputFormat::Simple } else { OutputFormat::Table };
-    let format = out.format_or(default_format);
-    let format =
-        if follow && format == OutputFormat::Table { OutputFormat::Simple } else { format };
+    let is_table = !follow && !out.is_json() && !out.is_simple();
     if follow {
         // No record may arrive for a long time, so an empty trail is explained immediately.
         let known = client.audit_checkpoints(0, cluster).await;
@@ -40,7 +37,7 @@ pub(super) async fn tail(
     let mut is_empty = true;
     while let Some(entry) = tail.next().await? {
         is_empty = false;
-        show_record(out, format, &entry, &mut rows)?;
+        show_record(out, is_table, &entry, &mut rows)?;
     }
     if is_empty {
         match tail.size() {
@@ -52,7 +49,7 @@ pub(super) async fn tail(
         return Ok(());
     }
     // Full tables were printed before.
-    if format == OutputFormat::Table && !rows.is_empty() {
+    if is_table && !rows.is_empty() {
         out.table(&show::HEADER, rows)?;
     }
     Ok(())
@@ -71,19 +68,19 @@ fn explain_empty(cluster: bool) {
 
 fn show_record(
     out: &mut Out,
-    format: OutputFormat,
+    is_table: bool,
     entry: &audit::Entry,
     rows: &mut Vec<Vec<String>>,
 ) -> Result<(), Failure> {
-    match format {
-        OutputFormat::Json => out.json(&show::to_json(out, entry))?,
-        OutputFormat::Simple => out.line(show::line(out, entry))?,
-        OutputFormat::Table => {
-            rows.push(show::row(out, entry));
-            if rows.len() >= ROWS {
-                out.table(&show::HEADER, std::mem::take(rows))?;
-            }
-        }
+    if !is_table {
+        return out.show_large(
+            |out| show::to_json(out, entry),
+            |out| Ok(out.line(show::line(out, entry))?),
+        );
+    }
+    rows.push(show::row(out, entry));
+    if rows.len() >= ROWS {
+        out.table(&show::HEADER, std::mem::take(rows))?;
     }
     Ok(())
 }
@@ -147,7 +144,7 @@ impl Search {
             max_revision: self.max_rev,
             cluster: self.tree.cluster,
         };
-        let format = out.format_or(OutputFormat::Table);
+        let is_table = !out.is_json() && !out.is_simple();
         let progress =
             super::export::progress_bar("searching", "{msg} {wide_bar} {pos} of {len} records");
         let (mut rows, mut found) = (vec![], 0);
@@ -158,7 +155,7 @@ impl Search {
             progress.set_length(page.size);
             progress.set_position(page.cursor);
             for entry in &page.entries {
-                progress.suspend(|| show_record(out, format, entry, &mut rows))?;
+                progress.suspend(|| show_record(out, is_table, entry, &mut rows))?;
             }
             found += page.entries.len();
             search.cursor = page.cursor;
@@ -180,7 +177,7 @@ impl Search {
         }
         progress.finish_and_clear();
         // Full tables were printed before. Without any record, the header says that the search has ended.
-        if format == OutputFormat::Table && (!rows.is_empty() || found == 0) {
+        if is_table && (!rows.is_empty() || found == 0) {
             out.table(&show::HEADER, rows)?;
         }
         Ok(())

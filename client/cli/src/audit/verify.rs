@@ -18,7 +18,7 @@ use serde_json::json;
 use super::{TrailOptions, export, show};
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use meridian_domain::hex::hex;
 
 /// Size of the read buffer, in bytes.
@@ -235,36 +235,36 @@ fn report_trail(
     continues: &[(String, Option<u64>)],
 ) -> Result<(), Failure> {
     let (external, own) = counts;
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        return Ok(out.json(&json!({
-            "verified": true,
-            "origin": trail.origin,
-            "size": trail.size,
-            "root": hex(trail.root),
-            "signed": signed,
-            "checkpoints": own,
-            "outside": external,
-            "keys_of_its_own": own_keys,
-            "continues": continues.iter().map(|(origin, record)| json!({"origin": origin, "record": record})).collect::<Vec<_>>(),
-        }))?);
-    }
-    let begins_with = format!("{external} external checkpoints, {own} of the cluster");
-    let mut rows = vec![
-        ("trail", trail.origin.clone()),
-        ("records", trail.size.to_string()),
-        ("root", hex(trail.root)),
-        ("signed up to", signed_size(signed)),
-        ("begins with", begins_with),
-        ("keys", key_origin(own_keys).into()),
-    ];
-    for (origin, record) in continues {
-        let text = match record {
-            Some(record) => format!("{origin}, according to record {record}"),
-            None => format!("{origin}; the record about it follows with the next checkpoint"),
-        };
-        rows.push(("continues", text));
-    }
-    Ok(out.properties(HEADER, rows)?)
+    let json = json!({
+        "verified": true,
+        "origin": trail.origin,
+        "size": trail.size,
+        "root": hex(trail.root),
+        "signed": signed,
+        "checkpoints": own,
+        "outside": external,
+        "keys_of_its_own": own_keys,
+        "continues": continues.iter().map(|(origin, record)| json!({"origin": origin, "record": record})).collect::<Vec<_>>(),
+    });
+    out.show(&json, |out| {
+        let begins_with = format!("{external} external checkpoints, {own} of the cluster");
+        let mut rows = vec![
+            ("trail", trail.origin.clone()),
+            ("records", trail.size.to_string()),
+            ("root", hex(trail.root)),
+            ("signed up to", signed_size(signed)),
+            ("begins with", begins_with),
+            ("keys", key_origin(own_keys).into()),
+        ];
+        for (origin, record) in continues {
+            let text = match record {
+                Some(record) => format!("{origin}, according to record {record}"),
+                None => format!("{origin}; the record about it follows with the next checkpoint"),
+            };
+            rows.push(("continues", text));
+        }
+        Ok(out.properties(HEADER, rows)?)
+    })
 }
 
 /// The file with the signature of a compliance report.
@@ -287,24 +287,23 @@ fn report_file(out: &mut Out, path: &Path, keys: &[VerifierKey]) -> Result<ExitC
         .map_err(|error| Failure::general(format!("{shown} is not valid: {error}")))?;
     // The first line is the origin, and the second one the hash of the report.
     let facts = text.lines().skip(2).filter_map(|line| line.split_once(": "));
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        out.json(&json!({
-            "verified": true,
-            "file": shown,
-            "signed": text,
-            "keys_of_its_own": keys.is_empty(),
-        }))?;
-        return Ok(ExitCode::SUCCESS);
-    }
-    let mut rows = vec![("report", shown)];
-    rows.extend(facts.map(|(name, value)| (name, value.to_owned())));
-    let origin = if keys.is_empty() {
-        "from the signature itself; use --signed-by with keys that you kept outside the cluster"
-    } else {
-        "from --signed-by"
-    };
-    rows.push(("trusted keys", origin.into()));
-    out.properties(HEADER, rows)?;
+    let json = json!({
+        "verified": true,
+        "file": shown,
+        "signed": text,
+        "keys_of_its_own": keys.is_empty(),
+    });
+    out.show(&json, |out| {
+        let mut rows = vec![("report", shown)];
+        rows.extend(facts.map(|(name, value)| (name, value.to_owned())));
+        let origin = if keys.is_empty() {
+            "from the signature itself; use --signed-by with keys that you kept outside the cluster"
+        } else {
+            "from --signed-by"
+        };
+        rows.push(("trusted keys", origin.into()));
+        Ok(out.properties(HEADER, rows)?)
+    })?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -345,69 +344,66 @@ fn offline(
 fn report(out: &mut Out, path: &str, verified: &Verified) -> Result<(), Failure> {
     let head = &verified.head;
     let stamps = verified.stamps_ms;
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        out.json(&json!({
-            "verified": verified.unreached.is_empty(),
-            "file": path,
-            "origin": head.origin,
-            "tenant": head.name,
-            "from": head.from,
-            "to": head.to,
-            "records": verified.records,
-            "pruned": verified.pruned,
-            "root": hex(verified.root),
-            "checkpoints": verified.checkpoints,
-            "signed": verified.signed,
-            "signers": verified.signers,
-            "keys_of_its_own": verified.keys_of_its_own,
-            "outside": verified.outside,
-            "unreached": verified.unreached,
-            "continues": verified.continues,
-            "first": stamps.map(|(first, _)| show::time(first)),
-            "last": stamps.map(|(_, last)| show::time(last)),
-        }))?;
-        return Ok(());
-    }
-    let mut rows = vec![
-        (
-            "trail",
-            format!(
-                "{} ({})",
-                head.origin,
-                if head.name.is_empty() { "the cluster" } else { &head.name }
+    let json = json!({
+        "verified": verified.unreached.is_empty(),
+        "file": path,
+        "origin": head.origin,
+        "tenant": head.name,
+        "from": head.from,
+        "to": head.to,
+        "records": verified.records,
+        "pruned": verified.pruned,
+        "root": hex(verified.root),
+        "checkpoints": verified.checkpoints,
+        "signed": verified.signed,
+        "signers": verified.signers,
+        "keys_of_its_own": verified.keys_of_its_own,
+        "outside": verified.outside,
+        "unreached": verified.unreached,
+        "continues": verified.continues,
+        "first": stamps.map(|(first, _)| show::time(first)),
+        "last": stamps.map(|(_, last)| show::time(last)),
+    });
+    out.show(&json, |out| {
+        let mut rows = vec![
+            (
+                "trail",
+                format!(
+                    "{} ({})",
+                    head.origin,
+                    if head.name.is_empty() { "the cluster" } else { &head.name }
+                ),
             ),
-        ),
-        (
-            "records",
-            format!(
-                "{} to {}: {} verified, {} pruned (verified by hash)",
-                head.from, head.to, verified.records, verified.pruned
+            (
+                "records",
+                format!(
+                    "{} to {}: {} verified, {} pruned (verified by hash)",
+                    head.from, head.to, verified.records, verified.pruned
+                ),
             ),
-        ),
-        ("root", hex(verified.root)),
-        ("checkpoints", format!("{} valid", verified.checkpoints)),
-        ("signed up to", signed_size(verified.signed)),
-        ("by", verified.signers.join(", ")),
-        ("keys", key_origin(verified.keys_of_its_own).into()),
-    ];
-    if let Some((first, last)) = stamps {
-        rows.push(("time", format!("{} to {}", show::time(first), show::time(last))));
-    }
-    if !verified.outside.is_empty() {
-        let sizes: Vec<String> = verified.outside.iter().map(u64::to_string).collect();
-        rows.push(("external checkpoints", format!("valid at {}", sizes.join(", "))));
-    }
-    if !verified.continues.is_empty() {
-        rows.push(("continues", verified.continues.join(", ")));
-    }
-    out.properties(HEADER, rows)?;
-    let unsigned = head.to.saturating_sub(verified.signed.unwrap_or(head.from));
-    if unsigned > 0 {
-        eprintln!(
-            "Note: the last {unsigned} records are not signed yet; export again after the next checkpoint"
-        );
-    }
-    Ok(())
+            ("root", hex(verified.root)),
+            ("checkpoints", format!("{} valid", verified.checkpoints)),
+            ("signed up to", signed_size(verified.signed)),
+            ("by", verified.signers.join(", ")),
+            ("keys", key_origin(verified.keys_of_its_own).into()),
+        ];
+        if let Some((first, last)) = stamps {
+            rows.push(("time", format!("{} to {}", show::time(first), show::time(last))));
+        }
+        if !verified.outside.is_empty() {
+            let sizes: Vec<String> = verified.outside.iter().map(u64::to_string).collect();
+            rows.push(("external checkpoints", format!("valid at {}", sizes.join(", "))));
+        }
+        if !verified.continues.is_empty() {
+            rows.push(("continues", verified.continues.join(", ")));
+        }
+        out.properties(HEADER, rows)?;
+        let unsigned = head.to.saturating_sub(verified.signed.unwrap_or(head.from));
+        if unsigned > 0 {
+            eprintln!("Note: the last {unsigned} records are not signed yet; export again after the next checkpoint");
+        }
+        Ok(())
+    })
 }
 
 fn key_origin(own: bool) -> &'static str {

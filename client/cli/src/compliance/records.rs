@@ -9,7 +9,7 @@ use super::Place;
 use super::run::{result_json, status};
 use crate::config::time;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::time::rfc3339_ms;
 
 #[derive(Debug, Args)]
@@ -72,11 +72,7 @@ pub(super) struct Scope {
 
 /// Prints what a command has done.
 fn done(out: &mut Out, answer: &Value, text: String) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(answer)?,
-        _ => out.line(text)?,
-    }
-    Ok(())
+    out.done(answer, text)
 }
 
 fn place(control: &str, environment: &str) -> String {
@@ -181,22 +177,20 @@ async fn show_scopes(client: &Client, out: &mut Out, environment: &str) -> Resul
     let is_shown =
         |scope: &&api::ScopeTags| environment.is_empty() || scope.environment == environment;
     let found: Vec<&api::ScopeTags> = found.iter().filter(is_shown).collect();
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let each =
-            found.iter().map(|scope| json!({"environment": scope.environment, "tags": scope.tags}));
-        return Ok(out.json(&json!({"scopes": each.collect::<Vec<_>>()}))?);
-    }
-    let row = |scope: &&api::ScopeTags| {
-        let name = if scope.environment.is_empty() { "(tenant)" } else { &scope.environment };
-        vec![name.to_owned(), scope.tags.join(", ")]
-    };
-    out.table(&["ENVIRONMENT", "SCOPE TAGS"], found.iter().map(row).collect())?;
-    if found.is_empty() {
-        eprintln!(
-            "set them with `meridian compliance scope --env NAME --add TAG`; see `--help` for all tags"
-        );
-    }
-    Ok(())
+    let each =
+        found.iter().map(|scope| json!({"environment": scope.environment, "tags": scope.tags}));
+    let json = json!({"scopes": each.collect::<Vec<_>>()});
+    out.show(&json, |out| {
+        let row = |scope: &&api::ScopeTags| {
+            let name = if scope.environment.is_empty() { "(tenant)" } else { &scope.environment };
+            vec![name.to_owned(), scope.tags.join(", ")]
+        };
+        out.table(&["ENVIRONMENT", "SCOPE TAGS"], found.iter().map(row).collect())?;
+        if found.is_empty() {
+            eprintln!("set them with `meridian compliance scope --env NAME --add TAG`; see `--help` for all tags");
+        }
+        Ok(())
+    })
 }
 
 fn attestation_json(one: &api::ControlAttestation) -> Value {
@@ -243,33 +237,34 @@ fn control_json(control: &api::Control) -> Value {
 pub(super) async fn list(client: &Client, out: &mut Out, standard: &str) -> Result<(), Failure> {
     let request = api::ListControlsRequest { standard: standard.into() };
     let found = client.compliance_controls(request).await?;
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let controls: Vec<Value> = found.controls.iter().map(control_json).collect();
-        let attestations: Vec<Value> = found.attestations.iter().map(attestation_json).collect();
-        let exceptions: Vec<Value> = found.exceptions.iter().map(exception_json).collect();
-        return Ok(out.json(&json!({
-            "controls": controls,
-            "attestations": attestations,
-            "exceptions": exceptions,
-        }))?);
-    }
-    let row = |control: &api::Control| {
-        let records = found.attestations.iter().filter(|one| one.control == control.id).count();
-        let exceptions = found.exceptions.iter().filter(|one| one.control == control.id).count();
-        let mut notes = vec![];
-        notes.extend(control.protected.then(|| "protection".to_owned()));
-        notes.extend((records > 0).then(|| format!("{records} confirmed")));
-        notes.extend((exceptions > 0).then(|| format!("{exceptions} accepted")));
-        vec![
-            control.id.clone(),
-            control.title.clone(),
-            control.tags.join(", "),
-            control.requirements.join(", "),
-            notes.join(", "),
-        ]
-    };
-    let rows = found.controls.iter().map(row).collect();
-    Ok(out.table(&["CONTROL", "CHECKS THAT", "SCOPE TAGS", "REQUIREMENTS", "RECORDS"], rows)?)
+    let controls: Vec<Value> = found.controls.iter().map(control_json).collect();
+    let attestations: Vec<Value> = found.attestations.iter().map(attestation_json).collect();
+    let exceptions: Vec<Value> = found.exceptions.iter().map(exception_json).collect();
+    let json = json!({
+        "controls": controls,
+        "attestations": attestations,
+        "exceptions": exceptions,
+    });
+    out.show(&json, |out| {
+        let row = |control: &api::Control| {
+            let records = found.attestations.iter().filter(|one| one.control == control.id).count();
+            let exceptions =
+                found.exceptions.iter().filter(|one| one.control == control.id).count();
+            let mut notes = vec![];
+            notes.extend(control.protected.then(|| "protection".to_owned()));
+            notes.extend((records > 0).then(|| format!("{records} confirmed")));
+            notes.extend((exceptions > 0).then(|| format!("{exceptions} accepted")));
+            vec![
+                control.id.clone(),
+                control.title.clone(),
+                control.tags.join(", "),
+                control.requirements.join(", "),
+                notes.join(", "),
+            ]
+        };
+        let rows = found.controls.iter().map(row).collect();
+        Ok(out.table(&["CONTROL", "CHECKS THAT", "SCOPE TAGS", "REQUIREMENTS", "RECORDS"], rows)?)
+    })
 }
 
 pub(super) async fn show(client: &Client, out: &mut Out, control: &str) -> Result<(), Failure> {
@@ -283,68 +278,73 @@ pub(super) async fn show(client: &Client, out: &mut Out, control: &str) -> Resul
     let attestations: Vec<_> =
         found.attestations.iter().filter(|one| is_own(&one.control)).collect();
     let exceptions: Vec<_> = found.exceptions.iter().filter(|one| is_own(&one.control)).collect();
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let attestations: Vec<Value> = attestations.into_iter().map(attestation_json).collect();
-        let exceptions: Vec<Value> = exceptions.into_iter().map(exception_json).collect();
-        return Ok(out.json(&json!({
+    let json = {
+        let attestations: Vec<Value> = attestations.iter().copied().map(attestation_json).collect();
+        let exceptions: Vec<Value> = exceptions.iter().copied().map(exception_json).collect();
+        json!({
             "control": control_json(own),
             "results": results.iter().map(result_json).collect::<Vec<_>>(),
             "attestations": attestations,
             "exceptions": exceptions,
-        }))?);
-    }
-    out.line(format!("{} {}", own.id, own.title))?;
-    out.line(format!("requirements: {}", own.requirements.join(", ")))?;
-    out.line(format!("applies to: {}", own.tags.join(", ")))?;
-    if own.protected {
-        out.line("changes that would break it are rejected")?;
-    }
-    for result in &results {
-        out.line("")?;
-        out.line(place(&status(result), &result.environment))?;
-        let parts =
-            [("wrong", &result.failures), ("open", &result.open), ("evidence", &result.evidence)];
-        for (name, texts) in parts {
-            for text in texts {
-                out.line(format!("  {name}: {}", out.cell(text.as_bytes())))?;
+        })
+    };
+    out.show(&json, |out| {
+        out.line(format!("{} {}", own.id, own.title))?;
+        out.line(format!("requirements: {}", own.requirements.join(", ")))?;
+        out.line(format!("applies to: {}", own.tags.join(", ")))?;
+        if own.protected {
+            out.line("changes that would break it are rejected")?;
+        }
+        for result in &results {
+            out.line("")?;
+            out.line(place(&status(result), &result.environment))?;
+            let parts = [
+                ("wrong", &result.failures),
+                ("open", &result.open),
+                ("evidence", &result.evidence),
+            ];
+            for (name, texts) in parts {
+                for text in texts {
+                    out.line(format!("  {name}: {}", out.cell(text.as_bytes())))?;
+                }
+            }
+            for reference in &result.references {
+                out.line(format!("  record: {}", out.cell(describe(reference).as_bytes())))?;
+            }
+            if result.more_references > 0 {
+                out.line(format!("  and {} more records", result.more_references))?;
+            }
+            if !result.next_step.is_empty() {
+                out.line(format!("  next: {}", result.next_step))?;
             }
         }
-        for reference in &result.references {
-            out.line(format!("  record: {}", out.cell(describe(reference).as_bytes())))?;
+        let rows = attestations.iter().map(|one| {
+            vec![
+                "confirmed".into(),
+                one.environment.clone(),
+                one.item.clone(),
+                one.owner.clone(),
+                one.expires.clone(),
+                out.cell(one.statement.as_bytes()),
+            ]
+        });
+        let accepted = exceptions.iter().map(|one| {
+            vec![
+                "accepted".into(),
+                one.environment.clone(),
+                String::new(),
+                one.owner.clone(),
+                one.expires.clone(),
+                out.cell(one.reason.as_bytes()),
+            ]
+        });
+        let rows: Vec<Vec<String>> = rows.chain(accepted).collect();
+        if !rows.is_empty() {
+            out.line("")?;
+            out.table(&["RECORD", "ENVIRONMENT", "ITEM", "OWNER", "UNTIL", "TEXT"], rows)?;
         }
-        if result.more_references > 0 {
-            out.line(format!("  and {} more records", result.more_references))?;
-        }
-        if !result.next_step.is_empty() {
-            out.line(format!("  next: {}", result.next_step))?;
-        }
-    }
-    let rows = attestations.iter().map(|one| {
-        vec![
-            "confirmed".into(),
-            one.environment.clone(),
-            one.item.clone(),
-            one.owner.clone(),
-            one.expires.clone(),
-            out.cell(one.statement.as_bytes()),
-        ]
-    });
-    let accepted = exceptions.iter().map(|one| {
-        vec![
-            "accepted".into(),
-            one.environment.clone(),
-            String::new(),
-            one.owner.clone(),
-            one.expires.clone(),
-            out.cell(one.reason.as_bytes()),
-        ]
-    });
-    let rows: Vec<Vec<String>> = rows.chain(accepted).collect();
-    if !rows.is_empty() {
-        out.line("")?;
-        out.table(&["RECORD", "ENVIRONMENT", "ITEM", "OWNER", "UNTIL", "TEXT"], rows)?;
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 /// A record with the command that shows it.

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use super::{Destination, ReportFormat};
 use crate::download::Download;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// The header of results.
 const HEADER: [&str; 5] = ["CONTROL", "CHECKS THAT", "ENVIRONMENT", "RESULT", "FINDING"];
@@ -68,7 +68,7 @@ impl Run {
 
     /// Writes the report or the table. Returns the number of failures; zero if nobody asks for it.
     async fn write(&self, client: &Client, out: &mut Out) -> Result<usize, Failure> {
-        let is_json = out.format_or(OutputFormat::Table) == OutputFormat::Json;
+        let is_json = out.is_json();
         // A file needs a format: that of its name, or else JSON.
         let by_name = self.destination.file.as_deref().map(format_of);
         Ok(match self.format.or(by_name) {
@@ -214,17 +214,15 @@ async fn write(
     save(file, report.as_bytes()).await?;
     save(Path::new(&signature_file), signature.as_bytes()).await?;
     let shown = file.display().to_string();
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({
-            "file": shown,
-            "signature": format!("{shown}.sig"),
-        }))?,
-        _ => out.line(format!(
-            "saved at {shown}; `meridian audit verify {}` verifies it with its signature",
-            meridian_domain::shell::quote(&shown)
-        ))?,
-    }
-    Ok(())
+    let json = json!({
+        "file": shown,
+        "signature": format!("{shown}.sig"),
+    });
+    let text = format!(
+        "saved at {shown}; `meridian audit verify {}` verifies it with its signature",
+        meridian_domain::shell::quote(&shown)
+    );
+    out.done(&json, text)
 }
 
 async fn save(file: &Path, content: &[u8]) -> Result<(), Failure> {
@@ -262,19 +260,15 @@ impl Gdpr {
         };
         save(file, format!("{found:#}\n").as_bytes()).await?;
         let number = values.len();
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => {
-                out.json(&json!({"file": file.display().to_string(), "values": number}))?;
-            }
-            _ => out.line(format!("{number} values saved at {}", file.display()))?,
-        }
-        Ok(())
+        let json = json!({"file": file.display().to_string(), "values": number});
+        out.done(&json, format!("{number} values saved at {}", file.display()))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     fn result(control: &str, status: &str, failures: &[&str]) -> api::ControlResult {

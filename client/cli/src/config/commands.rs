@@ -17,7 +17,7 @@ use super::profiles::reject_profiles;
 use super::show::{self, submit_edits, time};
 use crate::failure::Failure;
 use crate::input;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::run::CLUSTER_RESTORED;
 
 /// The maximum size of a file, in bytes: far above that of a document, so that the member names its limit.
@@ -129,7 +129,7 @@ pub(super) fn show_document(
     found: &api::GetConfigResponse,
     format: &str,
 ) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) != OutputFormat::Json {
+    if !out.is_json() {
         if !is_text(format) {
             return Ok(out.raw(&found.body)?);
         }
@@ -153,10 +153,10 @@ pub(super) fn show_content(
     found: &api::GetContentResponse,
     format: &str,
 ) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) != OutputFormat::Json {
-        return Ok(out.raw(&found.body)?);
-    }
-    Ok(out.json(&body_json(&found.body, format, found.revision))?)
+    out.show_large(
+        |_| body_json(&found.body, format, found.revision),
+        |out| Ok(out.raw(&found.body)?),
+    )
 }
 
 pub(super) async fn watch(
@@ -181,7 +181,7 @@ pub(super) async fn watch(
         }
         masks::check(out, &found.masked, None, format)?;
         let body = found.body.as_deref();
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+        if out.is_json() {
             let changed: Vec<_> = found.changed.iter().map(show::leaf_json).collect();
             out.json(&json!({
                 "revision": found.revision,
@@ -329,26 +329,15 @@ pub(super) async fn list(client: &Client, out: &mut Out, application: &str) -> R
         ]
     });
     let rows: Vec<Vec<String>> = rows.collect();
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let layers = found.iter().map(|listed| {
-                let layer = listed.layer.clone().unwrap_or_default();
-                let stamp = listed.stamp.clone().unwrap_or_default();
-                json!({"application": layer.application, "document": layer.document,
-                    "place": layer.place, "revision": stamp.revision, "who": stamp.who})
-            });
-            out.json(&json!({"layers": layers.collect::<Vec<_>>()}))?;
-        }
-        OutputFormat::Simple => {
-            for row in rows {
-                out.line(row.join(" "))?;
-            }
-        }
-        OutputFormat::Table => {
-            out.table(&["DOCUMENT", "LAYER", "REVISION", "AUTHOR", "TIME"], rows)?;
-        }
-    }
-    Ok(())
+    let layers = found.iter().map(|listed| {
+        let layer = listed.layer.clone().unwrap_or_default();
+        let stamp = listed.stamp.clone().unwrap_or_default();
+        json!({"application": layer.application, "document": layer.document,
+            "place": layer.place, "revision": stamp.revision, "who": stamp.who})
+    });
+    let json = json!({"layers": layers.collect::<Vec<_>>()});
+    let lines: Vec<String> = rows.iter().map(|row| row.join(" ")).collect();
+    out.list(&json, lines, &["DOCUMENT", "LAYER", "REVISION", "AUTHOR", "TIME"], rows)
 }
 
 /// Shows the differences between two effective documents. One of them may be missing, for example before the first change.
@@ -393,16 +382,17 @@ fn show_differences(
         .iter()
         .map(|found| meridian_proto::api::change::difference(found, Disclosure::Full))
         .collect();
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+    let json = {
         let all: Vec<_> = all.iter().map(show::difference_json).collect();
-        return Ok(out.json(&json!({"differences": all}))?);
-    }
-    show::differences(out, &all)
+        json!({"differences": all})
+    };
+    out.show(&json, |out| show::differences(out, &all))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     #[test]

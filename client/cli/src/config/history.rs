@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::show::{changes_json, show_changes};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// Maximum number of concurrent requests.
 const AT_ONCE: usize = 8;
@@ -54,22 +54,20 @@ pub(super) async fn run(
     let detailed = stream::iter(listed).map(|change| with_values(client, change));
     let mut changes: Vec<_> = detailed.buffered(AT_ONCE).try_collect().await?;
     // Programs get all edits of each change, because the line about the others is not one.
-    if out.format_or(OutputFormat::Table) != OutputFormat::Json {
+    if !out.is_json() {
         for change in &mut changes {
             keep_edits_of(change, application, document);
         }
     }
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        return Ok(out.json(&json!({"changes": changes_json(&changes), "next": next}))?);
-    }
-    show_changes(out, &changes)?;
-    if let Some(next) = next {
-        let command = next_command((of, find), next);
-        eprintln!(
-            "meridian: there are older changes: `{command}` shows the next {limit}, --limit 0 all"
-        );
-    }
-    Ok(())
+    let json = json!({"changes": changes_json(&changes), "next": next});
+    out.show(&json, |out| {
+        show_changes(out, &changes)?;
+        if let Some(next) = next {
+            let command = next_command((of, find), next);
+            eprintln!("meridian: there are older changes: `{command}` shows the next {limit}, --limit 0 all");
+        }
+        Ok(())
+    })
 }
 
 /// The command that continues with older changes.

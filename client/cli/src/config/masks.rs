@@ -7,7 +7,7 @@ use meridian_domain::config::format::Format;
 
 use super::commands::is_text;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// Fails if the output is for a script and would contain a mask. `masked` are the JSON pointers of the masks, and `selected` is that
 /// of the only value to print.
@@ -22,7 +22,7 @@ pub(super) fn check(
     };
     let place = if pointer.is_empty() { "the document" } else { pointer };
     let problem = format!("{place} is masked, because you cannot read its secret");
-    let is_json = out.format_or(OutputFormat::Simple) == OutputFormat::Json;
+    let is_json = out.is_json();
     let is_variables = matches!(Format::named(format), Some(Format::Env | Format::Properties));
     if selected.is_some() || is_json || is_variables || is_text(format) {
         let hint = "this requires `reveal` on the secret, and that it was not erased";

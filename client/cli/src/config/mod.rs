@@ -50,7 +50,7 @@ use self::commands::{
 };
 use self::edits::{KeepArgs, RollbackArgs, SetArgs, UnsetArgs};
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct Config {
@@ -316,11 +316,9 @@ pub(super) fn failure_at(at: Option<&str>, error: Error) -> Failure {
 async fn explain(client: &Client, out: &mut Out, query: &DocumentQuery) -> Result<(), Failure> {
     let found = client.config_get(query.to_request("json", true)?).await;
     let found = found.map_err(|error| query.failure(error))?;
-    if out.format_or(OutputFormat::Table) != OutputFormat::Json {
-        return show::leaves(out, &found.leaves);
-    }
     let leaves: Vec<_> = found.leaves.iter().map(show::leaf_json).collect();
-    Ok(out.json(&json!({"revision": found.revision, "leaves": leaves}))?)
+    let json = json!({"revision": found.revision, "leaves": leaves});
+    out.show(&json, |out| show::leaves(out, &found.leaves))
 }
 
 /// Shows the effect of an edit without writing it. The exit code is 1 if a schema rejects it.

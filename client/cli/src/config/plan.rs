@@ -6,23 +6,22 @@ use serde_json::{Value, json};
 use super::show::{difference_json, differences, items_json, time};
 use super::{effect, excerpt, on_call};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat, plain};
+use crate::out::{Out, plain};
 use crate::person;
 
 /// Prints the effect of a change.
 pub(crate) fn plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        return Ok(out.json(&plan_json(plan))?);
-    }
-    if plan.items.is_empty() {
-        out.line("no changes")?;
-    }
-    for item in &plan.items {
-        out.line(plain(&item.what))?;
-        differences(out, &item.differences)?;
-    }
-    effects(out, plan)?;
-    rest_of_plan(out, plan)
+    out.show(&plan_json(plan), |out| {
+        if plan.items.is_empty() {
+            out.line("no changes")?;
+        }
+        for item in &plan.items {
+            out.line(plain(&item.what))?;
+            differences(out, &item.differences)?;
+        }
+        effects(out, plan)?;
+        rest_of_plan(out, plan)
+    })
 }
 
 /// Prints what environments get: documents, secrets, and where the change does not arrive.
@@ -164,7 +163,7 @@ fn instances(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Failur
         let s = if count == 1 { "" } else { "s" };
         out.line(format!("\naffects {count} live instance{s}:"))?;
     }
-    let is_table = out.format_or(OutputFormat::Simple) == OutputFormat::Table;
+    let is_table = out.is_table();
     let mut rows = vec![];
     for instance in &plan.instances {
         let target = [&instance.environment, &instance.region, &instance.labels];
@@ -377,6 +376,7 @@ pub(crate) fn plan_json(plan: &api::PlanChangeResponse) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     #[test]

@@ -6,7 +6,7 @@ use meridian_client::config::api;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// Arguments of `meridian config search`.
 #[derive(Debug, Args)]
@@ -43,16 +43,14 @@ impl Search {
         }
         found.values.truncate(limit);
         let rows = rows(&found);
-        if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-            let each = rows
-                .iter()
-                .map(|[kind, name, value]| json!({"kind": kind, "name": name, "value": value}));
-            out.json(&json!({"found": each.collect::<Vec<Value>>()}))?;
-            return Ok(());
-        }
-        let rows: Vec<Vec<String>> = rows.into_iter().map(Vec::from).collect();
-        out.table(&["KIND", "NAME", "VALUE"], rows)?;
-        Ok(())
+        let each = rows
+            .iter()
+            .map(|[kind, name, value]| json!({"kind": kind, "name": name, "value": value}));
+        let json = json!({"found": each.collect::<Vec<Value>>()});
+        out.show(&json, |out| {
+            let rows: Vec<Vec<String>> = rows.into_iter().map(Vec::from).collect();
+            Ok(out.table(&["KIND", "NAME", "VALUE"], rows)?)
+        })
     }
 }
 

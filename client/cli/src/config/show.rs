@@ -10,7 +10,7 @@ use super::plan::plan;
 use super::replacement::{self, Replacement};
 use super::source::Sources;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat, plain};
+use crate::out::{Out, plain};
 use crate::person;
 use crate::time::rfc3339_ms;
 
@@ -83,7 +83,7 @@ pub(crate) fn leaf_json(leaf: &api::ConfigLeaf) -> Value {
 /// Prints the leaves of a document with their origin: the winning layer, and the values that it hides or that were
 /// merged.
 pub(crate) fn leaves(out: &mut Out, all: &[api::ConfigLeaf]) -> Result<(), Failure> {
-    let is_simple = out.format_or(OutputFormat::Table) == OutputFormat::Simple;
+    let is_simple = out.is_simple();
     let mut rows = vec![];
     for leaf in all {
         let value = leaf.value.clone().unwrap_or_else(|| "(removed)".into());
@@ -227,9 +227,8 @@ fn exception(change: &api::DoneChange) -> String {
 pub(crate) fn show_changes(out: &mut Out, all: &[api::DoneChange]) -> Result<(), Failure> {
     const LINES_MAX: usize = 12;
     let lines_max = if all.len() == 1 { usize::MAX } else { LINES_MAX };
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => out.json(&json!({"changes": changes_json(all)}))?,
-        OutputFormat::Simple => {
+    out.show(&json!({"changes": changes_json(all)}), |out| {
+        if out.is_simple() {
             for change in all {
                 let (id, author, reason) = (&change.id, &change.author, &change.reason);
                 out.line(plain(&format!("{} {id} {author} {reason}", change.revision)))?;
@@ -238,24 +237,22 @@ pub(crate) fn show_changes(out: &mut Out, all: &[api::DoneChange]) -> Result<(),
                     differences(out, &item.differences)?;
                 }
             }
+            return Ok(());
         }
-        OutputFormat::Table => {
-            let rows = all.iter().map(|change| {
-                let reason = plain(&format!("{}{}", change.reason, exception(change)));
-                vec![
-                    change.revision.to_string(),
-                    change.id.clone(),
-                    time(change.unix_ms),
-                    person::shown(&change.author_name, &change.author),
-                    edits_cell(&change.items, lines_max),
-                    reason,
-                ]
-            });
-            let rows = rows.collect();
-            out.table(&["REVISION", "CHANGE", "TIME", "AUTHOR", "EDITS", "REASON"], rows)?;
-        }
-    }
-    Ok(())
+        let rows = all.iter().map(|change| {
+            let reason = plain(&format!("{}{}", change.reason, exception(change)));
+            vec![
+                change.revision.to_string(),
+                change.id.clone(),
+                time(change.unix_ms),
+                person::shown(&change.author_name, &change.author),
+                edits_cell(&change.items, lines_max),
+                reason,
+            ]
+        });
+        let rows = rows.collect();
+        Ok(out.table(&["REVISION", "CHANGE", "TIME", "AUTHOR", "EDITS", "REASON"], rows)?)
+    })
 }
 
 /// Applies or proposes edits, or shows their effect, depending on `options`.
@@ -354,25 +351,24 @@ async fn submit(
     for warning in &warnings {
         eprintln!("meridian: {warning}");
     }
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        let more = [
-            ("warnings", json!(warnings)),
-            ("items", json!(items_json(&lost))),
-            ("notes", json!(notes)),
-        ];
-        let more = more.into_iter().filter(|(_, list)| *list != json!([]));
-        if let Some(object) = shown.as_object_mut() {
-            object.extend(more.map(|(name, list)| (name.to_owned(), list)));
+    let more = [
+        ("warnings", json!(warnings)),
+        ("items", json!(items_json(&lost))),
+        ("notes", json!(notes)),
+    ];
+    let more = more.into_iter().filter(|(_, list)| *list != json!([]));
+    if let Some(object) = shown.as_object_mut() {
+        object.extend(more.map(|(name, list)| (name.to_owned(), list)));
+    }
+    out.show(&shown, |out| {
+        out.line(line)?;
+        for item in &lost {
+            out.line(&item.what)?;
+            differences(out, &item.differences)?;
         }
-        return Ok(out.json(&shown)?);
-    }
-    out.line(line)?;
-    for item in &lost {
-        out.line(&item.what)?;
-        differences(out, &item.differences)?;
-    }
-    for note in &notes {
-        eprintln!("meridian: {}", plain(note));
-    }
-    Ok(())
+        for note in &notes {
+            eprintln!("meridian: {}", plain(note));
+        }
+        Ok(())
+    })
 }

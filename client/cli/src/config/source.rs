@@ -8,9 +8,11 @@ use std::path::{Path, PathBuf};
 use meridian_client::config::api;
 use meridian_domain::config::format::Format;
 use meridian_domain::config::pointer::Pointer;
+use meridian_domain::rejection::Detail;
 
+use crate::details::Details;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// A file whose content becomes that of a layer.
 #[derive(Debug)]
@@ -66,7 +68,7 @@ impl Sources {
 
     /// Replaces the layers of the violations in a plan, for people. Programs get the layers.
     pub(crate) fn name_in_plan(&self, out: &Out, plan: &mut api::PlanChangeResponse) {
-        if out.format_or(OutputFormat::Simple) != OutputFormat::Json {
+        if !out.is_json() {
             self.name_in_violations(&mut plan.violations);
         }
     }
@@ -82,28 +84,20 @@ impl Sources {
 
     /// Replaces the layers in an error by files and lines.
     pub(crate) fn name_in_error(&self, failure: Failure) -> Failure {
-        failure.with_message(|message| self.name_in_text(message))
+        failure.with_message(|message, details| self.name_in_text(message, details))
     }
 
-    /// Replaces `"/max" (from shop/limits at defaults)`.
-    fn name_in_text(&self, text: &str) -> String {
+    /// Replaces the layers that the details list. They are in the order of the text.
+    fn name_in_text(&self, text: &str, details: &Details) -> String {
         let mut named = String::with_capacity(text.len());
         let mut rest = text;
-        while let Some((before, after)) = rest.split_once(" (from ") {
-            named.push_str(before);
-            named.push_str(" (from ");
-            let path = before.rsplit_once(": \"").and_then(|(_, path)| path.strip_suffix('"'));
-            let found = after.split_once(')').and_then(|(layer, after)| {
-                Some((self.position(layer, path.unwrap_or_default())?, after))
-            });
-            rest = match found {
-                Some((position, after)) => {
-                    named.push_str(&position);
-                    named.push(')');
-                    after
-                }
-                None => after,
+        for (layer, path) in details.all(Detail::Layer).zip(details.all(Detail::Path)) {
+            let Some((before, after)) = rest.split_once(layer) else {
+                break;
             };
+            named += before;
+            named += self.position(layer, path).as_deref().unwrap_or(layer);
+            rest = after;
         }
         named + rest
     }
@@ -135,6 +129,9 @@ fn name_of(layer: &api::ConfigLayer) -> String {
 
 #[cfg(test)]
 mod tests {
+    use meridian_domain::config::rejection::{ConfigRejection, Violation};
+    use meridian_domain::rejection::Rejection;
+
     use super::*;
 
     #[test]
@@ -147,10 +144,25 @@ mod tests {
         let mut sources =
             Sources::of(Path::new("a.yaml"), b"x: 1\n\nmax: 5\n", "yaml", &layer("shop", ""));
         sources.add(Path::new("b.json"), b"{\n\"max\": 1}", "json", &layer("", "environment/prod"));
-        let text = "validation failed; shop/limits in environment dev: \"/max\" (from shop/limits at defaults): \
-                    too large; shop/limits in environment prod: \"/max\" (from limits of all applications at \
-                    environment/prod): too small; a: \"/b\" (from shop/other at defaults): x";
-        let named = sources.name_in_text(text);
+        let violation = |path: &str, layer: &str, rule: &str| Violation {
+            document: "shop/limits".into(),
+            target: "environment prod".into(),
+            path: path.into(),
+            layer: layer.into(),
+            rule: rule.into(),
+            value: String::new(),
+        };
+        let all = vec![
+            violation("/max", "shop/limits at defaults", "too large"),
+            violation("/max", "limits of all applications at environment/prod", "too small"),
+            violation("/b", "shop/other at defaults", "x"),
+        ];
+        let rejection = Rejection::from(ConfigRejection::Violations { all });
+        // A member that sends no details.
+        let unchanged = sources.name_in_error(Failure::general(rejection.to_string()));
+        assert_eq!(unchanged.message(), rejection.to_string());
+        let failure = sources.name_in_error(Failure::rejected(&rejection));
+        let named = failure.message();
         assert!(named.contains("\"/max\" (from a.yaml, line 3): too large"), "{named}");
         assert!(named.contains("\"/max\" (from b.json, line 2): too small"), "{named}");
         assert!(named.ends_with("(from shop/other at defaults): x"), "{named}");

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::commands::{is_text, parse_document};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// Prints the value at a path.
 pub(super) fn show(
@@ -24,17 +24,17 @@ pub(super) fn show(
         .ok_or_else(|| Failure::usage(format!("{path:?} is not a JSON pointer")))?;
     let document = parse_document(&found.body, "json")?;
     let value = document.at(&pointer).ok_or_else(|| missing(&document, &pointer))?;
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+    let json = {
         let value: serde_json::Value =
             serde_json::from_str(&text::write(value)).unwrap_or_default();
-        return Ok(out.json(&json!({
+        json!({
             "revision": found.revision,
             "read_revision": found.read_revision,
             "path": path,
             "value": value,
-        }))?);
-    }
-    match value {
+        })
+    };
+    out.show(&json, |out| match value {
         Value::Text(text) if Format::named(format) != Some(Format::Json) => Ok(out.line(text)?),
         Value::List(_) | Value::Object(_) if !is_text(format) => {
             let shown = Format::named(format).map(|format| format.write(value));
@@ -48,7 +48,7 @@ pub(super) fn show(
             }
         }
         value => Ok(out.line(text::write(value))?),
-    }
+    })
 }
 
 /// The error for a path without a value, with the names that exist beside it.
@@ -80,6 +80,7 @@ fn missing(document: &Value, pointer: &Pointer) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     fn shown(output: OutputFormat, path: &str, format: &str) -> String {

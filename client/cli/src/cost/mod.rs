@@ -13,7 +13,7 @@ use meridian_client::cost::api::{
 
 use super::download::Download;
 use super::failure::Failure;
-use super::out::{Out, OutputFormat, size};
+use super::out::{Out, size};
 use crate::time::rfc3339_ms;
 
 #[derive(Debug, Args)]
@@ -114,10 +114,8 @@ impl Cost {
                         download.write(text.as_bytes()).await?;
                         download.finish().await?;
                         let path = path.display().to_string();
-                        match out.format_or(OutputFormat::Simple) {
-                            OutputFormat::Json => out.json(&serde_json::json!({"file": path}))?,
-                            _ => out.line(format!("{} written to {path}", report.month))?,
-                        }
+                        let text = format!("{} written to {path}", report.month);
+                        out.done(&serde_json::json!({"file": path}), text)?;
                     }
                 }
                 warn(&report);
@@ -130,12 +128,8 @@ impl Cost {
                     reason: reason.clone(),
                 };
                 let revision = client.cost_correct(request).await?.revision;
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => {
-                        out.json(&serde_json::json!({"ok": true, "revision": revision}))?;
-                    }
-                    _ => out.line(format!("corrected the costs of {tenant} by {amount}"))?,
-                }
+                let json = serde_json::json!({"ok": true, "revision": revision});
+                out.done(&json, format!("corrected the costs of {tenant} by {amount}"))?;
             }
         }
         Ok(ExitCode::SUCCESS)
@@ -150,16 +144,14 @@ fn warn(report: &Report) {
 }
 
 fn show(out: &mut Out, report: &Report) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => return Ok(out.json(&json::report(report))?),
-        OutputFormat::Simple => {
-            for tenant in &report.tenants {
-                out.line(format!("{}, {} {}", tenant.name, tenant.total, report.currency))?;
-            }
-            return Ok(());
-        }
-        OutputFormat::Table => {}
-    }
+    let lines = report
+        .tenants
+        .iter()
+        .map(|tenant| format!("{}, {} {}", tenant.name, tenant.total, report.currency));
+    out.show_table(&json::report(report), lines, |out| table(out, report))
+}
+
+fn table(out: &mut Out, report: &Report) -> Result<(), Failure> {
     let state = if report.complete { "" } else { ", until now" };
     let prices = match report.prices_revision {
         0 => String::new(),

@@ -5,6 +5,7 @@
 use meridian_client::cost::api::{CostLine, TenantUsage};
 
 use super::*;
+use crate::out::OutputFormat;
 use crate::tests::printed;
 
 fn line(item: &str, category: &str, quantity: &str, price: &str, cost: &str) -> CostLine {

@@ -6,14 +6,14 @@ use serde_json::json;
 use super::slot_json;
 use crate::confirmation::confirm;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::status::client_for_members;
 
 pub(super) async fn run(client: &Client, yes: bool, out: &mut Out) -> Result<(), Failure> {
     let keys = client.lost_keys().await?;
     let member = client.encryption_status().await?.member;
     let silent = check_lost(client).await?;
-    let is_json = out.format_or(OutputFormat::Table) == OutputFormat::Json;
+    let is_json = out.is_json();
     if !is_json {
         show_loss(out, &keys)?;
     }

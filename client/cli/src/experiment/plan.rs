@@ -10,7 +10,7 @@ use meridian_domain::experiment::statistics::{Alternative, Difference, Moments, 
 use serde_json::json;
 
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct Power {
@@ -109,19 +109,18 @@ impl Power {
         let total = units * f64::from(self.variants.max(2));
         let per_day = self.users_per_day.filter(|users| *users > 0.0);
         let days = per_day.map(|users| (total / users).ceil());
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-            return Ok(out.json(&json!({
-                "units_per_variant": units,
-                "units": total,
-                "days": days,
-            }))?);
-        }
-        out.line(format!("{units} users for each variant, {total} altogether"))?;
-        if let Some(days) = days {
-            out.line(format!("{days} days"))?;
-        }
-        out.line("Looking at the results before the end takes up to twice as many.")?;
-        Ok(())
+        let json = json!({
+            "units_per_variant": units,
+            "units": total,
+            "days": days,
+        });
+        out.show(&json, |out| {
+            out.line(format!("{units} users for each variant, {total} altogether"))?;
+            if let Some(days) = days {
+                out.line(format!("{days} days"))?;
+            }
+            Ok(out.line("Looking at the results before the end takes up to twice as many.")?)
+        })
     }
 }
 
@@ -142,41 +141,44 @@ impl Compare {
         let variance = a.variance + b.variance;
         let count = self.control.count.min(self.treatment.count);
         let ratio = likelihood_ratio(difference.effect, count, variance, variance / 100.0);
-        if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-            return Ok(out.json(&json!({
-                "control": a.mean,
-                "treatment": b.mean,
-                "difference": difference.effect,
-                "sequential": {
-                    "lower": sequential.lower, "upper": sequential.upper, "p_value": sequential.p_value,
-                },
-                "welch": {"lower": welch.lower, "upper": welch.upper, "p_value": welch.p_value},
-                "pooled_p_value": pooled,
-                "mixture_p_value": ratio.recip().min(1.0),
-                "chance_greater": chance,
-            }))?);
-        }
-        let number = |number: f64| format!("{number:.5}");
-        let interval = |lower, upper| format!("{} to {}", number(lower), number(upper));
-        let rows = [
-            ("difference", number(difference.effect), String::new()),
-            (
-                "valid at every look",
-                interval(sequential.lower, sequential.upper),
-                number(sequential.p_value),
-            ),
-            ("mixture test, valid at every look", String::new(), number(ratio.recip().min(1.0))),
-            (
-                "Welch's test, valid for one look",
-                interval(welch.lower, welch.upper),
-                number(welch.p_value),
-            ),
-            ("pooled z test, valid for one look", String::new(), number(pooled)),
-            ("chance that the second is greater", number(chance), String::new()),
-        ];
-        let rows = rows.map(|(method, result, p_value)| vec![method.into(), result, p_value]);
-        out.table(&["METHOD", "RESULT", "P-VALUE"], rows.to_vec())?;
-        Ok(())
+        let json = json!({
+            "control": a.mean,
+            "treatment": b.mean,
+            "difference": difference.effect,
+            "sequential": {
+                "lower": sequential.lower, "upper": sequential.upper, "p_value": sequential.p_value,
+            },
+            "welch": {"lower": welch.lower, "upper": welch.upper, "p_value": welch.p_value},
+            "pooled_p_value": pooled,
+            "mixture_p_value": ratio.recip().min(1.0),
+            "chance_greater": chance,
+        });
+        out.show(&json, |out| {
+            let number = |number: f64| format!("{number:.5}");
+            let interval = |lower, upper| format!("{} to {}", number(lower), number(upper));
+            let rows = [
+                ("difference", number(difference.effect), String::new()),
+                (
+                    "valid at every look",
+                    interval(sequential.lower, sequential.upper),
+                    number(sequential.p_value),
+                ),
+                (
+                    "mixture test, valid at every look",
+                    String::new(),
+                    number(ratio.recip().min(1.0)),
+                ),
+                (
+                    "Welch's test, valid for one look",
+                    interval(welch.lower, welch.upper),
+                    number(welch.p_value),
+                ),
+                ("pooled z test, valid for one look", String::new(), number(pooled)),
+                ("chance that the second is greater", number(chance), String::new()),
+            ];
+            let rows = rows.map(|(method, result, p_value)| vec![method.into(), result, p_value]);
+            Ok(out.table(&["METHOD", "RESULT", "P-VALUE"], rows.to_vec())?)
+        })
     }
 }
 

@@ -7,14 +7,11 @@ use meridian_domain::experiment::statistics::mismatch::ALARM;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::time::rfc3339_ms;
 
 pub(super) fn print_success(out: &mut Out, text: &str) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        return Ok(out.json(&json!({"done": text}))?);
-    }
-    Ok(out.line(text)?)
+    out.done(&json!({"done": text}), text)
 }
 
 fn time(unix_ms: u64) -> Option<String> {
@@ -109,31 +106,26 @@ fn report_json(report: &ExperimentReport) -> Value {
 }
 
 pub(super) fn list(out: &mut Out, experiments: &[Experiment]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let all: Vec<Value> = experiments.iter().map(experiment_json).collect();
-            out.json(&json!({"experiments": all}))?;
-        }
-        OutputFormat::Simple => {
-            for experiment in experiments {
-                out.line(format!("{}, {}", experiment.name, state(experiment)))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = experiments.iter().map(|experiment| {
-                let definition = experiment.definition.clone().unwrap_or_default();
-                vec![
-                    experiment.name.clone(),
-                    definition.environment,
-                    definition.flag,
-                    state(experiment),
-                    time(experiment.started_unix_ms).unwrap_or_else(|| "-".into()),
-                ]
-            });
-            out.table(&["EXPERIMENT", "ENVIRONMENT", "FLAG", "STATE", "STARTED"], rows.collect())?;
-        }
-    }
-    Ok(())
+    let all: Vec<Value> = experiments.iter().map(experiment_json).collect();
+    let json = json!({"experiments": all});
+    let lines =
+        experiments.iter().map(|experiment| format!("{}, {}", experiment.name, state(experiment)));
+    let rows = experiments.iter().map(|experiment| {
+        let definition = experiment.definition.clone().unwrap_or_default();
+        vec![
+            experiment.name.clone(),
+            definition.environment,
+            definition.flag,
+            state(experiment),
+            time(experiment.started_unix_ms).unwrap_or_else(|| "-".into()),
+        ]
+    });
+    out.list(
+        &json,
+        lines,
+        &["EXPERIMENT", "ENVIRONMENT", "FLAG", "STATE", "STARTED"],
+        rows.collect(),
+    )
 }
 
 /// A number with about four digits.
@@ -172,45 +164,44 @@ pub(super) fn status(
     experiment: &Experiment,
     report: &ExperimentReport,
 ) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let mut all = experiment_json(experiment);
-        if let Some(members) = all.as_object_mut() {
-            members.insert("report".into(), report_json(report));
+    let mut all = experiment_json(experiment);
+    if let Some(members) = all.as_object_mut() {
+        members.insert("report".into(), report_json(report));
+    }
+    out.show(&all, |out| {
+        out.line(format!("{}: {}", experiment.name, state(experiment)))?;
+        let users = report.units.iter();
+        let users = users.map(|of| format!("{} {}", of.variant, of.units));
+        out.line(format!("users: {}", users.collect::<Vec<_>>().join(", ")))?;
+        if report.mismatch {
+            let has_wrong_shares = report.mismatch_p_value.is_some_and(|p_value| p_value < ALARM);
+            let text = if has_wrong_shares {
+                "The variants did not get the intended shares of the users, so their results are not comparable."
+            } else {
+                "The split of the rule differs from that at the start. Until it is restored, events are not counted and nothing is \
+                 decided. To measure with the new split, stop this experiment with --keep-rule and create another one."
+            };
+            let text = out.colour(text, false);
+            out.line(text)?;
         }
-        return Ok(out.json(&all)?);
-    }
-    out.line(format!("{}: {}", experiment.name, state(experiment)))?;
-    let users = report.units.iter();
-    let users = users.map(|of| format!("{} {}", of.variant, of.units));
-    out.line(format!("users: {}", users.collect::<Vec<_>>().join(", ")))?;
-    if report.mismatch {
-        let has_wrong_shares = report.mismatch_p_value.is_some_and(|p_value| p_value < ALARM);
-        let text = if has_wrong_shares {
-            "The variants did not get the intended shares of the users, so their results are not comparable."
-        } else {
-            "The split of the rule differs from that at the start. Until it is restored, events are not counted and nothing is \
-             decided. To measure with the new split, stop this experiment with --keep-rule and create another one."
-        };
-        let text = out.colour(text, false);
-        out.line(text)?;
-    }
-    let mut rows = vec![];
-    for metric in &report.metrics {
-        // The control is first. Others are shown, too, if they cannot be compared with it yet.
-        for (at, variant) in experiment.variants.iter().enumerate() {
-            let name = if at == 0 { &*metric.name } else { "" };
-            let value = metric.values.get(&variant.name);
-            let value = value.map_or_else(|| "-".into(), |value| number(*value));
-            let mut row = vec![name.to_owned(), variant.name.clone(), value];
-            let mut comparisons = metric.comparisons.iter();
-            let compared = comparisons.find(|found| found.variant == variant.name);
-            row.extend(compared.into_iter().flat_map(comparison_cells));
-            rows.push(row);
+        let mut rows = vec![];
+        for metric in &report.metrics {
+            // The control is first. Others are shown, too, if they cannot be compared with it yet.
+            for (at, variant) in experiment.variants.iter().enumerate() {
+                let name = if at == 0 { &*metric.name } else { "" };
+                let value = metric.values.get(&variant.name);
+                let value = value.map_or_else(|| "-".into(), |value| number(*value));
+                let mut row = vec![name.to_owned(), variant.name.clone(), value];
+                let mut comparisons = metric.comparisons.iter();
+                let compared = comparisons.find(|found| found.variant == variant.name);
+                row.extend(compared.into_iter().flat_map(comparison_cells));
+                rows.push(row);
+            }
         }
-    }
-    let header =
-        ["METRIC", "VARIANT", "VALUE", "DIFFERENCE", "INTERVAL", "P-VALUE", "CHANCE", "RESULT"];
-    Ok(out.table(&header, rows)?)
+        let header =
+            ["METRIC", "VARIANT", "VALUE", "DIFFERENCE", "INTERVAL", "P-VALUE", "CHANCE", "RESULT"];
+        Ok(out.table(&header, rows)?)
+    })
 }
 
 #[cfg(test)]

@@ -38,7 +38,7 @@ use super::config::{
     ChangeMode, ChangeOptions, SecretFiles, plan, submit_files, violations as show_violations,
 };
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 /// The layout of a directory, for `--help`.
 pub(super) const LAYOUT: &str = "\
@@ -178,19 +178,17 @@ impl Plan {
 
 fn report_no_differences(out: &mut Out, desired: &Tree) -> Result<(), Failure> {
     let secrets = desired.secrets().len();
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({"edits": 0, "secrets_not_compared": secrets}))?,
-        _ => {
-            out.line("no differences")?;
-            if secrets > 0 {
-                let s = if secrets == 1 { "" } else { "s" };
-                out.line(format!(
-                    "{secrets} secret{s} not compared: a directory contains references, not values"
-                ))?;
-            }
+    let json = json!({"edits": 0, "secrets_not_compared": secrets});
+    out.show(&json, |out| {
+        out.line("no differences")?;
+        if secrets > 0 {
+            let s = if secrets == 1 { "" } else { "s" };
+            out.line(format!(
+                "{secrets} secret{s} not compared: a directory contains references, not values"
+            ))?;
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 async fn show(
@@ -238,33 +236,33 @@ impl Export {
         let files = current.tree.write(&self.directory)?;
         let outdated = outdated::remove(client, &current.tree, &self.directory).await?;
         let secrets = current.tree.secrets();
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-            out.json(&json!({
-                "files": files.count,
-                "removed": outdated.removed,
-                "only_here": outdated.kept,
-                "secrets": secrets,
-            }))?;
-            return Ok(ExitCode::SUCCESS);
-        }
-        out.line(format!("{} files in {}", files.count, self.directory.display()))?;
-        for file in &outdated.removed {
-            out.line(format!("removed {file}: it was deleted in the cluster"))?;
-        }
-        for file in &outdated.kept {
-            out.line(format!(
-                "kept {file}: it was deleted in the cluster, but edited here; `meridian apply` creates it again"
-            ))?;
-        }
-        for file in &files.without_comments {
-            out.line(format!("replaced {file}, which had comments"))?;
-        }
-        if !secrets.is_empty() {
-            out.line(format!(
-                "the files refer to secrets, which are not exported: {}; another cluster needs them first (`meridian secret put`)",
-                secrets.join(", ")
-            ))?;
-        }
+        let json = json!({
+            "files": files.count,
+            "removed": outdated.removed,
+            "only_here": outdated.kept,
+            "secrets": secrets,
+        });
+        out.show(&json, |out| {
+            out.line(format!("{} files in {}", files.count, self.directory.display()))?;
+            for file in &outdated.removed {
+                out.line(format!("removed {file}: it was deleted in the cluster"))?;
+            }
+            for file in &outdated.kept {
+                out.line(format!(
+                    "kept {file}: it was deleted in the cluster, but edited here; `meridian apply` creates it again"
+                ))?;
+            }
+            for file in &files.without_comments {
+                out.line(format!("replaced {file}, which had comments"))?;
+            }
+            if !secrets.is_empty() {
+                out.line(format!(
+                    "the files refer to secrets, which are not exported: {}; another cluster needs them first (`meridian secret put`)",
+                    secrets.join(", ")
+                ))?;
+            }
+            Ok(())
+        })?;
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -276,7 +274,7 @@ impl Validate {
         let edits = edits_for_empty_tenant(&desired);
         let count = edits.len();
         let failure = |rejection: meridian_domain::rejection::Rejection| {
-            desired.name_in_error(Failure::general(rejection.to_string()))
+            desired.name_in_error(Failure::rejected(&rejection))
         };
         if count == 0 {
             return Err(Failure::general(format!(
@@ -296,14 +294,13 @@ impl Validate {
         })?;
         let mut violations: Vec<api::ChangeViolation> =
             outcome.blast.violations.iter().map(meridian_proto::api::change::violation).collect();
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-            let each = violations.iter().map(|violated| {
-                json!({"document": violated.document, "target": violated.target, "path": violated.path,
-                    "layer": violated.layer, "rule": violated.rule, "value": violated.value})
-            });
-            let each: Vec<_> = each.collect();
-            out.json(&json!({"checked": outcome.blast.checked, "violations": each}))?;
-        } else {
+        let each = violations.iter().map(|violated| {
+            json!({"document": violated.document, "target": violated.target, "path": violated.path,
+                "layer": violated.layer, "rule": violated.rule, "value": violated.value})
+        });
+        let each: Vec<_> = each.collect();
+        let json = json!({"checked": outcome.blast.checked, "violations": each});
+        out.show(&json, |out| {
             desired.sources.name_in_violations(&mut violations);
             show_violations(out, &violations)?;
             if violations.is_empty() {
@@ -312,7 +309,8 @@ impl Validate {
                     outcome.blast.checked
                 ))?;
             }
-        }
+            Ok(())
+        })?;
         Ok(if violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(1) })
     }
 }

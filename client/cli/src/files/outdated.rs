@@ -13,6 +13,8 @@ use std::path::{Path, PathBuf};
 
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::config::key::Key;
+use meridian_domain::config::name::SchemaName;
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::Value;
 
@@ -64,14 +66,21 @@ pub(super) async fn remove(
         if current.schemas.contains_key(name) {
             continue;
         }
-        let versions = format!("schema {name}/");
-        let is_it = |item: &api::ChangeItem| item.what.starts_with(&versions);
+        let is_it = |item: &api::ChangeItem| is_version_of(item, name);
         let request = api::ChangeHistoryRequest::default();
         if let Some(deleted) = deleted_value(client, request, &is_it).await? {
             found.add(file, written.schemas.get(name), deleted.as_ref())?;
         }
     }
     Ok(found)
+}
+
+/// Whether an item of the history is a version of a schema. No member sends this as a field, so the description of the item is compared with
+/// the one that members give to that row.
+fn is_version_of(item: &api::ChangeItem, schema: &str) -> bool {
+    let version = item.what.rsplit('/').next().and_then(|version| version.parse().ok());
+    let row = SchemaName::new(schema).ok().zip(version);
+    row.is_some_and(|(name, version)| Key::SchemaVersion(name, version).to_string() == item.what)
 }
 
 impl OutdatedFiles {
@@ -141,6 +150,19 @@ fn value_before(differences: &[api::ChangeDifference]) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn versions_of_a_schema_are_found_by_the_descriptions_of_released_members() {
+        for (what, expected) in [
+            ("schema limits/2", true),
+            ("schema limits", false),
+            ("schema limits-v2/2", false),
+            ("schema of limits/2 at defaults", false),
+        ] {
+            let item = api::ChangeItem { what: what.into(), ..api::ChangeItem::default() };
+            assert_eq!(is_version_of(&item, "limits"), expected, "{what}");
+        }
+    }
 
     #[test]
     fn a_deleted_value_is_composed_of_its_leaves() {

@@ -21,6 +21,7 @@ use meridian_domain::config::format::Format;
 use meridian_domain::config::layer::Place;
 use meridian_domain::config::name::{Application as Name, Document};
 use meridian_domain::config::pointer::Pointer;
+use meridian_domain::rejection::Detail;
 use meridian_domain::schema::drafts;
 use meridian_domain::secret::usage::referenced_secrets;
 use serde::{Deserialize, Serialize};
@@ -309,20 +310,19 @@ impl Tree {
 
     /// Adds the file to an error about an object that does not exist, such as the environment of a layer.
     pub(super) fn name_in_error(&self, failure: Failure) -> Failure {
-        let message = failure.message();
-        let is_missing = |kind: &str, name: &str| {
-            !name.is_empty() && message.contains(&format!("{kind} {name:?} does not exist"))
-        };
+        let details = failure.details();
+        let is_missing =
+            |kind: &str, name: &str| !name.is_empty() && details.is_missing(kind, name);
         let position = self.lists.iter().find_map(|file| file.position_of(&is_missing));
-        for (name, file) in &self.schema_files {
-            let invalid = message.split_once(&format!("schema {name:?} is invalid: "));
-            if let Some((_, reason)) = invalid {
-                let path = reason.split_once(": ").map_or("", |(path, _)| path);
-                let body = read(file).unwrap_or_default();
-                let format = format_of(file).map_or("", Format::name);
-                let position = Sources::of_document(file, &body, format).position_of(path);
-                return failure.within(&position);
-            }
+        if let Some(file) = details.get(Detail::Schema).and_then(|name| self.schema_files.get(name))
+        {
+            let body = read(file).unwrap_or_default();
+            let format = format_of(file).map_or("", Format::name);
+            let position = match details.get(Detail::Path) {
+                Some(path) => Sources::of_document(file, &body, format).position_of(path),
+                None => file.display().to_string(),
+            };
+            return failure.within(&position);
         }
         let mut layers = self.files.iter();
         let layer = layers.find(|((application, _, place), _)| {

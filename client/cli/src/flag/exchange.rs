@@ -21,7 +21,7 @@ use crate::config::{
 };
 use crate::failure::Failure;
 use crate::input;
-use crate::out::{self, Out, OutputFormat};
+use crate::out::{self, Out};
 
 #[derive(Debug, Args)]
 pub(super) struct Check {
@@ -93,13 +93,10 @@ impl Check {
         });
         match checked {
             Ok(count) => {
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({"valid": true, "flags": count}))?,
-                    _ => out.line(format!("valid: {count} flags"))?,
-                }
+                out.done(&json!({"valid": true, "flags": count}), format!("valid: {count} flags"))?;
                 Ok(ExitCode::SUCCESS)
             }
-            Err(problems) if out.format_or(OutputFormat::Simple) == OutputFormat::Json => {
+            Err(problems) if out.is_json() => {
                 let problems = if is_json { problems.locate(&text) } else { problems };
                 let problems = problems.iter().map(|problem| {
                     json!({

@@ -24,7 +24,7 @@ use super::key_file;
 use super::query::{ALL, compile, now_s, read, read_or_empty};
 use crate::config::{ChangeMode, ChangeOptions, DocumentPath, LayerOptions, Target, submit_edits};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// How often keys are added or removed again because somebody else has changed the layer meanwhile.
 const ATTEMPTS_MAX: u32 = 20;
@@ -331,12 +331,10 @@ impl<'p> Segment<'p> {
 
     fn print(&self, out: &mut Out, count: u64, added: u64, removed: u64) -> Result<(), Failure> {
         let segment = &self.path.name;
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-            return Ok(out.json(&json!({
-                "segment": segment, "keys": count, "added": added, "removed": removed,
-            }))?);
-        }
-        Ok(out.line(summary(segment, count, added, removed))?)
+        let json = json!({
+            "segment": segment, "keys": count, "added": added, "removed": removed,
+        });
+        out.done(&json, summary(segment, count, added, removed))
     }
 
     /// The edits that also make the segment use other stored keys.
@@ -416,14 +414,13 @@ fn show(out: &mut Out, definitions: &Definitions, only: Option<&str>) -> Result<
             "condition": segment.condition,
         }));
     }
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        return Ok(out.json(&json!({"segments": listed}))?);
-    }
-    if rows.is_empty() {
-        return Ok(out.line("no segments")?);
-    }
-    let header = ["SEGMENT", "BY", "STORED KEYS", "INCLUDED", "EXCLUDED", "CONDITION"];
-    Ok(out.table(&header, rows)?)
+    out.show(&json!({"segments": listed}), |out| {
+        if rows.is_empty() {
+            return Ok(out.line("no segments")?);
+        }
+        let header = ["SEGMENT", "BY", "STORED KEYS", "INCLUDED", "EXCLUDED", "CONDITION"];
+        Ok(out.table(&header, rows)?)
+    })
 }
 
 /// Prints whether keys are in a segment.
@@ -457,16 +454,18 @@ async fn check(
         let result = result.map_err(|error| Failure::general(error.to_string()))?;
         found.push((key, result.value() == Some(&Value::Bool(true))));
     }
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+    let json = {
         let found = found.iter();
         let found = found.map(|(key, is_in)| json!({"key": key, "contained": is_in}));
-        return Ok(out.json(&json!({"keys": found.collect::<Vec<_>>()}))?);
-    }
-    for (key, is_in) in found {
-        let verb = if is_in { "is in" } else { "is not in" };
-        out.line(format!("{key} {verb} the segment {segment}"))?;
-    }
-    Ok(())
+        json!({"keys": found.collect::<Vec<_>>()})
+    };
+    out.show(&json, |out| {
+        for (key, is_in) in found {
+            let verb = if is_in { "is in" } else { "is not in" };
+            out.line(format!("{key} {verb} the segment {segment}"))?;
+        }
+        Ok(())
+    })
 }
 
 /// A context with a value at a path.

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::query::{creation, now_s};
 use super::usage::UsageByFlag;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// Prints the flags of an application. `usage` is known if the members could be asked for it.
 pub(super) fn list(
@@ -49,18 +49,17 @@ pub(super) fn list(
             "stale": reasons,
         }));
     }
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        return Ok(out.json(&json!({"flags": listed}))?);
-    }
-    if definitions.flags.is_empty() {
-        let next = creation(application);
-        return Ok(out.line(format!("application {application:?} has no flags; {next}"))?);
-    }
-    if rows.is_empty() {
-        return Ok(out.line("no stale flags")?);
-    }
-    let header = ["FLAG", "STATE", "VARIANTS", "RULES", "OWNER", "STALE"];
-    Ok(out.table(&header, rows)?)
+    out.show(&json!({"flags": listed}), |out| {
+        if definitions.flags.is_empty() {
+            let next = creation(application);
+            return Ok(out.line(format!("application {application:?} has no flags; {next}"))?);
+        }
+        if rows.is_empty() {
+            return Ok(out.line("no stale flags")?);
+        }
+        let header = ["FLAG", "STATE", "VARIANTS", "RULES", "OWNER", "STALE"];
+        Ok(out.table(&header, rows)?)
+    })
 }
 
 fn stale_text(stale: &Staleness<'_>) -> String {
@@ -72,15 +71,13 @@ fn stale_text(stale: &Staleness<'_>) -> String {
 
 /// Prints the value of a flag.
 pub(super) fn value(out: &mut Out, explained: &Explanation) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        return Ok(out.json(&json!({
-            "flag": explained.flag,
-            "variant": explained.variant,
-            "value": explained.value,
-            "reason": explained.reason,
-        }))?);
-    }
-    Ok(out.line(value_text(explained))?)
+    let json = json!({
+        "flag": explained.flag,
+        "variant": explained.variant,
+        "value": explained.value,
+        "reason": explained.reason,
+    });
+    out.done(&json, value_text(explained))
 }
 
 fn value_text(explained: &Explanation) -> String {
@@ -93,16 +90,15 @@ fn value_text(explained: &Explanation) -> String {
 
 /// Prints a value with the rules that decided.
 pub(super) fn explanation(out: &mut Out, explained: &Explanation) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        return Ok(out.json(&json!(explained))?);
-    }
-    let variant = match &explained.variant {
-        Some(name) => format!(" (variant {name})"),
-        None => String::new(),
-    };
-    let value = value_text(explained);
-    out.line(format!("{value}{variant}, reason {}", explained.reason))?;
-    show_steps(out, explained, 1)
+    out.show(&json!(explained), |out| {
+        let variant = match &explained.variant {
+            Some(name) => format!(" (variant {name})"),
+            None => String::new(),
+        };
+        let value = value_text(explained);
+        out.line(format!("{value}{variant}, reason {}", explained.reason))?;
+        show_steps(out, explained, 1)
+    })
 }
 
 fn show_steps(out: &mut Out, explained: &Explanation, depth: usize) -> Result<(), Failure> {

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::query::now_s;
 use crate::config::time;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// A flag is stale if nobody has evaluated it for this time.
 const UNUSED_DAYS: u64 = 30;
@@ -55,43 +55,45 @@ impl UsageByFlag {
                 "member {member} did not answer: evaluations of the last minutes may be missing"
             );
         }
-        if out.format_or(OutputFormat::Table) == OutputFormat::Json {
+        let json = {
             let flags = flags.iter().map(|(name, flag)| {
                 json!({"flag": name, "last": time(flag.last_ms), "variants": flag.variants})
             });
-            return Ok(out.json(&json!({
+            json!({
                 "counted_since": time(usage.counted_ms),
                 "all_flags_requested": time(usage.all_ms),
                 "flags": flags.collect::<Vec<_>>(),
-            }))?);
-        }
-        if flags.is_empty() {
-            out.line("no evaluations")?;
-        } else {
-            let rows = flags.iter().map(|(name, flag)| {
-                let total: u64 = flag.variants.values().sum();
-                let variants = flag.variants.iter().map(|(variant, count)| {
-                    let variant = match variant.as_str() {
-                        "" => "(default of the program)",
-                        name => name,
-                    };
-                    let share = 100.0 * *count as f64 / total.max(1) as f64;
-                    format!("{variant} {count} ({share:.1} %)")
+            })
+        };
+        out.show(&json, |out| {
+            if flags.is_empty() {
+                out.line("no evaluations")?;
+            } else {
+                let rows = flags.iter().map(|(name, flag)| {
+                    let total: u64 = flag.variants.values().sum();
+                    let variants = flag.variants.iter().map(|(variant, count)| {
+                        let variant = match variant.as_str() {
+                            "" => "(default of the program)",
+                            name => name,
+                        };
+                        let share = 100.0 * *count as f64 / total.max(1) as f64;
+                        format!("{variant} {count} ({share:.1} %)")
+                    });
+                    let variants: Vec<String> = variants.collect();
+                    let last = time(flag.last_ms);
+                    vec![(*name).clone(), last, total.to_string(), variants.join(", ")]
                 });
-                let variants: Vec<String> = variants.collect();
-                let last = time(flag.last_ms);
-                vec![(*name).clone(), last, total.to_string(), variants.join(", ")]
-            });
-            out.table(&["FLAG", "LAST", "EVALUATIONS", "VARIANTS"], rows.collect())?;
-            out.line(format!("evaluations since {}", time(usage.counted_ms)))?;
-        }
-        if usage.all_ms > 0 {
-            out.line(format!(
-                "a program requested all flags at once at {}; which of them it uses is not known",
-                time(usage.all_ms)
-            ))?;
-        }
-        Ok(())
+                out.table(&["FLAG", "LAST", "EVALUATIONS", "VARIANTS"], rows.collect())?;
+                out.line(format!("evaluations since {}", time(usage.counted_ms)))?;
+            }
+            if usage.all_ms > 0 {
+                out.line(format!(
+                    "a program requested all flags at once at {}; which of them it uses is not known",
+                    time(usage.all_ms)
+                ))?;
+            }
+            Ok(())
+        })
     }
 }
 
@@ -100,6 +102,7 @@ mod tests {
     use meridian_client::flags::FlagEvaluations;
 
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     const DAY: u64 = 86_400_000;

@@ -8,7 +8,7 @@ use meridian_client::forecast::{Forecast, ForecastDetails, ForecastPoint, Foreca
 use serde_json::{Value, json};
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use crate::time::rfc3339;
 
 #[derive(Debug, clap::Args)]
@@ -92,11 +92,7 @@ impl ForecastCommand {
                 format!("the cluster changes nothing for {} any more", name.full())
             }
         };
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => out.json(&json!({"ok": true}))?,
-            _ => out.line(text)?,
-        }
-        Ok(())
+        out.done(&json!({"ok": true}), text)
     }
 }
 
@@ -132,45 +128,36 @@ fn to_json(forecast: &Forecast) -> Value {
 }
 
 fn list(out: &mut Out, found: &Forecasts) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let forecasts: Vec<Value> = found.forecasts.iter().map(to_json).collect();
-            out.json(&json!({"forecasts": forecasts, "problems": found.problems}))?;
-            return Ok(());
-        }
-        OutputFormat::Simple => {
-            for forecast in &found.forecasts {
-                out.line(format!("{}, {}", forecast.name, forecast.state))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = found.forecasts.iter().map(|forecast| {
-                let error =
-                    forecast.accuracy.map(|accuracy| format!("{:.2}", accuracy.relative_error));
-                let grant = forecast.grant.as_ref().map(|grant| {
-                    let verb = if grant.proposes { "propose" } else { "write" };
-                    format!("{verb} {} to {}", grant.min, grant.max)
-                });
-                vec![
-                    forecast.name.clone(),
-                    forecast.state.clone(),
-                    error.unwrap_or_default(),
-                    wanted(forecast),
-                    forecast.present.map(|value| value.to_string()).unwrap_or_default(),
-                    grant.unwrap_or_else(|| "nothing".into()),
-                ]
+    let forecasts: Vec<Value> = found.forecasts.iter().map(to_json).collect();
+    let json = json!({"forecasts": forecasts, "problems": found.problems});
+    let lines =
+        found.forecasts.iter().map(|forecast| format!("{}, {}", forecast.name, forecast.state));
+    out.show_table(&json, lines, |out| {
+        let rows = found.forecasts.iter().map(|forecast| {
+            let error = forecast.accuracy.map(|accuracy| format!("{:.2}", accuracy.relative_error));
+            let grant = forecast.grant.as_ref().map(|grant| {
+                let verb = if grant.proposes { "propose" } else { "write" };
+                format!("{verb} {} to {}", grant.min, grant.max)
             });
-            let header =
-                ["FORECAST", "STATE", "ERROR / LAST WEEK", "WANTED", "PRESENT", "CLUSTER MAY"];
-            out.table(&header, rows.collect())?;
-            for forecast in found.forecasts.iter().filter(|it| !it.problem.is_empty()) {
-                out.line(format!("{}: {}", forecast.name, forecast.problem))?;
-            }
+            vec![
+                forecast.name.clone(),
+                forecast.state.clone(),
+                error.unwrap_or_default(),
+                wanted(forecast),
+                forecast.present.map(|value| value.to_string()).unwrap_or_default(),
+                grant.unwrap_or_else(|| "nothing".into()),
+            ]
+        });
+        let header = ["FORECAST", "STATE", "ERROR / LAST WEEK", "WANTED", "PRESENT", "CLUSTER MAY"];
+        out.table(&header, rows.collect())?;
+        for forecast in found.forecasts.iter().filter(|it| !it.problem.is_empty()) {
+            out.line(format!("{}: {}", forecast.name, forecast.problem))?;
         }
-    }
+        Ok(())
+    })?;
     for problem in &found.problems {
         let problem = out.colour(problem, false);
-        out.line(problem)?;
+        out.note(problem)?;
     }
     Ok(())
 }
@@ -183,35 +170,39 @@ fn wanted(forecast: &Forecast) -> String {
 
 fn show(out: &mut Out, found: &ForecastDetails) -> Result<(), Failure> {
     let forecast = &found.forecast;
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let mut object = to_json(forecast);
-        if let Value::Object(object) = &mut object {
-            object.insert("points".into(), found.points.iter().map(point_json).collect());
+    let mut object = to_json(forecast);
+    if let Value::Object(object) = &mut object {
+        object.insert("points".into(), found.points.iter().map(point_json).collect());
+    }
+    out.show(&object, |out| {
+        for line in chart::lines(&found.points) {
+            out.line(line)?;
         }
-        return Ok(out.json(&object)?);
-    }
-    for line in chart::lines(&found.points) {
-        out.line(line)?;
-    }
-    let mut rows = vec![("state", forecast.state.clone())];
-    if !forecast.problem.is_empty() {
-        rows.push(("problem", forecast.problem.clone()));
-    }
-    if let Some(accuracy) = forecast.accuracy {
-        let percent = |share: f64| format!("{:.1} %", share * 100.0);
-        rows.push(("error / that of last week's value", format!("{:.2}", accuracy.relative_error)));
-        rows.push(("values above the upper forecast", percent(accuracy.exceeded)));
-        rows.push(("upper forecast above the values", percent(accuracy.slack)));
-    }
-    rows.push(("wanted value", wanted(forecast)));
-    rows.extend(forecast.present.map(|value| ("present value", value.to_string())));
-    if let Some(grant) = &forecast.grant {
-        let verb = if grant.proposes { "propose" } else { "write" };
-        let text =
-            format!("{verb} {} to {} at {}{}", grant.min, grant.max, grant.document, grant.path);
-        rows.push(("the cluster may", text));
-    }
-    Ok(out.properties(["FORECAST", &forecast.name], rows)?)
+        let mut rows = vec![("state", forecast.state.clone())];
+        if !forecast.problem.is_empty() {
+            rows.push(("problem", forecast.problem.clone()));
+        }
+        if let Some(accuracy) = forecast.accuracy {
+            let percent = |share: f64| format!("{:.1} %", share * 100.0);
+            rows.push((
+                "error / that of last week's value",
+                format!("{:.2}", accuracy.relative_error),
+            ));
+            rows.push(("values above the upper forecast", percent(accuracy.exceeded)));
+            rows.push(("upper forecast above the values", percent(accuracy.slack)));
+        }
+        rows.push(("wanted value", wanted(forecast)));
+        rows.extend(forecast.present.map(|value| ("present value", value.to_string())));
+        if let Some(grant) = &forecast.grant {
+            let verb = if grant.proposes { "propose" } else { "write" };
+            let text = format!(
+                "{verb} {} to {} at {}{}",
+                grant.min, grant.max, grant.document, grant.path
+            );
+            rows.push(("the cluster may", text));
+        }
+        Ok(out.properties(["FORECAST", &forecast.name], rows)?)
+    })
 }
 
 fn point_json(point: &ForecastPoint) -> Value {

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use self::start::Start;
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct Rollouts {
@@ -160,10 +160,7 @@ impl Rollouts {
                 format!("{} is committed", name.change)
             }
         };
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => out.json(&json!({"ok": true}))?,
-            _ => out.line(text)?,
-        }
+        out.done(&json!({"ok": true}), text)?;
         Ok(ExitCode::SUCCESS)
     }
 }

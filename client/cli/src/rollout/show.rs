@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::config::time;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::person;
 
 /// Polling interval of `show --watch`.
@@ -150,71 +150,60 @@ fn object(rollout: &Rollout) -> Value {
 }
 
 pub(super) fn list(out: &mut Out, rollouts: &[Rollout]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let all: Vec<Value> = rollouts.iter().map(object).collect();
-            out.json(&json!({"rollouts": all}))?;
-        }
-        OutputFormat::Simple => {
-            for rollout in rollouts {
-                out.line(format!("{}, {}", rollout.change, status(rollout)))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = rollouts.iter().map(|rollout| {
-                vec![
-                    rollout.change.clone(),
-                    status(rollout),
-                    step(rollout),
-                    time(rollout.since_unix_ms),
-                    person::shown(&rollout.started_by_name, &rollout.started_by),
-                ]
-            });
-            let header = ["CHANGE", "STATUS", "INSTANCES", "SINCE", "STARTED BY"];
-            out.table(&header, rows.collect())?;
-        }
-    }
-    Ok(())
+    let all: Vec<Value> = rollouts.iter().map(object).collect();
+    let json = json!({"rollouts": all});
+    let lines: Vec<String> =
+        rollouts.iter().map(|rollout| format!("{}, {}", rollout.change, status(rollout))).collect();
+    let rows = rollouts.iter().map(|rollout| {
+        vec![
+            rollout.change.clone(),
+            status(rollout),
+            step(rollout),
+            time(rollout.since_unix_ms),
+            person::shown(&rollout.started_by_name, &rollout.started_by),
+        ]
+    });
+    let header = ["CHANGE", "STATUS", "INSTANCES", "SINCE", "STARTED BY"];
+    out.list(&json, lines, &header, rows.collect())
 }
 
 pub(super) fn one(out: &mut Out, rollout: &Rollout) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        return Ok(out.json(&object(rollout))?);
-    }
-    let documents = rollout.documents.iter().map(|place| {
-        let name = format!("{}/{}", place.application, place.document);
-        match place.environment.as_str() {
-            "" => name,
-            environment => format!("{name} in {environment}"),
+    out.show(&object(rollout), |out| {
+        let documents = rollout.documents.iter().map(|place| {
+            let name = format!("{}/{}", place.application, place.document);
+            match place.environment.as_str() {
+                "" => name,
+                environment => format!("{name} in {environment}"),
+            }
+        });
+        let documents: Vec<String> = documents.collect();
+        let mut lines = vec![
+            ("change", rollout.change.clone()),
+            ("status", status(rollout)),
+            ("explanation", rollout.explanation.clone()),
+            ("step", step(rollout)),
+            ("since", time(rollout.since_unix_ms)),
+            ("instances", instances(rollout).unwrap_or_default()),
+            ("waits for", rollout.waits_for.clone()),
+            ("documents", documents.join(", ")),
+            ("started by", person::shown(&rollout.started_by_name, &rollout.started_by)),
+        ];
+        if let Some(counts) = &rollout.instances {
+            lines.push(("crashed", counts.crashed.join(", ")));
+            lines.push(("no answer from", counts.unheard.join(", ")));
         }
-    });
-    let documents: Vec<String> = documents.collect();
-    let mut lines = vec![
-        ("change", rollout.change.clone()),
-        ("status", status(rollout)),
-        ("explanation", rollout.explanation.clone()),
-        ("step", step(rollout)),
-        ("since", time(rollout.since_unix_ms)),
-        ("instances", instances(rollout).unwrap_or_default()),
-        ("waits for", rollout.waits_for.clone()),
-        ("documents", documents.join(", ")),
-        ("started by", person::shown(&rollout.started_by_name, &rollout.started_by)),
-    ];
-    if let Some(counts) = &rollout.instances {
-        lines.push(("crashed", counts.crashed.join(", ")));
-        lines.push(("no answer from", counts.unheard.join(", ")));
-    }
-    if rollout.requests > 0 || rollout.errors > 0 {
-        let (requests, errors) = (rollout.requests, rollout.errors);
-        let text = format!(
-            "{requests} with the new values in this step, {errors} errors of all instances"
-        );
-        lines.push(("requests", text));
-    }
-    for (name, text) in lines.into_iter().filter(|(_, text)| !text.is_empty()) {
-        out.line(format!("{name:<15}{text}"))?;
-    }
-    Ok(())
+        if rollout.requests > 0 || rollout.errors > 0 {
+            let (requests, errors) = (rollout.requests, rollout.errors);
+            let text = format!(
+                "{requests} with the new values in this step, {errors} errors of all instances"
+            );
+            lines.push(("requests", text));
+        }
+        for (name, text) in lines.into_iter().filter(|(_, text)| !text.is_empty()) {
+            out.line(format!("{name:<15}{text}"))?;
+        }
+        Ok(())
+    })
 }
 
 /// Prints each change until the rollout ends, or until the timeout; zero is no limit.
@@ -225,17 +214,12 @@ pub(super) async fn watch(
     timeout: Duration,
 ) -> Result<ExitCode, Failure> {
     let begin = Instant::now();
-    let is_json = out.format_or(OutputFormat::Simple) == OutputFormat::Json;
     let mut last = String::new();
     loop {
         let rollout = client.rollout(change).await?;
         let now = line(&rollout);
         if now != last {
-            if is_json {
-                out.json(&object(&rollout))?;
-            } else {
-                out.line(&now)?;
-            }
+            out.done(&object(&rollout), &now)?;
             last = now;
         }
         match rollout.status.as_str() {

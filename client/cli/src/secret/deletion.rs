@@ -7,7 +7,7 @@ use super::Name;
 use crate::confirmation::{confirm, confirm_undoable};
 use crate::failure::Failure;
 use crate::guard::DirectOptions;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::time::rfc3339;
 
 impl Name {
@@ -53,18 +53,20 @@ pub(super) async fn delete(
     let deleted = client.secrets_deleted(application).await.unwrap_or_default();
     let until = deleted.into_iter().find(|deleted| deleted.name == full);
     let until = until.map(|deleted| rfc3339(deleted.until));
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        return Ok(out.json(&json!({"revision": revision, "restorable_until": until}))?);
-    }
-    out.line(format!("{full} deleted"))?;
-    if let Some(replaced) = replaced {
-        eprintln!("meridian: {replaced}");
-    }
-    if let Some(until) = until {
-        let arguments = name.arguments();
-        eprintln!("meridian: until {until}, `meridian secret restore {arguments}` brings it back");
-    }
-    Ok(())
+    let json = json!({"revision": revision, "restorable_until": until});
+    out.show(&json, |out| {
+        out.line(format!("{full} deleted"))?;
+        if let Some(replaced) = replaced {
+            eprintln!("meridian: {replaced}");
+        }
+        if let Some(until) = until {
+            let arguments = name.arguments();
+            eprintln!(
+                "meridian: until {until}, `meridian secret restore {arguments}` brings it back"
+            );
+        }
+        Ok(())
+    })
 }
 
 /// Deletes a secret for good.
@@ -82,11 +84,7 @@ pub(super) async fn destroy(
     if guard.show_proposal(client, out).await? {
         return Ok(());
     }
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => out.json(&json!({"revision": revision}))?,
-        _ => out.line(format!("{full} deleted for good"))?,
-    }
-    Ok(())
+    out.done(&json!({"revision": revision}), format!("{full} deleted for good"))
 }
 
 pub(super) async fn restore(
@@ -100,41 +98,29 @@ pub(super) async fn restore(
         return Ok(());
     }
     let (version, revision) = (restored.version, restored.revision);
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            out.json(&json!({"name": full, "version": version, "revision": revision}))?;
-        }
-        _ if version == 0 => out.line(format!("{full}: restored, no version is current"))?,
-        _ => out.line(format!("{full}: restored, version {version} is current"))?,
-    }
-    Ok(())
+    let json = json!({"name": full, "version": version, "revision": revision});
+    let text = if version == 0 {
+        format!("{full}: restored, no version is current")
+    } else {
+        format!("{full}: restored, version {version} is current")
+    };
+    out.done(&json, text)
 }
 
 pub(super) fn show_list(out: &mut Out, secrets: &[DeletedSecret]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let all = secrets.iter().map(|secret| {
-                json!({
-                    "name": secret.name,
-                    "versions": secret.versions,
-                    "deleted": rfc3339(secret.deleted),
-                    "restorable_until": rfc3339(secret.until),
-                })
-            });
-            out.json(&json!({"secrets": all.collect::<Vec<Value>>()}))?;
-        }
-        OutputFormat::Simple => {
-            for secret in secrets {
-                out.line(&secret.name)?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = secrets.iter().map(|secret| {
-                let versions = secret.versions.len().to_string();
-                vec![secret.name.clone(), versions, rfc3339(secret.deleted), rfc3339(secret.until)]
-            });
-            out.table(&["SECRET", "VERSIONS", "DELETED", "RESTORABLE UNTIL"], rows.collect())?;
-        }
-    }
-    Ok(())
+    let all = secrets.iter().map(|secret| {
+        json!({
+            "name": secret.name,
+            "versions": secret.versions,
+            "deleted": rfc3339(secret.deleted),
+            "restorable_until": rfc3339(secret.until),
+        })
+    });
+    let json = json!({"secrets": all.collect::<Vec<Value>>()});
+    let lines = secrets.iter().map(|secret| &secret.name);
+    let rows = secrets.iter().map(|secret| {
+        let versions = secret.versions.len().to_string();
+        vec![secret.name.clone(), versions, rfc3339(secret.deleted), rfc3339(secret.until)]
+    });
+    out.list(&json, lines, &["SECRET", "VERSIONS", "DELETED", "RESTORABLE UNTIL"], rows.collect())
 }

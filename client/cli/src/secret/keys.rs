@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::confirmation::{confirm, confirm_undoable};
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::time::rfc3339;
 
 /// The size of a key of a tenant, in bytes.
@@ -129,11 +129,7 @@ impl KeyVerb {
                 (json!({"revision": revision}), "the keys are restored".into())
             }
         };
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => out.json(&answer)?,
-            _ => out.line(text)?,
-        }
-        Ok(())
+        out.done(&answer, text)
     }
 }
 
@@ -208,34 +204,36 @@ fn purpose_of_key(name: &str) -> &str {
 }
 
 fn show_keys(out: &mut Out, found: &SecretKeys) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let keys = found.keys.iter().map(|key| {
-            json!({
-                "number": key.number,
-                "purpose": key.purpose,
-                "state": key.state,
-                "created": rfc3339(key.created),
-            })
-        });
-        let keys: Vec<Value> = keys.collect();
-        let answer = json!({"keys": keys, "locks": found.locks, "open": found.open});
-        return Ok(out.json(&answer)?);
-    }
-    let rows = found.keys.iter().map(|key| {
-        let (number, created) = (key.number.to_string(), rfc3339(key.created));
-        let purpose = purpose_of_key(&key.purpose);
-        vec![number, purpose.to_owned(), key.state.clone(), created]
+    let keys = found.keys.iter().map(|key| {
+        json!({
+            "number": key.number,
+            "purpose": key.purpose,
+            "state": key.state,
+            "created": rfc3339(key.created),
+        })
     });
-    out.table(&["KEY", "FOR", "STATE", "CREATED"], rows.collect())?;
-    let locks = found.locks;
-    out.line(match (found.keys.is_empty(), locks, found.open) {
-        (true, ..) => "The tenant has no secrets yet.".into(),
-        (_, 0, true) => "The cluster can open the secrets.".into(),
-        (_, 0, false) => "This member cannot open the secrets; see `meridian keys status`.".into(),
-        (_, _, true) => format!("Locked with {locks} keys of the tenant; this member has one."),
-        (_, _, false) => format!("Locked with {locks} keys of the tenant; this member has none."),
-    })?;
-    Ok(())
+    let keys: Vec<Value> = keys.collect();
+    let answer = json!({"keys": keys, "locks": found.locks, "open": found.open});
+    out.show(&answer, |out| {
+        let rows = found.keys.iter().map(|key| {
+            let (number, created) = (key.number.to_string(), rfc3339(key.created));
+            let purpose = purpose_of_key(&key.purpose);
+            vec![number, purpose.to_owned(), key.state.clone(), created]
+        });
+        out.table(&["KEY", "FOR", "STATE", "CREATED"], rows.collect())?;
+        let locks = found.locks;
+        Ok(out.line(match (found.keys.is_empty(), locks, found.open) {
+            (true, ..) => "The tenant has no secrets yet.".into(),
+            (_, 0, true) => "The cluster can open the secrets.".into(),
+            (_, 0, false) => {
+                "This member cannot open the secrets; see `meridian keys status`.".into()
+            }
+            (_, _, true) => format!("Locked with {locks} keys of the tenant; this member has one."),
+            (_, _, false) => {
+                format!("Locked with {locks} keys of the tenant; this member has none.")
+            }
+        })?)
+    })
 }
 
 #[cfg(test)]

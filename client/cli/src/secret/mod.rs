@@ -25,7 +25,7 @@ use self::tokens::{GivenTokens, Kind};
 use self::value::{read_exact_value, read_value};
 use crate::failure::Failure;
 use crate::guard::DirectOptions;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::time::rfc3339;
 
 #[derive(Debug, Args)]
@@ -294,29 +294,29 @@ impl Secrets {
 }
 
 fn show_masks(out: &mut Out, masks: &[SecretMask]) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let each = masks.iter().map(
-            |mask| json!({"name": mask.name, "tokens": mask.is_for_tokens, "mask": mask.mask}),
-        );
-        return Ok(out.json(&json!({"masks": each.collect::<Vec<_>>()}))?);
-    }
-    let row = |mask: &SecretMask| {
-        let of = if mask.is_for_tokens { "tokens" } else { "secret" };
-        vec![mask.name.clone(), of.into(), mask.mask.clone()]
-    };
-    let rows = masks.iter().map(row).collect();
-    Ok(out.table(&["NAME", "VALUES OF", "MASK"], rows)?)
+    let each = masks
+        .iter()
+        .map(|mask| json!({"name": mask.name, "tokens": mask.is_for_tokens, "mask": mask.mask}));
+    let json = json!({"masks": each.collect::<Vec<_>>()});
+    out.show(&json, |out| {
+        let row = |mask: &SecretMask| {
+            let of = if mask.is_for_tokens { "tokens" } else { "secret" };
+            vec![mask.name.clone(), of.into(), mask.mask.clone()]
+        };
+        let rows = masks.iter().map(row).collect();
+        Ok(out.table(&["NAME", "VALUES OF", "MASK"], rows)?)
+    })
 }
 
 fn show_cleaned(out: &mut Out, changes: u64, documents: &[String]) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        return Ok(out.json(&json!({"changes": changes, "documents": documents}))?);
-    }
-    out.line(format!("{changes} changes in the history refer to the secret now"))?;
-    for document in documents {
-        out.line(format!("{document} still contains the value"))?;
-    }
-    Ok(())
+    let json = json!({"changes": changes, "documents": documents});
+    out.show(&json, |out| {
+        out.line(format!("{changes} changes in the history refer to the secret now"))?;
+        for document in documents {
+            out.line(format!("{document} still contains the value"))?;
+        }
+        Ok(())
+    })
 }
 
 /// Fails unless a secret is known to have no value, neither its own nor one for all environments.
@@ -362,14 +362,14 @@ async fn replace(
         return Ok(0);
     }
     let (SecretWritten { version, revision }, name) = (written, name.full());
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        out.json(&json!({"name": name, "version": version, "revision": revision, "environments": environments}))?;
-        return Ok(version);
-    }
-    out.line(format!("{name}: version {version} is current"))?;
-    if !environments.is_empty() {
-        eprintln!("meridian: these environments get it now: {}", environments.join(", "));
-    }
+    let json = json!({"name": name, "version": version, "revision": revision, "environments": environments});
+    out.show(&json, |out| {
+        out.line(format!("{name}: version {version} is current"))?;
+        if !environments.is_empty() {
+            eprintln!("meridian: these environments get it now: {}", environments.join(", "));
+        }
+        Ok(())
+    })?;
     Ok(version)
 }
 
@@ -391,7 +391,7 @@ async fn detection(
 
 /// Prints exactly the value, so that it can be written to a file. Only a terminal receives a line break.
 fn show_value(out: &mut Out, secret: &SecretValue) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+    if out.is_json() {
         let mut object = Map::new();
         object.insert("name".into(), json!(secret.name()));
         object.insert("version".into(), json!(secret.version()));
@@ -424,80 +424,66 @@ fn to_json(secret: &Secret) -> Value {
 }
 
 fn show(out: &mut Out, found: &SecretDescription) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let mut answer = to_json(&found.secret);
-        if let Some(object) = answer.as_object_mut() {
-            object.insert("used_by".into(), json!(found.used_by));
+    let mut answer = to_json(&found.secret);
+    if let Some(object) = answer.as_object_mut() {
+        object.insert("used_by".into(), json!(found.used_by));
+    }
+    out.show(&answer, |out| {
+        let secret = &found.secret;
+        let (changed, by) = (rfc3339(secret.changed), &secret.changed_by);
+        out.line(format!("{}: changed at {changed} by {by}", secret.name))?;
+        show_versions(out, secret)?;
+        if found.used_by.is_empty() {
+            return Ok(out.line("No document refers to it.")?);
         }
-        return Ok(out.json(&answer)?);
-    }
-    let secret = &found.secret;
-    let (changed, by) = (rfc3339(secret.changed), &secret.changed_by);
-    out.line(format!("{}: changed at {changed} by {by}", secret.name))?;
-    show_versions(out, secret)?;
-    if found.used_by.is_empty() {
-        return Ok(out.line("No document refers to it.")?);
-    }
-    out.line("Documents that refer to it:")?;
-    for layer in &found.used_by {
-        out.line(format!("  {layer}"))?;
-    }
-    Ok(())
+        out.line("Documents that refer to it:")?;
+        for layer in &found.used_by {
+            out.line(format!("  {layer}"))?;
+        }
+        Ok(())
+    })
 }
 
 fn show_versions(out: &mut Out, secret: &Secret) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        return Ok(out.json(&to_json(secret))?);
-    }
-    let rows = secret.versions.iter().rev().map(|version| {
-        vec![
-            version.number.to_string(),
-            version.label.clone(),
-            rfc3339(version.created),
-            version.key.to_string(),
-        ]
-    });
-    Ok(out.table(&["VERSION", "LABEL", "CREATED", "KEY"], rows.collect())?)
+    out.show(&to_json(secret), |out| {
+        let rows = secret.versions.iter().rev().map(|version| {
+            vec![
+                version.number.to_string(),
+                version.label.clone(),
+                rfc3339(version.created),
+                version.key.to_string(),
+            ]
+        });
+        Ok(out.table(&["VERSION", "LABEL", "CREATED", "KEY"], rows.collect())?)
+    })
 }
 
 fn show_list(out: &mut Out, secrets: &[Secret]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let all: Vec<Value> = secrets.iter().map(to_json).collect();
-            out.json(&json!({"secrets": all}))?;
-        }
-        OutputFormat::Simple => {
-            for secret in secrets {
-                out.line(&secret.name)?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = secrets.iter().map(|secret| {
-                let current = secret.versions.iter().find(|version| version.label == "CURRENT");
-                vec![
-                    secret.name.clone(),
-                    current.map_or_else(String::new, |version| version.number.to_string()),
-                    rfc3339(secret.changed),
-                    secret.changed_by.clone(),
-                ]
-            });
-            out.table(&["SECRET", "VERSION", "CHANGED", "BY"], rows.collect())?;
-        }
-    }
-    Ok(())
+    let all: Vec<Value> = secrets.iter().map(to_json).collect();
+    let json = json!({"secrets": all});
+    let lines = secrets.iter().map(|secret| &secret.name);
+    let rows = secrets.iter().map(|secret| {
+        let current = secret.versions.iter().find(|version| version.label == "CURRENT");
+        vec![
+            secret.name.clone(),
+            current.map_or_else(String::new, |version| version.number.to_string()),
+            rfc3339(secret.changed),
+            secret.changed_by.clone(),
+        ]
+    });
+    out.list(&json, lines, &["SECRET", "VERSION", "CHANGED", "BY"], rows.collect())
 }
 
 fn show_detection(out: &mut Out, settings: &[(String, String)]) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let each = settings.iter();
-        let each =
-            each.map(|(environment, mode)| json!({"environment": environment, "mode": mode}));
-        return Ok(out.json(&json!({"settings": each.collect::<Vec<_>>()}))?);
-    }
-    let rows = settings.iter().map(|(environment, mode)| {
-        let environment =
-            if environment.is_empty() { "(all others)" } else { environment.as_str() };
-        vec![environment.to_owned(), mode.clone()]
-    });
-    Ok(out.table(&["ENVIRONMENT", "MODE"], rows.collect())?)
+    let each = settings.iter();
+    let each = each.map(|(environment, mode)| json!({"environment": environment, "mode": mode}));
+    let json = json!({"settings": each.collect::<Vec<_>>()});
+    out.show(&json, |out| {
+        let rows = settings.iter().map(|(environment, mode)| {
+            let environment =
+                if environment.is_empty() { "(all others)" } else { environment.as_str() };
+            vec![environment.to_owned(), mode.clone()]
+        });
+        Ok(out.table(&["ENVIRONMENT", "MODE"], rows.collect())?)
+    })
 }

@@ -7,7 +7,7 @@ use meridian_domain::secret::tokens::TOKENS_MAX;
 use serde_json::json;
 
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// A kind of tokens.
 #[derive(Debug, Args)]
@@ -46,7 +46,7 @@ where
 {
     let lines: Result<Vec<String>, _> = std::io::stdin().lines().collect();
     let lines = lines.map_err(|error| Failure::io("cannot read standard input", &error))?;
-    let is_json = out.format_or(OutputFormat::Simple) == OutputFormat::Json;
+    let is_json = out.is_json();
     let (mut all, mut key) = (vec![], 0);
     for lines in lines.chunks(TOKENS_MAX) {
         let found = convert(lines.to_vec()).await?;

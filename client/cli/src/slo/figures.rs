@@ -4,7 +4,7 @@ use meridian_client::service_level::KeyFigure;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 const HEADER: [&str; 6] = ["KEY FIGURE", "VALUE", "TARGET", "UNIT", "STATE", "OWNER"];
 
@@ -45,37 +45,37 @@ pub(super) fn show(
     figures: &[KeyFigure],
     problems: &[String],
 ) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let figures: Vec<Value> = figures.iter().map(to_json).collect();
-            return Ok(out.json(&json!({"key_figures": figures, "problems": problems}))?);
-        }
-        OutputFormat::Simple => {
+    let json = {
+        let figures: Vec<Value> = figures.iter().map(to_json).collect();
+        json!({"key_figures": figures, "problems": problems})
+    };
+    out.show(&json, |out| {
+        if out.is_simple() {
             for figure in figures {
                 let value = figure.value.map(number).unwrap_or_default();
                 out.line(format!("{}, {value}", name(figure)))?;
             }
+            return Ok(());
         }
-        OutputFormat::Table => {
-            let rows = figures.iter().map(|figure| {
-                vec![
-                    name(figure),
-                    figure.value.map_or_else(|| "none".into(), number),
-                    figure.target.map(number).unwrap_or_default(),
-                    figure.unit.clone(),
-                    figure.state.clone(),
-                    figure.owner.clone(),
-                ]
-            });
-            out.table(&HEADER, rows.collect())?;
-            for figure in figures.iter().filter(|figure| !figure.problem.is_empty()) {
-                out.line(format!("{}: {}", name(figure), figure.problem))?;
-            }
+        let rows = figures.iter().map(|figure| {
+            vec![
+                name(figure),
+                figure.value.map_or_else(|| "none".into(), number),
+                figure.target.map(number).unwrap_or_default(),
+                figure.unit.clone(),
+                figure.state.clone(),
+                figure.owner.clone(),
+            ]
+        });
+        out.table(&HEADER, rows.collect())?;
+        for figure in figures.iter().filter(|figure| !figure.problem.is_empty()) {
+            out.line(format!("{}: {}", name(figure), figure.problem))?;
         }
-    }
+        Ok(())
+    })?;
     for problem in problems {
         let problem = out.colour(problem, false);
-        out.line(problem)?;
+        out.note(problem)?;
     }
     Ok(())
 }
@@ -83,6 +83,7 @@ pub(super) fn show(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::out::OutputFormat;
     use crate::tests::printed;
 
     #[test]

@@ -12,7 +12,7 @@ use meridian_client::service_level::{ServiceLevel, ServiceLevels};
 use serde_json::{Value, json};
 
 use super::failure::Failure;
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 use crate::time::rfc3339;
 
 #[derive(Debug, clap::Args)]
@@ -116,41 +116,33 @@ fn to_json(level: &ServiceLevel) -> Value {
 }
 
 fn list(out: &mut Out, found: &ServiceLevels) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let levels: Vec<Value> = found.levels.iter().map(to_json).collect();
-            out.json(&json!({"service_levels": levels, "problems": found.problems}))?;
-            return Ok(());
+    let levels: Vec<Value> = found.levels.iter().map(to_json).collect();
+    let json = json!({"service_levels": levels, "problems": found.problems});
+    let lines = found.levels.iter().map(|level| format!("{}, {}", level.name, level.state));
+    out.show_table(&json, lines, |out| {
+        let rows = found.levels.iter().map(|level| {
+            vec![
+                level.name.clone(),
+                level.state.clone(),
+                percent(level.target),
+                level.reached.map(percent).unwrap_or_default(),
+                level.budget_left.map(budget).unwrap_or_default(),
+                length(level.period),
+            ]
+        });
+        let header = ["OBJECTIVE", "STATE", "TARGET", "REACHED", "BUDGET LEFT", "PERIOD"];
+        out.table(&header, rows.collect())?;
+        if found.levels.is_empty() && found.problems.is_empty() {
+            out.line("Objectives are defined in the documents `sla-targets` of applications; see docs/service-levels.md.")?;
         }
-        OutputFormat::Simple => {
-            for level in &found.levels {
-                out.line(format!("{}, {}", level.name, level.state))?;
-            }
+        for level in found.levels.iter().filter(|level| !level.problem.is_empty()) {
+            out.line(format!("{}: {}", level.name, level.problem))?;
         }
-        OutputFormat::Table => {
-            let rows = found.levels.iter().map(|level| {
-                vec![
-                    level.name.clone(),
-                    level.state.clone(),
-                    percent(level.target),
-                    level.reached.map(percent).unwrap_or_default(),
-                    level.budget_left.map(budget).unwrap_or_default(),
-                    length(level.period),
-                ]
-            });
-            let header = ["OBJECTIVE", "STATE", "TARGET", "REACHED", "BUDGET LEFT", "PERIOD"];
-            out.table(&header, rows.collect())?;
-            if found.levels.is_empty() && found.problems.is_empty() {
-                out.line("Objectives are defined in the documents `sla-targets` of applications; see docs/service-levels.md.")?;
-            }
-            for level in found.levels.iter().filter(|level| !level.problem.is_empty()) {
-                out.line(format!("{}: {}", level.name, level.problem))?;
-            }
-        }
-    }
+        Ok(())
+    })?;
     for problem in &found.problems {
         let problem = out.colour(problem, false);
-        out.line(problem)?;
+        out.note(problem)?;
     }
     Ok(())
 }

@@ -8,7 +8,7 @@ use meridian_client::service_level::{ReportQuery, ServiceLevelReport, ServiceLev
 use serde_json::{Value, json};
 
 use super::super::failure::Failure;
-use super::super::out::{Out, OutputFormat};
+use super::super::out::Out;
 use super::percent;
 
 #[derive(Debug, clap::Args)]
@@ -52,10 +52,8 @@ impl Report {
             std::fs::write(file, &report.content).map_err(|error| {
                 Failure::io(&format!("cannot write {}", file.display()), &error)
             })?;
-            match out.format_or(OutputFormat::Simple) {
-                OutputFormat::Json => out.json(&json!({"file": file.display().to_string()}))?,
-                _ => out.line(format!("{} was written", file.display()))?,
-            }
+            let text = format!("{} was written", file.display());
+            out.done(&json!({"file": file.display().to_string()}), text)?;
             return Ok(());
         }
         show(out, &report, self.all_tenants)
@@ -65,42 +63,35 @@ impl Report {
 fn show(out: &mut Out, report: &ServiceLevelReport, has_tenants: bool) -> Result<(), Failure> {
     let reached =
         |result: &ServiceLevelResult| result.reached.map_or_else(|| "no requests".into(), percent);
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let results: Vec<Value> = report.results.iter().map(to_json).collect();
-            out.json(&json!({
-                "month": report.month,
-                "complete": report.is_complete,
-                "results": results,
-            }))?;
-        }
-        OutputFormat::Simple => {
-            for result in &report.results {
-                out.line(format!("{}, {}, {}", result.tenant, result.name, reached(result)))?;
-            }
-        }
-        OutputFormat::Table => {
-            let rows = report.results.iter().map(|result| {
-                let deleted = if result.is_deleted { " (deleted)" } else { "" };
-                let tenant = has_tenants.then(|| format!("{}{deleted}", result.tenant));
-                let cells = [
-                    result.name.clone(),
-                    percent(result.agreed),
-                    reached(result),
-                    if result.is_kept { "yes".into() } else { "no".into() },
-                    format!("{} %", result.credit_percent),
-                ];
-                tenant.into_iter().chain(cells).collect()
-            });
-            let header = ["OBJECTIVE", "AGREED", "REACHED", "KEPT", "CREDIT"];
-            let header: Vec<&str> =
-                has_tenants.then_some("TENANT").into_iter().chain(header).collect();
-            out.table(&header, rows.collect())?;
-            let state = if report.is_complete { "" } else { ", which is not over yet" };
-            out.line(format!("Results of {}{state}.", report.month))?;
-        }
-    }
-    Ok(())
+    let results: Vec<Value> = report.results.iter().map(to_json).collect();
+    let json = json!({
+        "month": report.month,
+        "complete": report.is_complete,
+        "results": results,
+    });
+    let lines = report
+        .results
+        .iter()
+        .map(|result| format!("{}, {}, {}", result.tenant, result.name, reached(result)));
+    out.show_table(&json, lines, |out| {
+        let rows = report.results.iter().map(|result| {
+            let deleted = if result.is_deleted { " (deleted)" } else { "" };
+            let tenant = has_tenants.then(|| format!("{}{deleted}", result.tenant));
+            let cells = [
+                result.name.clone(),
+                percent(result.agreed),
+                reached(result),
+                if result.is_kept { "yes".into() } else { "no".into() },
+                format!("{} %", result.credit_percent),
+            ];
+            tenant.into_iter().chain(cells).collect()
+        });
+        let header = ["OBJECTIVE", "AGREED", "REACHED", "KEPT", "CREDIT"];
+        let header: Vec<&str> = has_tenants.then_some("TENANT").into_iter().chain(header).collect();
+        out.table(&header, rows.collect())?;
+        let state = if report.is_complete { "" } else { ", which is not over yet" };
+        Ok(out.line(format!("Results of {}{state}.", report.month))?)
+    })
 }
 
 fn to_json(result: &ServiceLevelResult) -> Value {

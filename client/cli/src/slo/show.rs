@@ -8,7 +8,7 @@ use meridian_client::service_level::{
 use serde_json::{Value, json};
 
 use super::super::failure::Failure;
-use super::super::out::{Out, OutputFormat};
+use super::super::out::Out;
 use super::{budget, length, percent, to_json};
 use crate::time::rfc3339;
 
@@ -20,60 +20,64 @@ const DAY_SECONDS: u64 = 24 * 60 * 60;
 
 pub(super) fn show(out: &mut Out, found: &ServiceLevelDetails) -> Result<(), Failure> {
     let level = &found.level;
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        let mut object = to_json(level);
-        if let Value::Object(object) = &mut object {
-            object.insert("alerts".into(), found.alerts.iter().map(alert_json).collect());
-            object.insert("days".into(), found.days.iter().map(day_json).collect());
-            object.insert("source".into(), found.source.as_ref().map(source_json).into());
+    let mut object = to_json(level);
+    if let Value::Object(object) = &mut object {
+        object.insert("alerts".into(), found.alerts.iter().map(alert_json).collect());
+        object.insert("days".into(), found.days.iter().map(day_json).collect());
+        object.insert("source".into(), found.source.as_ref().map(source_json).into());
+    }
+    out.show(&object, |out| {
+        let mut rows = vec![
+            ("state", level.state.clone()),
+            ("service", format!("{} ({})", level.service, level.kind)),
+            ("target", format!("{} in {}", percent(level.target), length(level.period))),
+        ];
+        rows.extend(level.agreed.map(|agreed| ("agreed", percent(agreed))));
+        rows.extend(
+            level
+                .threshold
+                .map(|threshold| ("faster than", format!("{} ms", threshold.as_millis()))),
+        );
+        rows.extend(level.reached.map(|reached| ("reached", percent(reached))));
+        rows.extend(level.budget_left.map(|left| ("budget left", budget(left))));
+        if !level.action.is_empty() {
+            rows.push(("action", level.action.clone()));
         }
-        return Ok(out.json(&object)?);
-    }
-    let mut rows = vec![
-        ("state", level.state.clone()),
-        ("service", format!("{} ({})", level.service, level.kind)),
-        ("target", format!("{} in {}", percent(level.target), length(level.period))),
-    ];
-    rows.extend(level.agreed.map(|agreed| ("agreed", percent(agreed))));
-    rows.extend(
-        level.threshold.map(|threshold| ("faster than", format!("{} ms", threshold.as_millis()))),
-    );
-    rows.extend(level.reached.map(|reached| ("reached", percent(reached))));
-    rows.extend(level.budget_left.map(|left| ("budget left", budget(left))));
-    if !level.action.is_empty() {
-        rows.push(("action", level.action.clone()));
-    }
-    if !level.problem.is_empty() {
-        rows.push(("problem", level.problem.clone()));
-    }
-    out.properties(["OBJECTIVE", &level.name], rows)?;
-    if out.format_or(OutputFormat::Table) == OutputFormat::Simple {
-        return Ok(());
-    }
-    let rate = |rate: Option<f64>| rate.map(|rate| format!("{rate:.2}")).unwrap_or_default();
-    let alerts = found.alerts.iter().map(|alert| {
-        vec![
-            alert.severity.clone(),
-            format!("{:.2}", alert.rate),
-            format!("{}: {}", length(alert.long), rate(alert.long_rate)),
-            format!("{}: {}", length(alert.short), rate(alert.short_rate)),
-            if alert.is_firing { "yes".into() } else { "no".into() },
-        ]
-    });
-    out.table(&["ALERT", "ABOVE RATE", "LONG WINDOW", "SHORT WINDOW", "FIRING"], alerts.collect())?;
-    if let Some(line) = chart(&found.days, level.target) {
-        out.line(line)?;
-    }
-    if let Some(source) = &found.source {
-        let part = if source.counts_bad { "other" } else { "good" };
-        out.line(format!(
-            "To count a day again, evaluate at its end at the endpoint {}:",
-            source.endpoint
-        ))?;
-        out.line(format!("  all events:  {}", source.total_query))?;
-        out.line(format!("  {part} events: {}", source.part_query))?;
-    }
-    Ok(())
+        if !level.problem.is_empty() {
+            rows.push(("problem", level.problem.clone()));
+        }
+        out.properties(["OBJECTIVE", &level.name], rows)?;
+        if out.is_simple() {
+            return Ok(());
+        }
+        let rate = |rate: Option<f64>| rate.map(|rate| format!("{rate:.2}")).unwrap_or_default();
+        let alerts = found.alerts.iter().map(|alert| {
+            vec![
+                alert.severity.clone(),
+                format!("{:.2}", alert.rate),
+                format!("{}: {}", length(alert.long), rate(alert.long_rate)),
+                format!("{}: {}", length(alert.short), rate(alert.short_rate)),
+                if alert.is_firing { "yes".into() } else { "no".into() },
+            ]
+        });
+        out.table(
+            &["ALERT", "ABOVE RATE", "LONG WINDOW", "SHORT WINDOW", "FIRING"],
+            alerts.collect(),
+        )?;
+        if let Some(line) = chart(&found.days, level.target) {
+            out.line(line)?;
+        }
+        if let Some(source) = &found.source {
+            let part = if source.counts_bad { "other" } else { "good" };
+            out.line(format!(
+                "To count a day again, evaluate at its end at the endpoint {}:",
+                source.endpoint
+            ))?;
+            out.line(format!("  all events:  {}", source.total_query))?;
+            out.line(format!("  {part} events: {}", source.part_query))?;
+        }
+        Ok(())
+    })
 }
 
 /// The errors of each day in relation to the budget of a day: a full bar is four times as much, or more.

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::download::Download;
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, OutputFormat, size};
+use crate::out::{Out, size};
 
 /// Downloads a snapshot to a temporary file, flushes it and renames it to `path`.
 pub(super) async fn run(global: &GlobalOptions, out: &mut Out, path: &Path) -> Result<(), Failure> {
@@ -26,11 +26,6 @@ pub(super) async fn run(global: &GlobalOptions, out: &mut Out, path: &Path) -> R
     file.finish().await?;
     progress_bar.finish_and_clear();
     let file = path.display().to_string();
-    match out.format_or(OutputFormat::Simple) {
-        OutputFormat::Json => {
-            out.json(&json!({"file": file, "bytes": written, "endpoint": endpoint}))?;
-        }
-        _ => out.line(format!("Snapshot saved at {file} ({})", size(written)))?,
-    }
-    Ok(())
+    let json = json!({"file": file, "bytes": written, "endpoint": endpoint});
+    out.done(&json, format!("Snapshot saved at {file} ({})", size(written)))
 }

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::failure::Failure;
 use crate::files::{ConfigObject, Tree, read_configuration};
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// How an object differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,22 +62,17 @@ pub(super) async fn run(first: &Client, second: &Client, out: &mut Out) -> Resul
             count += 1;
         }
     }
-    if out.format_or(OutputFormat::Simple) != OutputFormat::Json {
-        out.line(match count {
-            0 => "no differences".to_owned(),
-            1 => "1 difference".to_owned(),
-            _ => format!("{count} differences"),
-        })?;
-    }
+    out.note(match count {
+        0 => "no differences".to_owned(),
+        1 => "1 difference".to_owned(),
+        _ => format!("{count} differences"),
+    })?;
     Ok(())
 }
 
 fn show(out: &mut Out, kind: &str, name: &str, difference: Difference) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        let object = json!({"kind": kind, "name": name, "difference": difference.name()});
-        return Ok(out.json(&object)?);
-    }
-    Ok(out.line(format!("{} {kind} {name}", difference.sign()))?)
+    let json = json!({"kind": kind, "name": name, "difference": difference.name()});
+    out.done(&json, format!("{} {kind} {name}", difference.sign()))
 }
 
 /// The keys of a tenant in order.

@@ -16,7 +16,7 @@ use super::config::{ChangeOptions, submit_edits};
 use super::confirmation::confirm;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
-use super::out::{Out, OutputFormat, size};
+use super::out::{Out, size};
 use super::snapshot::RunOffline;
 use crate::time::{duration, rfc3339};
 use shred::ShredTenant;
@@ -200,11 +200,12 @@ impl Tenant {
             }
             Verb::Protect { name, off } => {
                 global.client_for_tenant(name)?.tenant_protect(!off).await?;
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&json!({"name": name, "protected": !off}))?,
-                    _ if *off => out.line(format!("tenant {name} can be deleted"))?,
-                    _ => out.line(format!("tenant {name} is protected against its deletion"))?,
-                }
+                let text = if *off {
+                    format!("tenant {name} can be deleted")
+                } else {
+                    format!("tenant {name} is protected against its deletion")
+                };
+                out.done(&json!({"name": name, "protected": !off}), text)?;
             }
             _ => self.manage(&global.client()?, out).await?,
         }
@@ -222,12 +223,10 @@ impl Tenant {
                 let quota = rules.quota(Quota::default());
                 let retention = rules.retention(Retention::default());
                 let tenant = client.tenant_create_for(name, quota, retention, admin).await?;
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => out.json(&to_json(&tenant))?,
-                    _ => out.line(format!(
-                        "tenant {name} created; use it with --tenant {name} or MERIDIAN_TENANT"
-                    ))?,
-                }
+                let text = format!(
+                    "tenant {name} created; use it with --tenant {name} or MERIDIAN_TENANT"
+                );
+                out.done(&to_json(&tenant), text)?;
             }
             Verb::List => list(out, &client.tenants_with_history().await?)?,
             Verb::Show { name } => {
@@ -263,20 +262,15 @@ impl Tenant {
                 client.tenant_delete(name).await?;
                 // Whoever may delete it does not have to be allowed to see it.
                 let (last, history_bytes) = last.unwrap_or_default();
-                match out.format_or(OutputFormat::Simple) {
-                    OutputFormat::Json => {
-                        let usage = json!({"bytes": last.bytes, "keys": last.keys, "history_bytes": history_bytes});
-                        out.json(&json!({"deleted": name, "last_usage": usage}))?;
-                    }
-                    _ => {
-                        out.line(format!("tenant {name} deleted"))?;
-                        let (bytes, history) = (size(last.bytes), size(history_bytes));
-                        eprintln!(
-                            "it had {} keys with {bytes}, and {history} of history",
-                            last.keys
-                        );
-                    }
-                }
+                let usage =
+                    json!({"bytes": last.bytes, "keys": last.keys, "history_bytes": history_bytes});
+                let json = json!({"deleted": name, "last_usage": usage});
+                out.show(&json, |out| {
+                    out.line(format!("tenant {name} deleted"))?;
+                    let (bytes, history) = (size(last.bytes), size(history_bytes));
+                    eprintln!("it had {} keys with {bytes}, and {history} of history", last.keys);
+                    Ok(())
+                })?;
             }
         }
         Ok(())
@@ -316,82 +310,75 @@ fn to_json_with_history(tenant: &Record, history_bytes: u64) -> Value {
 
 /// Prints tenants, each with the bytes of its history.
 fn list(out: &mut Out, tenants: &[(Record, u64)]) -> Result<(), Failure> {
-    match out.format_or(OutputFormat::Table) {
-        OutputFormat::Json => {
-            let each = tenants.iter().map(|(tenant, bytes)| to_json_with_history(tenant, *bytes));
-            let tenants: Vec<_> = each.collect();
-            out.json(&json!({"tenants": tenants}))?;
-        }
-        OutputFormat::Simple => {
-            for (tenant, _) in tenants {
-                out.line(&tenant.name)?;
+    let json = {
+        let each = tenants.iter().map(|(tenant, bytes)| to_json_with_history(tenant, *bytes));
+        let tenants: Vec<_> = each.collect();
+        json!({"tenants": tenants})
+    };
+    let lines = tenants.iter().map(|(tenant, _)| &tenant.name);
+    out.show_table(&json, lines, |out| {
+        let used_of_limit = |used: String, limit: u64, limit_text: String| {
+            if limit == 0 { used } else { format!("{used} of {limit_text}") }
+        };
+        let row = |(t, history_bytes): &(Record, u64)| {
+            vec![
+                t.name.clone(),
+                used_of_limit(t.usage.keys.to_string(), t.quota.keys, t.quota.keys.to_string()),
+                used_of_limit(size(t.usage.bytes), t.quota.bytes, size(t.quota.bytes)),
+                size(*history_bytes),
+                t.revision.to_string(),
+                t.compacted_revision.to_string(),
+            ]
+        };
+        let rows = tenants.iter().map(row).collect();
+        out.table(&["TENANT", "KEYS", "BYTES", "HISTORY", "REVISION", "COMPACTED"], rows)?;
+        for (tenant, _) in tenants {
+            if let Some(shred) = &tenant.shred {
+                out.line(format!("{}: {}", tenant.name, shred::describe(shred)))?;
             }
         }
-        OutputFormat::Table => {
-            let used_of_limit = |used: String, limit: u64, limit_text: String| {
-                if limit == 0 { used } else { format!("{used} of {limit_text}") }
-            };
-            let row = |(t, history_bytes): &(Record, u64)| {
-                vec![
-                    t.name.clone(),
-                    used_of_limit(t.usage.keys.to_string(), t.quota.keys, t.quota.keys.to_string()),
-                    used_of_limit(size(t.usage.bytes), t.quota.bytes, size(t.quota.bytes)),
-                    size(*history_bytes),
-                    t.revision.to_string(),
-                    t.compacted_revision.to_string(),
-                ]
-            };
-            let rows = tenants.iter().map(row).collect();
-            out.table(&["TENANT", "KEYS", "BYTES", "HISTORY", "REVISION", "COMPACTED"], rows)?;
-            for (tenant, _) in tenants {
-                if let Some(shred) = &tenant.shred {
-                    out.line(format!("{}: {}", tenant.name, shred::describe(shred)))?;
-                }
-            }
-        }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 fn show(out: &mut Out, tenant: &Record, history_bytes: u64) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Table) == OutputFormat::Json {
-        return Ok(out.json(&to_json_with_history(tenant, history_bytes))?);
-    }
-    let limit = |limit: u64, text: String| if limit == 0 { "no limit".into() } else { text };
-    let keep = |amount: u64, text: String| if amount == 0 { "off".into() } else { text };
-    let (quota, retention) = (tenant.quota, tenant.retention);
-    let per_second = quota.requests_per_second;
-    let kept_for = duration(Duration::from_secs(retention.seconds));
-    let mut rows = vec![
-        ("name", tenant.name.clone()),
-        ("id", tenant.id.to_string()),
-        (
-            "created",
-            if tenant.created == UNIX_EPOCH {
-                "with the cluster".into()
-            } else {
-                rfc3339(tenant.created)
-            },
-        ),
-        ("revision", tenant.revision.to_string()),
-        ("compacted revision", tenant.compacted_revision.to_string()),
-        ("keys", tenant.usage.keys.to_string()),
-        ("bytes", size(tenant.usage.bytes)),
-        ("history", size(history_bytes)),
-        ("quota: keys", limit(quota.keys, quota.keys.to_string())),
-        ("quota: bytes", limit(quota.bytes, size(quota.bytes))),
-        ("quota: watchers", limit(quota.watchers, quota.watchers.to_string())),
-        ("quota: requests/s", limit(per_second, per_second.to_string())),
-        ("keep revisions", keep(retention.revisions, retention.revisions.to_string())),
-        ("keep for", keep(retention.seconds, kept_for)),
-    ];
-    if tenant.is_protected {
-        rows.push(("protected", "against its deletion".into()));
-    }
-    if let Some(shred) = &tenant.shred {
-        rows.push(("deletion", shred::describe(shred)));
-    }
-    Ok(out.properties(["TENANT", &tenant.name], rows)?)
+    out.show(&to_json_with_history(tenant, history_bytes), |out| {
+        let limit = |limit: u64, text: String| if limit == 0 { "no limit".into() } else { text };
+        let keep = |amount: u64, text: String| if amount == 0 { "off".into() } else { text };
+        let (quota, retention) = (tenant.quota, tenant.retention);
+        let per_second = quota.requests_per_second;
+        let kept_for = duration(Duration::from_secs(retention.seconds));
+        let mut rows = vec![
+            ("name", tenant.name.clone()),
+            ("id", tenant.id.to_string()),
+            (
+                "created",
+                if tenant.created == UNIX_EPOCH {
+                    "with the cluster".into()
+                } else {
+                    rfc3339(tenant.created)
+                },
+            ),
+            ("revision", tenant.revision.to_string()),
+            ("compacted revision", tenant.compacted_revision.to_string()),
+            ("keys", tenant.usage.keys.to_string()),
+            ("bytes", size(tenant.usage.bytes)),
+            ("history", size(history_bytes)),
+            ("quota: keys", limit(quota.keys, quota.keys.to_string())),
+            ("quota: bytes", limit(quota.bytes, size(quota.bytes))),
+            ("quota: watchers", limit(quota.watchers, quota.watchers.to_string())),
+            ("quota: requests/s", limit(per_second, per_second.to_string())),
+            ("keep revisions", keep(retention.revisions, retention.revisions.to_string())),
+            ("keep for", keep(retention.seconds, kept_for)),
+        ];
+        if tenant.is_protected {
+            rows.push(("protected", "against its deletion".into()));
+        }
+        if let Some(shred) = &tenant.shred {
+            rows.push(("deletion", shred::describe(shred)));
+        }
+        Ok(out.properties(["TENANT", &tenant.name], rows)?)
+    })
 }
 
 #[cfg(test)]

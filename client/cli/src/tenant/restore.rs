@@ -30,7 +30,7 @@ use crate::config::ChangeOptions;
 use crate::failure::Failure;
 use crate::files::{Tree, edits_for_empty_tenant};
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::snapshot::{Offline, RunOffline};
 
 /// The maximum number of keys in one transaction.
@@ -162,21 +162,18 @@ impl RestoreTenant {
             ))
         })?;
         let (keys, leased) = (content.keys.len(), content.leased);
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-            out.json(&json!({
-                "tenant": name,
-                "keys": keys,
-                "leased_keys_omitted": leased,
-                "configuration_edits": edits,
-            }))?;
-        } else {
-            out.line(format!(
-                "Restored tenant {} as {name}: {keys} keys, {edits} objects of configuration; {leased} keys of leases were \
+        let json = json!({
+            "tenant": name,
+            "keys": keys,
+            "leased_keys_omitted": leased,
+            "configuration_edits": edits,
+        });
+        let text = format!(
+            "Restored tenant {} as {name}: {keys} keys, {edits} objects of configuration; {leased} keys of leases were \
                  omitted\nCompare them with `meridian tenant diff {} {name}`",
-                self.name, self.name
-            ))?;
-        }
-        Ok(())
+            self.name, self.name
+        );
+        out.done(&json, text)
     }
 
     /// Fails before the archive is read, which can take long.

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::confirmation::confirm;
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 use crate::subject::show_certificate;
 use crate::time::{duration, rfc3339};
 
@@ -46,10 +46,8 @@ impl ShredTenant {
         }
         if self.cancel {
             client.tenant_shred_cancel().await?;
-            return match out.format_or(OutputFormat::Simple) {
-                OutputFormat::Json => Ok(out.json(&json!({"cancelled": name}))?),
-                _ => Ok(out.line(format!("the data of the tenant {name} will not be deleted"))?),
-            };
+            let text = format!("the data of the tenant {name} will not be deleted");
+            return out.done(&json!({"cancelled": name}), text);
         }
         if self.status {
             let shred = client.tenant_scheduled_shred().await?;
@@ -82,19 +80,21 @@ impl ShredTenant {
 
     fn show(&self, out: &mut Out, shred: Option<&Shred>) -> Result<(), Failure> {
         let name = &self.name;
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+        let json = {
             let shred = shred.map(to_json);
-            return Ok(out.json(&json!({"tenant": name, "shred": shred}))?);
-        }
-        let Some(shred) = shred else {
-            return Ok(out.line(self.nothing())?);
+            json!({"tenant": name, "shred": shred})
         };
-        out.line(format!("tenant {name}: {}", describe(shred)))?;
-        let command = format!("meridian tenant shred {name}");
-        if shred.confirmed.is_none() {
-            out.line(format!("another administrator confirms it with `{command} --confirm`"))?;
-        }
-        Ok(out.line(format!("`{command} --cancel` cancels it"))?)
+        out.show(&json, |out| {
+            let Some(shred) = shred else {
+                return Ok(out.line(self.nothing())?);
+            };
+            out.line(format!("tenant {name}: {}", describe(shred)))?;
+            let command = format!("meridian tenant shred {name}");
+            if shred.confirmed.is_none() {
+                out.line(format!("another administrator confirms it with `{command} --confirm`"))?;
+            }
+            Ok(out.line(format!("`{command} --cancel` cancels it"))?)
+        })
     }
 }
 

@@ -7,12 +7,13 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use clap::Args;
 use meridian_client::{Client, Error, Tenant as Record, TenantPart};
+use meridian_domain::shell;
 use serde_json::json;
 
 use super::to_json;
 use crate::failure::Failure;
 use crate::lock::interrupted;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// The code of the error for tenants that differ too much for one step.
 const TOO_LARGE: &str = "TENANT_SWAP_TOO_LARGE";
@@ -47,15 +48,10 @@ impl SwapTenants {
             }
             exchanged => exchanged?,
         };
-        match out.format_or(OutputFormat::Simple) {
-            OutputFormat::Json => {
-                out.json(&json!({"tenants": [to_json(&one), to_json(&other)]}))?;
-            }
-            _ => out.line(format!(
-                "tenants {first} and {second} are exchanged; repeat the command to undo it"
-            ))?,
-        }
-        Ok(())
+        let json = json!({"tenants": [to_json(&one), to_json(&other)]});
+        let text =
+            format!("tenants {first} and {second} are exchanged; repeat the command to undo it");
+        out.done(&json, text)
     }
 
     fn part(&self) -> TenantPart {
@@ -118,10 +114,10 @@ impl SwapTenants {
         let mut command = format!("meridian tenant swap {} {}", self.first, self.second);
         let prefix = part.key_prefix.as_deref().unwrap_or_default();
         if !prefix.is_empty() || part.key_start.is_empty() {
-            command += &format!(" --key-prefix {}", shell_word(prefix));
+            command += &format!(" --key-prefix {}", shell::quote_bytes(prefix));
         }
         if !part.key_start.is_empty() {
-            command += &format!(" --from-key {}", shell_word(&part.key_start));
+            command += &format!(" --from-key {}", shell::quote_bytes(&part.key_start));
         }
         format!("exchange the remaining keys: {command}")
     }
@@ -130,23 +126,6 @@ impl SwapTenants {
 /// Whether a part contains keys and not only configuration.
 fn has_keys(part: &TenantPart) -> bool {
     !part.configuration || part.key_prefix.is_some() || !part.key_start.is_empty()
-}
-
-/// Quotes bytes for a shell.
-fn shell_word(bytes: &[u8]) -> String {
-    let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"/_.:@%+=,-".contains(byte);
-    if !bytes.is_empty() && bytes.iter().all(is_plain) {
-        return String::from_utf8_lossy(bytes).into_owned();
-    }
-    let mut word = String::from("$'");
-    for byte in bytes {
-        match byte {
-            b'\'' | b'\\' => word.extend(['\\', char::from(*byte)]),
-            _ if byte.is_ascii_graphic() || *byte == b' ' => word.push(char::from(*byte)),
-            _ => word += &format!("\\x{byte:02x}"),
-        }
-    }
-    word + "'"
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::failure::Failure;
 use super::kv::{DelArgs, GetArgs, PutArgs, show_deleted, show_found};
-use super::out::{Out, OutputFormat};
+use super::out::Out;
 
 /// Compares keys and runs one of two lists of requests atomically.
 ///
@@ -180,28 +180,26 @@ fn parse_request(line: &str) -> Result<Op, Failure> {
 }
 
 fn show(out: &mut Out, answer: &TxnAnswer) -> Result<(), Failure> {
-    if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
-        let answer = answer_json(out, answer);
-        out.json(&answer)?;
-        return Ok(());
-    }
-    out.line(if answer.succeeded { "SUCCESS" } else { "FAILURE" })?;
-    for op in &answer.answers {
-        out.line("")?;
-        match op {
-            OpAnswer::Put(written) => {
-                out.line("OK")?;
-                if let Some(kv) = &written.prev_kv {
-                    out.bytes(&kv.key)?;
-                    out.bytes(&kv.value)?;
+    let json = answer_json(out, answer);
+    out.show(&json, |out| {
+        out.line(if answer.succeeded { "SUCCESS" } else { "FAILURE" })?;
+        for op in &answer.answers {
+            out.line("")?;
+            match op {
+                OpAnswer::Put(written) => {
+                    out.line("OK")?;
+                    if let Some(kv) = &written.prev_kv {
+                        out.bytes(&kv.key)?;
+                        out.bytes(&kv.value)?;
+                    }
                 }
+                OpAnswer::Delete(deleted) => show_deleted(out, deleted)?,
+                OpAnswer::Range(found) => show_found(out, found)?,
+                OpAnswer::Txn(inner) => show(out, inner)?,
             }
-            OpAnswer::Delete(deleted) => show_deleted(out, deleted)?,
-            OpAnswer::Range(found) => show_found(out, found)?,
-            OpAnswer::Txn(inner) => show(out, inner)?,
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 fn answer_json(out: &Out, answer: &TxnAnswer) -> Value {

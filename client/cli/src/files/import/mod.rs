@@ -31,7 +31,7 @@ use super::tree::{Application, Environment, LayerKey, Tree};
 use crate::config::{ChangeMode, ChangeOptions, DocumentPath, plan, plan_json, submit_change};
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// The default target document.
 const DOCUMENT: &str = "application";
@@ -51,6 +51,7 @@ pub(crate) enum ImportFrom {
 }
 
 const SPRING: &str = "\
+The name of a file selects its document and layer:
   application.yml          */application at defaults
   application-prod.yml     */application at environment/prod
   checkout.yml             checkout/application at defaults
@@ -256,13 +257,11 @@ impl ImportOptions {
         };
         if count == 0 {
             converted.show(out, None)?;
-            if out.format_or(OutputFormat::Simple) != OutputFormat::Json {
-                out.line("no differences")?;
-            }
+            out.note("no differences")?;
             return Ok(ExitCode::SUCCESS);
         }
         if !matches!(mode, ChangeMode::DryRun) {
-            if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+            if out.is_json() {
                 // Standard output contains only the JSON object that every change prints.
                 for skipped in &converted.skipped {
                     eprintln!("meridian: not converted: {}: {}", skipped.source, skipped.reason);
@@ -280,9 +279,7 @@ impl ImportOptions {
         if !planned.violations.is_empty() {
             return Ok(ExitCode::from(1));
         }
-        if out.format_or(OutputFormat::Simple) != OutputFormat::Json {
-            out.line("\nnothing was written; use --apply to write these changes")?;
-        }
+        out.note("\nnothing was written; use --apply to write these changes")?;
         Ok(ExitCode::SUCCESS)
     }
 
@@ -336,36 +333,38 @@ impl Converted {
         out: &mut Out,
         planned: Option<&api::PlanChangeResponse>,
     ) -> Result<(), Failure> {
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+        let json = {
             let from = self.sources.iter().map(|(from, (application, document, place))| {
                 json!({"from": from, "application": application, "document": document, "place": place})
             });
             let skipped = self.skipped.iter();
             let skipped =
                 skipped.map(|skipped| json!({"from": skipped.source, "reason": skipped.reason}));
-            return Ok(out.json(&json!({
+            json!({
                 "converted": from.collect::<Vec<_>>(),
                 "not_converted": skipped.collect::<Vec<_>>(),
                 "plan": planned.map(plan_json),
-            }))?);
-        }
-        for (from, (application, document, place)) in &self.sources {
-            let application = match application.as_str() {
-                "" => "*",
-                name => name,
-            };
-            out.line(format!("{from} -> {application}/{document} at {place}"))?;
-        }
-        if let Some(planned) = planned {
-            out.line("")?;
-            plan(out, planned)?;
-        }
-        if !self.skipped.is_empty() {
-            out.line("\nnot converted:")?;
-        }
-        for skipped in &self.skipped {
-            out.line(out.colour(&format!("  {}: {}", skipped.source, skipped.reason), false))?;
-        }
-        Ok(())
+            })
+        };
+        out.show(&json, |out| {
+            for (from, (application, document, place)) in &self.sources {
+                let application = match application.as_str() {
+                    "" => "*",
+                    name => name,
+                };
+                out.line(format!("{from} -> {application}/{document} at {place}"))?;
+            }
+            if let Some(planned) = planned {
+                out.line("")?;
+                plan(out, planned)?;
+            }
+            if !self.skipped.is_empty() {
+                out.line("\nnot converted:")?;
+            }
+            for skipped in &self.skipped {
+                out.line(out.colour(&format!("  {}: {}", skipped.source, skipped.reason), false))?;
+            }
+            Ok(())
+        })
     }
 }

@@ -24,7 +24,7 @@ use serde_json::json;
 use self::kubernetes::Kubernetes;
 use self::vault::Vault;
 use crate::failure::Failure;
-use crate::out::{Out, OutputFormat};
+use crate::out::Out;
 
 /// The maximum number of secrets of one import.
 const SECRETS_MAX: usize = 100_000;
@@ -198,38 +198,39 @@ impl ImportOptions {
         plan: &[(SecretName, ExternalSecret, Action)],
         skipped: &[NotConverted],
     ) -> Result<(), Failure> {
-        if out.format_or(OutputFormat::Simple) == OutputFormat::Json {
+        let json = {
             let converted = plan.iter().map(|(name, value, action)| {
                 json!({"from": value.source, "secret": name.to_string(), "action": action.name(), "note": value.note})
             });
             let skipped = skipped.iter();
             let skipped = skipped.map(|left| json!({"from": left.source, "reason": left.reason}));
-            return Ok(out.json(&json!({
+            json!({
                 "converted": converted.collect::<Vec<_>>(),
                 "not_converted": skipped.collect::<Vec<_>>(),
                 "applied": self.apply,
-            }))?);
-        }
-        for (name, value, action) in plan {
-            let note = value.note.map(|note| format!(" ({note})")).unwrap_or_default();
-            out.line(format!("{} -> {name}: {}{note}", value.source, action.name()))?;
-        }
-        if !skipped.is_empty() {
-            out.line("\nnot converted:")?;
-        }
-        for left in skipped {
-            let text = out.colour(&format!("  {}: {}", left.source, left.reason), false);
-            out.line(text)?;
-        }
-        let writes = plan.iter().filter(|(_, _, action)| *action != Action::Keep);
-        out.line(match (writes.count(), self.apply) {
-            (0, _) => "\nnothing to write".into(),
-            (count, true) => format!("\n{count} secrets were written"),
-            (count, false) => {
-                format!("\nnothing was written; use --apply to write {count} secrets")
+            })
+        };
+        out.show(&json, |out| {
+            for (name, value, action) in plan {
+                let note = value.note.map(|note| format!(" ({note})")).unwrap_or_default();
+                out.line(format!("{} -> {name}: {}{note}", value.source, action.name()))?;
             }
-        })?;
-        Ok(())
+            if !skipped.is_empty() {
+                out.line("\nnot converted:")?;
+            }
+            for left in skipped {
+                let text = out.colour(&format!("  {}: {}", left.source, left.reason), false);
+                out.line(text)?;
+            }
+            let writes = plan.iter().filter(|(_, _, action)| *action != Action::Keep);
+            Ok(out.line(match (writes.count(), self.apply) {
+                (0, _) => "\nnothing to write".into(),
+                (count, true) => format!("\n{count} secrets were written"),
+                (count, false) => {
+                    format!("\nnothing was written; use --apply to write {count} secrets")
+                }
+            })?)
+        })
     }
 }
 
