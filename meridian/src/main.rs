@@ -6,6 +6,8 @@ mod drill;
 mod new_cluster;
 mod partial;
 mod recover;
+#[cfg(test)]
+mod reference;
 mod snapshot;
 mod source_settings;
 

@@ -91,31 +91,38 @@ pub fn metrics(
             let _ = writeln!(lines, "{name}{labels} {value}");
         }
     };
-    let documents = [
-        ("{source=\"member\"}", f64::from(member)),
-        ("{source=\"memory\"}", f64::from(memory)),
-        ("{source=\"disk\"}", f64::from(disk)),
-        ("{source=\"missing\"}", f64::from(missing)),
-    ];
     metric(
         "meridian_agent_documents",
         "gauge",
-        "Documents by the source of their value.",
-        &documents,
+        "Documents by the source of their value: member, memory, disk or missing.",
+        &[
+            ("{source=\"member\"}", f64::from(member)),
+            ("{source=\"memory\"}", f64::from(memory)),
+            ("{source=\"disk\"}", f64::from(disk)),
+            ("{source=\"missing\"}", f64::from(missing)),
+        ],
     );
-    let help = "The time since the oldest document was known to be current.";
-    metric("meridian_agent_staleness_seconds", "gauge", help, &[("", oldest_s)]);
+    metric(
+        "meridian_agent_staleness_seconds",
+        "gauge",
+        "The time since the oldest document was known to be current.",
+        &[("", oldest_s)],
+    );
     let requests = counters.requests.load(Ordering::Relaxed) as f64;
     metric("meridian_agent_requests_total", "counter", "Requests of programs.", &[("", requests)]);
     let errors = counters.errors.load(Ordering::Relaxed) as f64;
     metric(
         "meridian_agent_request_errors_total",
         "counter",
-        "Those with a status of 400 or more.",
+        "Requests of programs with a status of 400 or more.",
         &[("", errors)],
     );
     metric("meridian_agent_streams", "gauge", "Open event streams.", &[("", streams as f64)]);
-    let help = "Reports of instances that had to wait for a member.";
-    metric("meridian_agent_failed_reports_total", "counter", help, &[("", failed_reports as f64)]);
+    metric(
+        "meridian_agent_failed_reports_total",
+        "counter",
+        "Reports of instances that had to wait for a member.",
+        &[("", failed_reports as f64)],
+    );
     with_media_type(StatusCode::OK, "text/plain; version=0.0.4", Body::from(lines))
 }

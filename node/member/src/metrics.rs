@@ -137,7 +137,7 @@ metric!(
 metric!(
     CONNECTIONS_CLOSED: IntCounterVec = register_int_counter_vec!(
         "meridian_node_connections_closed_total",
-        "Client connections this member closed, by reason.",
+        "Client connections this member closed, by reason: too-many, tls, tls-timeout, silent, http. The log has the client and the cause.",
         &["reason"]
     ),
     "Connections closed by this member."

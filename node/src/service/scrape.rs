@@ -60,7 +60,7 @@ metric!(ALARMS: IntGaugeVec = register_int_gauge_vec!(
     "etcd_debugging_server_alarms", "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for 'alarm_type' label with type of this alarm",
     &["server_id", "alarm_type"]));
 metric!(STALENESS: prometheus::Gauge = register_gauge!(
-    "meridian_node_staleness_seconds", "Maximum age of the data of this member in seconds; -1 while unknown."));
+    "meridian_node_staleness_seconds", "Maximum age of the data of this member in seconds, for serializable reads: normally below 1, growing while it is cut off, -1 while unknown."));
 metric!(REVISION: IntGauge = register_int_gauge!(
     "etcd_debugging_mvcc_current_revision", "The current revision of the tenant `default`."));
 metric!(COMPACTED: IntGauge = register_int_gauge!(
@@ -92,7 +92,7 @@ metric!(TENANT_HISTORY_BYTES: IntGaugeVec = register_int_gauge_vec!(
 metric!(TENANT_BYTES_LIMIT: IntGaugeVec = register_int_gauge_vec!(
     "meridian_node_tenant_bytes_limit", "Quota of a tenant in bytes; 0 is no limit.", &["tenant"]));
 metric!(TENANT_QUOTA_USED: prometheus::Gauge = register_gauge!(
-    "meridian_node_tenant_quota_used_ratio", "The largest part of its quota in bytes that any tenant uses, with old versions; 1 is all of it."));
+    "meridian_node_tenant_quota_used_ratio", "The largest part of its quota in bytes that any tenant uses, with old versions; 1 is all of it. Without a name, so that it needs no token."));
 metric!(TENANT_KEYS: IntGaugeVec = register_int_gauge_vec!(
     "meridian_node_tenant_keys", "Live keys of a tenant; the largest 200 are shown.", &["tenant"]));
 metric!(RESIDENT: IntGauge = register_int_gauge!(

@@ -42,6 +42,15 @@ async fn metrics_of_alerts_and_dashboards_exist_from_the_start() {
         is_complete.then_some(text)
     })
     .await;
+    let reference = include_str!("../../../../docs/reference/metrics.md");
+    for (name, kind) in
+        text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '))
+    {
+        assert!(
+            reference.contains(&format!("| `{name}` | {kind} |")),
+            "the reference lacks the {kind} {name}"
+        );
+    }
     let value = |name: &str| {
         let line = lines(&text).find(|line| line.starts_with(name));
         line.and_then(|line| line.rsplit(' ').next()).unwrap()

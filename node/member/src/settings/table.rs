@@ -46,12 +46,12 @@ pub const SETTINGS: &[Setting] = &[
         "wal-segment-bytes",
         "Size of a file of the log; less saves disk space and time at the first start",
     ),
-    setting("region", "region", "Region of this member"),
-    setting("zone", "zone", "Zone of this member"),
+    setting("region", "region", "Region of this member, for placement policies and nearby reads"),
+    setting("zone", "zone", "Zone of this member within its region"),
     setting(
         "mode",
         "mode",
-        "development | production (requires TLS on both ports, mutual TLS between members, and authentication)",
+        "Mode of operation: development | production (requires TLS on both ports, mutual TLS between members, and authentication)",
     ),
     setting("client.listen-urls", "listen-client-urls", "URLs to listen on for clients"),
     setting(
@@ -186,9 +186,13 @@ pub const SETTINGS: &[Setting] = &[
     setting(
         "cluster.initial-cluster",
         "initial-cluster",
-        "name=peer-url of every initial member, comma separated",
+        "name=peer-url of every initial member, comma separated [default: only this member]",
     ),
-    setting("cluster.initial-cluster-state", "initial-cluster-state", "new | existing"),
+    setting(
+        "cluster.initial-cluster-state",
+        "initial-cluster-state",
+        "Whether the member founds a cluster or joins one: new | existing",
+    ),
     setting(
         "cluster.initial-cluster-token",
         "initial-cluster-token",
@@ -211,7 +215,7 @@ pub const SETTINGS: &[Setting] = &[
     setting(
         "raft.election-timeout",
         "election-timeout",
-        "Time without a heartbeat after which a member starts an election, in milliseconds",
+        "Time without a heartbeat after which a member starts an election, in milliseconds; at least 5 heartbeats, at most 50000",
     ),
     setting(
         "raft.snapshot-count",
@@ -223,11 +227,15 @@ pub const SETTINGS: &[Setting] = &[
         "quota-backend-bytes",
         "Quota for the data of all tenants, in bytes; 0 is 2 GiB, below 0 is no quota",
     ),
-    setting("limits.request-bytes", "max-request-bytes", "Maximum size of one write, in bytes"),
+    setting(
+        "limits.request-bytes",
+        "max-request-bytes",
+        "Maximum size of one write, in bytes; up to 6291456",
+    ),
     setting(
         "limits.txn-ops",
         "max-txn-ops",
-        "Maximum number of operations in one level of a transaction",
+        "Maximum number of operations in one level of a transaction; up to 16384",
     ),
     setting(
         "limits.connections",
@@ -239,7 +247,11 @@ pub const SETTINGS: &[Setting] = &[
         "max-concurrent-streams",
         "Maximum number of open requests and watches per connection",
     ),
-    setting("compaction.mode", "auto-compaction-mode", "periodic | revision"),
+    setting(
+        "compaction.mode",
+        "auto-compaction-mode",
+        "Whether the retention is a time or a number of revisions: periodic | revision",
+    ),
     setting(
         "compaction.retention",
         "auto-compaction-retention",
@@ -253,14 +265,22 @@ pub const SETTINGS: &[Setting] = &[
         ),
         "experimental-watch-progress-notify-interval",
     ),
-    setting("log.level", "log-level", "debug | info | warn | error, or a filter by module"),
-    setting("log.format", "log-format", "text | json"),
+    setting(
+        "log.level",
+        "log-level",
+        "Level of the log: debug | info | warn | error, or a filter by module",
+    ),
+    setting("log.format", "log-format", "Format of the log: text | json"),
     setting(
         "log.outputs",
         "log-outputs",
         "Outputs of the log: stderr, stdout, or files; default is stderr",
     ),
-    setting("log.metrics", "metrics", "basic | extensive"),
+    setting(
+        "log.metrics",
+        "metrics",
+        "basic | extensive, which adds histograms of the latency of calls",
+    ),
     setting(
         "log.listen-metrics-urls",
         "listen-metrics-urls",
@@ -279,7 +299,7 @@ pub const SETTINGS: &[Setting] = &[
     setting(
         "audit.key-file",
         "audit-key-file",
-        "Key that signs audit checkpoints, Ed25519 as PKCS#8 PEM [default: one in the data directory]",
+        "Key that signs audit checkpoints, Ed25519 as PKCS#8 PEM [default: audit-key.pem in the data directory]",
     ),
     setting(
         "audit.checkpoint-interval",
