@@ -149,6 +149,17 @@ mod tests {
         }
     }
 
+    #[test]
+    fn backups_have_up_to_16_public_keys() {
+        let check = |count: usize| {
+            let recipients = (0..count).map(|n| format!("age1{n}").into()).collect();
+            Setting { recipients, ..setting() }.check()
+        };
+        check(16).unwrap();
+        let rejection = check(17).unwrap_err();
+        assert!(rejection.to_string().contains("at most 16 "), "{rejection}");
+    }
+
     proptest! {
         #[test]
         fn any_value_is_decoded_without_a_panic(value in prop::collection::vec(any::<u8>(), 0..80)) {

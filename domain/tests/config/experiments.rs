@@ -13,6 +13,7 @@ use meridian_domain::intent::{FeatureWrite, Intent};
 use meridian_domain::level;
 use meridian_domain::rejection::Rejection;
 
+use super::limits::is_exact;
 use super::{ConfigFixture, Environment, When, change_id, code, content, json, layer, path, query};
 
 const FLAGS: &str = r#"{"flags":{"basket":{
@@ -259,4 +260,39 @@ fn the_limits_of_experiments_can_be_reached() {
     is_refused(1_000, change(1_000, with_metrics(1)));
     (0..100).for_each(|number| change(number, Operation::Start).unwrap());
     is_refused(100, change(100, Operation::Start));
+}
+
+/// Creates and starts an experiment with these numbers of variants, of metrics, and of quantiles among them.
+fn start_with(variants: usize, metrics: usize, quantiles: usize) -> Result<(), Rejection> {
+    let mut fixture = ConfigFixture::with_flags();
+    let values: Vec<String> = (0..variants).map(|n| format!(r#""v{n}":{n}"#)).collect();
+    let shares: Vec<String> = (0..variants).map(|n| format!(r#"["v{n}",1]"#)).collect();
+    let (values, shares) = (values.join(","), shares.join(","));
+    let rule = format!(r#"{{"name":"test","enabled":false,"split":[{shares}]}}"#);
+    let flag = format!(r#"{{"variants":{{{values}}},"default":"v0","rules":[{rule}]}}"#);
+    fixture.commit("ann", vec![path("shop/flags@defaults", "/flags/wide", &flag)]).unwrap();
+    let metric = |n: usize| Metric {
+        name: format!("m{n}").into(),
+        event: "purchase".into(),
+        kind: if n < quantiles {
+            MetricKind::Quantile { thousandths: 950 }
+        } else {
+            MetricKind::Sum
+        },
+        goal: Goal::Increase,
+        is_guardrail: false,
+        covariate: None,
+    };
+    let metrics = (0..metrics).map(metric).collect();
+    let wide = Definition { flag: "wide".into(), control: "v0".into(), metrics, ..definition() };
+    fixture.experiment(Operation::Create(wide))?;
+    fixture.experiment(Operation::Start)
+}
+
+#[test]
+fn the_limits_of_variants_and_metrics_can_be_reached_together() {
+    is_exact(20, |metrics| start_with(8, metrics, 4));
+    is_exact(4, |quantiles| start_with(8, 20, quantiles));
+    let rejection = start_with(9, 20, 4).unwrap_err();
+    assert!(rejection.to_string().contains("more than eight variants"), "{rejection}");
 }

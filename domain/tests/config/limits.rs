@@ -19,7 +19,7 @@ const ENCODING_BYTES: usize = 24;
 
 /// Checks that `attempt` succeeds with the limit, and that its error names the limit beyond it.
 #[track_caller]
-fn is_exact(limit: usize, attempt: impl Fn(usize) -> Result<(), Rejection>) {
+pub(super) fn is_exact(limit: usize, attempt: impl Fn(usize) -> Result<(), Rejection>) {
     if let Err(rejection) = attempt(limit) {
         panic!("{limit} cannot be reached: {rejection}");
     }

@@ -16,6 +16,7 @@ mod drift;
 mod endurance;
 mod erasure;
 mod experiments;
+mod feature_limits;
 mod guard;
 mod incidents;
 mod limits;

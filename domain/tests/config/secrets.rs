@@ -30,6 +30,7 @@ use meridian_domain::secret::{
 use meridian_domain::subject::record::StoredErasure;
 use meridian_domain::subject::{EraseSubject, Erased, ListErasures, StoreSubject};
 
+use super::limits::is_exact;
 use super::{Application, ConfigFixture, Document, Environment, code, content, path, target};
 
 const CURRENT: Selector = Selector::Label(Label::Current);
@@ -750,4 +751,24 @@ fn many_references_to_a_long_secret_are_an_error() {
     let reveal = |size: usize| secrets.reveal(&found.value, &[Some("x".repeat(size).into())]);
     assert!(reveal(900_000).is_ok());
     assert_eq!(reveal(1 << 20).unwrap_err().code(), "CONFIG_TOO_LARGE");
+}
+
+#[test]
+fn a_document_has_up_to_16_mib_of_secrets() {
+    let mut fixture = ConfigFixture::with_keys();
+    fixture.put_secret("shop/large", 1).unwrap();
+    fixture.put_secret("shop/rest", 2).unwrap();
+    let large = [r#""${secret:shop/large}""#; 16].join(",");
+    let document = format!(r#"{{"all":[{large},"${{secret:shop/rest}}"]}}"#);
+    fixture.commit("ann", vec![content("shop/database@defaults", &document)]).unwrap();
+    let found = fixture.read(&database("")).unwrap();
+    let secrets = found.secrets.as_ref().unwrap();
+    is_exact(16 << 20, |bytes| {
+        let values = secrets.secrets.iter().map(|secret| {
+            let is_large = secret.name.to_string().contains("large");
+            Some("x".repeat(if is_large { 1_000_000 } else { bytes - 16_000_000 }).into())
+        });
+        let values: Vec<Option<Box<str>>> = values.collect();
+        secrets.reveal(&found.value, &values).map(drop)
+    });
 }

@@ -228,3 +228,24 @@ async fn a_violated_guardrail_disables_the_rule() {
     disabled.expect("the rule is still enabled in the program");
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_has_up_to_10_000_events() {
+    let (member, client) = start().await;
+    let exposure = |user: u32| TrackedEvent {
+        flag: "basket".into(),
+        targeting_key: format!("user-{user}"),
+        ..TrackedEvent::default()
+    };
+    let request = |count: u32| TrackEventsRequest {
+        application: "checkout".into(),
+        environment: "prod".into(),
+        events: (0..count).map(exposure).collect(),
+        sender: 0,
+        number: 0,
+    };
+    assert_eq!(client.track_events(request(10_000)).await.unwrap().counted, 10_000);
+    let refusal = client.track_events(request(10_001)).await.unwrap_err();
+    assert!(refusal.to_string().contains("at most 10000 events"), "{refusal}");
+    member.stop().await;
+}

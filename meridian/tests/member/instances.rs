@@ -153,3 +153,24 @@ async fn environments_and_directories_are_compared_over_http() {
     assert_eq!(report["layers"][0]["layer"]["place"], "environment/prod");
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_report_has_up_to_64_documents() {
+    let member = TestMember::start().await;
+    let authority = member.authority();
+    commit(&authority, json!([{"set_application": {"name": "shop", "state": {}}}])).await;
+    let report = async |count: usize| {
+        let document = |n: usize| json!({"document": format!("d{n}"), "revision": 1, "sha256": "0".repeat(64)});
+        let documents: Vec<Value> = (0..count).map(document).collect();
+        let body = json!({"documents": documents}).to_string();
+        send_request(&authority, "PUT /v1/applications/shop/instances/web-1", &[JSON], &body).await
+    };
+    let accepted = report(64).await;
+    assert_eq!(accepted.status, 200, "{}", accepted.body);
+    let refused = report(65).await;
+    assert_eq!(refused.status, 400, "{}", refused.body);
+    assert!(refused.body.contains("at most 64 documents"), "{}", refused.body);
+    let list = get(&authority, "/v1/instances?application=shop").await;
+    assert_eq!(states(&list).len(), 64, "{list}");
+    member.stop().await;
+}

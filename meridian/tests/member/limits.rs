@@ -1,8 +1,9 @@
 //! The limits in `docs/limits.md` that only a member can show: each can be reached, and not exceeded.
 
 use futures::StreamExt as _;
-use meridian_proto::api::v1::CreateTenantRequest;
+use meridian_proto::api::v1::config_service_client::ConfigServiceClient;
 use meridian_proto::api::v1::tenant_service_client::TenantServiceClient;
+use meridian_proto::api::v1::{CreateTenantRequest, FollowedDocument, WatchDocumentsRequest};
 use meridian_proto::etcdserverpb::lease_client::LeaseClient;
 use meridian_proto::etcdserverpb::request_op::Request as Op;
 use meridian_proto::etcdserverpb::watch_client::WatchClient;
@@ -52,6 +53,35 @@ async fn sizes_of_requests_names_and_leases() {
         }
         member.stop().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn documents_of_a_stream() {
+    let member = TestMember::start().await;
+    run(&member, "app create shop").await.ok();
+    // The others are reported as missing.
+    run(&member, "config set shop/d0 /max 1").await.ok();
+    let followed = |n: usize| FollowedDocument {
+        application: "shop".into(),
+        document: format!("d{n}"),
+        known: String::new(),
+    };
+    let request = |count: usize| WatchDocumentsRequest {
+        target: None,
+        documents: (0..count).map(followed).collect(),
+    };
+    let mut configuration = ConfigServiceClient::new(member.channel().await);
+    let mut responses = configuration.watch_documents(request(4_096)).await.unwrap().into_inner();
+    // A response without a document ends the round.
+    let mut count = 0;
+    while !responses.message().await.unwrap().unwrap().document.is_empty() {
+        count += 1;
+    }
+    assert_eq!(count, 4_096);
+    drop(responses);
+    let refusal = configuration.watch_documents(request(4_097)).await.map(drop).unwrap_err();
+    assert!(refusal.message().contains("1 to 4096 documents"), "{refusal}");
+    member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -279,3 +279,35 @@ async fn no_request_waits_for_its_deadline_on_a_member_that_removes_itself() {
         cluster.stop().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/release runs it"]
+async fn a_cluster_has_up_to_64_members_of_which_8_are_learners() {
+    let mut cluster = Cluster::unstarted(1).await;
+    // So that the new members need not run.
+    cluster.tune = Box::new(|settings| settings.strict_reconfiguration = false);
+    cluster.start_all().await;
+    cluster.leader().await;
+    cluster.member(0).put("a", "1").await.unwrap();
+    let mut others = vec![];
+    for _ in 0..64 {
+        let at = cluster.add_home().await;
+        others.push((cluster.homes[at].id, vec![url(cluster.homes[at].addr)]));
+    }
+    let (extra, extra_urls) = others.pop().unwrap();
+    let voters = others.split_off(8);
+    let replica = cluster.replica(0).clone();
+    for (id, urls) in others {
+        replica.add_learner(id, urls, soon()).await.unwrap();
+    }
+    let refused = replica.add_learner(extra, extra_urls.clone(), soon()).await;
+    assert!(matches!(refused, Err(MembershipError::TooManyLearners)), "{refused:?}");
+    for (id, urls) in voters {
+        replica.add_voter(id, urls, soon()).await.unwrap();
+    }
+    eventually("64 members", || (replica.status().members.len() == 64).then_some(())).await;
+    let refused = replica.add_voter(extra, extra_urls, soon()).await;
+    assert!(matches!(refused, Err(MembershipError::TooManyMembers)), "{refused:?}");
+    cluster.member(0).put("a", "2").await.unwrap();
+    cluster.stop().await;
+}

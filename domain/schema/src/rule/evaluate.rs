@@ -207,4 +207,17 @@ mod tests {
         assert_eq!(verdicts, [Verdict::Holds, Verdict::Holds, Verdict::TooCostly]);
         assert_eq!(evaluator.steps_left, RULES_COST_MAX);
     }
+
+    #[test]
+    #[ignore = "slow; .ci/release runs it"]
+    fn a_document_has_up_to_a_million_evaluations() {
+        let schema = json!({"x-meridian-rules": [{"rule": "true", "message": "m"}]});
+        let schema = Schema::compile(&schema, &Resources::none()).unwrap();
+        let rule = schema.rules.values().flatten().next().unwrap();
+        let mut evaluator = Evaluator::new(&Arc::default());
+        for n in 0..1_000_000 {
+            assert_eq!(evaluator.evaluate(rule, &CelNull), Verdict::Holds, "{n}");
+        }
+        assert_eq!(evaluator.evaluate(rule, &CelNull), Verdict::TooCostly);
+    }
 }

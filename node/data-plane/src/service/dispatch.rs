@@ -729,3 +729,19 @@ impl<B: http_body::Body<Data = Bytes> + Unpin> http_body::Body for Counted<B> {
         self.body.size_hint()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{CALLS_MAX, Shares};
+
+    #[test]
+    #[ignore = "slow; .ci/release runs it"]
+    fn two_addresses_can_use_all_streams_of_a_member() {
+        let streams = Shares::new(CALLS_MAX);
+        let open =
+            |address: u8| -> Vec<_> { std::iter::from_fn(|| streams.take(address)).collect() };
+        let (first, second) = (open(1), open(2));
+        assert_eq!((first.len(), first.len() + second.len()), (196_608, 262_144));
+        assert!(streams.take(3).is_none());
+    }
+}

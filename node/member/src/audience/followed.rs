@@ -73,4 +73,16 @@ mod tests {
         drop((most, other));
         assert!(followed.0.lock().is_empty());
     }
+
+    #[test]
+    fn the_streams_of_a_tenant_have_up_to_a_million_documents() {
+        let followed = FollowedDocuments::default();
+        let streams = [(); 250].map(|()| followed.add(TenantId(1), 4_000).unwrap());
+        let refused = followed.add(TenantId(1), 1);
+        let limit = "at most 1000000 documents";
+        assert!(
+            matches!(refused, Err(EtcdError::TooManyRequests { what }) if what.contains(limit))
+        );
+        drop(streams);
+    }
 }

@@ -325,4 +325,30 @@ mod tests {
         assert_eq!(keys(&registry, 1, "", "", 99).0.len(), 9);
         assert_eq!(keys(&registry, 2, "", "", 99).0, ["a", "b", "c"]);
     }
+
+    #[test]
+    #[ignore = "slow; .ci/release runs it"]
+    fn a_member_keeps_up_to_100_000_instances() {
+        let registry = Registry::default();
+        let now = Instant::now();
+        let store = |n: usize| registry.store(TenantId(1), &format!("a/{n}/x"), entry(1, now));
+        for n in 1..=100_000 {
+            assert_eq!(store(n).unwrap(), n);
+        }
+        assert!(matches!(store(100_001), Err(DriftRejection::RegistryFull { limit: 100_000 })));
+    }
+
+    #[test]
+    fn a_member_keeps_up_to_64_mib_of_reports() {
+        let registry = Registry::default();
+        let now = Instant::now();
+        // With its key of four bytes, each has 32 KiB.
+        let report = Bytes::from(vec![0; (32 << 10) - 4]);
+        for n in 1..=2_048_usize {
+            let large = Entry { report: report.clone(), ..entry(1, now) };
+            assert_eq!(registry.store(TenantId(1), &format!("{n:04}"), large).unwrap(), n);
+        }
+        let refused = registry.store(TenantId(1), "a", entry(1, now));
+        assert!(matches!(refused, Err(DriftRejection::RegistryFull { .. })));
+    }
 }
