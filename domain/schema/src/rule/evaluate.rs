@@ -220,4 +220,19 @@ mod tests {
         }
         assert_eq!(evaluator.evaluate(rule, &CelNull), Verdict::TooCostly);
     }
+
+    #[test]
+    fn the_rules_of_a_document_have_up_to_300_000_steps() {
+        let schema = json!({"x-meridian-rules": [{"rule": "self != 'a'", "message": "m"}]});
+        let schema = Schema::compile(&schema, &Resources::none()).unwrap();
+        let rule = schema.rules.values().flatten().next().unwrap();
+        // Reading a text costs one step, and one more for each 64 bytes.
+        let text = "x".repeat(999 * 64);
+        let (long, short) = (CelString::from(text.as_str()), CelString::from("x"));
+        let mut evaluator = Evaluator::new(&Arc::default());
+        for n in 1..=300 {
+            assert_eq!(evaluator.evaluate(rule, &long), Verdict::Holds, "{n},000 steps");
+        }
+        assert_eq!(evaluator.evaluate(rule, &short), Verdict::TooCostly);
+    }
 }
