@@ -85,14 +85,15 @@ impl Evaluator {
             return Verdict::TooCostly;
         }
         self.evaluations_left -= 1;
-        self.meter.refill(available);
+        // An empty meter means that the rule was stopped, so it gets one step that it may not use.
+        self.meter.refill(available + 1);
         let this = This(value);
         let mut context = functions.new_inner_scope();
         context.set_variable_resolver(&this);
         // The result is not copied: it can be a part of the document.
         let result = cel::Value::resolve_val(&rule.expression, &context);
         let left = self.meter.left();
-        self.steps_left -= available - left;
+        self.steps_left -= available - left.saturating_sub(1);
         if left == 0 {
             return Verdict::TooCostly;
         }
