@@ -98,11 +98,12 @@ impl Registry {
         if content.cleaned.is_none_or(is_due) {
             content.remove_expired(now);
         }
-        let known = content.get(tenant, key).map(|known| known.number);
-        if known.is_none() {
-            content.make_room(tenant, entry.used(key), self.instances_max)?;
-        }
-        if known.is_none_or(|known| known < entry.number) {
+        let known = content.get(tenant, key).map(|known| (known.number, known.used(key)));
+        if known.is_none_or(|(number, _)| number < entry.number) {
+            let growth = entry.used(key).saturating_sub(known.map_or(0, |(_, used)| used));
+            if growth > 0 {
+                content.make_room(tenant, growth, known.is_none(), self.instances_max)?;
+            }
             content.insert(tenant, key, entry);
         }
         let own = content.tenants.get(&tenant);
@@ -190,14 +191,15 @@ impl Content {
         }
     }
 
-    /// Makes room for a new instance, at the expense of the tenant that uses the most.
+    /// Makes room for a new instance or a larger report, at the expense of the tenant that uses the most.
     fn make_room(
         &mut self,
         tenant: TenantId,
         needed: usize,
+        is_new: bool,
         instances_max: usize,
     ) -> Result<(), DriftRejection> {
-        while self.count >= instances_max || self.bytes >= BYTES_MAX {
+        while (is_new && self.count >= instances_max) || self.bytes >= BYTES_MAX {
             let largest = self.tenants.iter().max_by_key(|(_, other)| other.used);
             let own = self.tenants.get(&tenant).map_or(0, |own| own.used);
             let last = match largest {
@@ -350,5 +352,12 @@ mod tests {
         }
         let refused = registry.store(TenantId(1), "a", entry(1, now));
         assert!(matches!(refused, Err(DriftRejection::RegistryFull { .. })));
+        // Known instances can go on reporting, but not more.
+        for (number, bytes, is_stored) in
+            [(2, 1 << 20, false), (3, report.len(), true), (4, 9, true)]
+        {
+            let next = Entry { report: Bytes::from(vec![0; bytes]), ..entry(number, now) };
+            assert_eq!(registry.store(TenantId(1), "0001", next).is_ok(), is_stored, "{bytes}");
+        }
     }
 }
