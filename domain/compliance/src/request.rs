@@ -274,12 +274,6 @@ impl FeatureWrite for ChangeRecord {
         self.check(call)?;
         self.check_environment(view)?;
         let records = Records::read(view)?;
-        let number = records.attestations.len() + records.exceptions.len();
-        let adds = matches!(self.change, RecordChange::Attest { .. } | RecordChange::Except { .. });
-        if adds && number >= RECORDS_MAX {
-            let what = "attestations and exceptions";
-            return Err(ComplianceRejection::TooMany { what, limit: RECORDS_MAX }.into());
-        }
         let op = self.op(call, &records, author(call)?)?;
         let key = match &op {
             Op::Put(put) => put.key.clone(),
@@ -287,6 +281,12 @@ impl FeatureWrite for ChangeRecord {
             Op::Range(_) | Op::Txn(_) => return Ok(Txn::default()),
         };
         let present = ROWS.row(view, key.clone())?.map_or(0, |row| row.mod_revision);
+        let number = records.attestations.len() + records.exceptions.len();
+        let adds = matches!(self.change, RecordChange::Attest { .. } | RecordChange::Except { .. });
+        if adds && present == 0 && number >= RECORDS_MAX {
+            let what = "attestations and exceptions";
+            return Err(ComplianceRejection::TooMany { what, limit: RECORDS_MAX }.into());
+        }
         let mut ops = vec![op];
         if self.is_rule() {
             let change = format!("{}:{}", view.revision(), call.now_ms);
