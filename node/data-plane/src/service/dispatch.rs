@@ -61,8 +61,10 @@ use crate::shares::{Place, Shares};
 use crate::status::{EtcdError, RequestError};
 use crate::telemetry::continue_trace;
 
-/// Maximum number of open calls on all connections, including watches. No address can use up all streams alone.
-pub const CALLS_MAX: usize = 262_144;
+/// Maximum number of streams on all connections, such as watches. No address can use them up alone.
+const STREAMS_MAX: usize = 262_144;
+/// Maximum number of open calls. Streams stay open for hours, so they must leave room for other calls.
+pub const CALLS_MAX: usize = STREAMS_MAX + 65_536;
 
 const KV: &str = "/etcdserverpb.KV/";
 /// Services whose calls run in the task of their connection.
@@ -208,7 +210,7 @@ impl Grpc {
             calls: Arc::new(Calls {
                 methods: methods.collect(),
                 open: AtomicUsize::new(0),
-                streams: Shares::new(CALLS_MAX),
+                streams: Shares::new(STREAMS_MAX),
             }),
             authn,
             leader,
@@ -252,7 +254,7 @@ impl Grpc {
             call.place = address.and_then(|address| self.calls.streams.take(address));
             if address.is_some() && call.place.is_none() {
                 let what = format!(
-                    "this member has {CALLS_MAX} streams, and the last ones are reserved for other addresses"
+                    "this member has {STREAMS_MAX} streams, and the last ones are reserved for other addresses"
                 );
                 return call.count(refuse(
                     RequestError::from(EtcdError::TooManyRequests { what }).into_status(),
@@ -732,12 +734,12 @@ impl<B: http_body::Body<Data = Bytes> + Unpin> http_body::Body for Counted<B> {
 
 #[cfg(test)]
 mod tests {
-    use super::{CALLS_MAX, Shares};
+    use super::{STREAMS_MAX, Shares};
 
     #[test]
     #[ignore = "slow; .ci/release runs it"]
     fn two_addresses_can_use_all_streams_of_a_member() {
-        let streams = Shares::new(CALLS_MAX);
+        let streams = Shares::new(STREAMS_MAX);
         let open =
             |address: u8| -> Vec<_> { std::iter::from_fn(|| streams.take(address)).collect() };
         let (first, second) = (open(1), open(2));
