@@ -119,7 +119,7 @@ enum Verb {
 /// Quota and retention of a tenant. Zero is no limit, or off.
 #[derive(Debug, Args)]
 struct TenantLimits {
-    /// Maximum size of live keys and values, for example 64MiB; each key costs 256 additional bytes. 0 is no limit
+    /// Maximum size of keys and values with their uncompacted versions, for example 64MiB; each key costs 256 additional bytes. 0 is no limit
     #[arg(long, value_parser = parse_size, value_name = "SIZE")]
     bytes: Option<u64>,
     /// Maximum number of live keys; 0 is no limit
