@@ -40,9 +40,9 @@ fn send(socket: &OsStr, state: &str) -> io::Result<()> {
     Ok(())
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
-    #![cfg(target_os = "linux")]
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
