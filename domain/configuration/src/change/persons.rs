@@ -38,7 +38,7 @@ pub fn shared_person(view: &dyn View, one: &str, other: &str) -> Result<Option<S
     Ok(one.shared_person(&other).map(String::from))
 }
 
-/// Checks that a caller may approve what somebody else has requested. Returns the [`person`] behind the caller.
+/// Checks that a caller may approve what somebody else has requested. Returns the [`person()`] behind the caller.
 pub fn check_approver(
     view: &dyn View,
     principal: &Principal,
