@@ -1,28 +1,62 @@
-//! Joining an existing cluster: asks its members for the member list.
+//! The questions of a process that is not a member yet: what is at a peer URL, and whether the leader admits it.
 //!
-//! The operator first adds the new member (`member add`), which assigns its id, and then starts it with the addresses
-//! of the others. The new member finds itself in their member list by its own peer URLs.
+//! A member gets its id from the cluster in one of two ways. The operator adds it (`member add`), and it finds itself in the member
+//! list by its peer URLs ([`find_own`]). Or it asks the leader itself ([`request_admission`]), after [`crate::founding`] has found one.
 //!
 //! A member of another cluster may answer at one of these addresses, for example one that was left running when the
 //! cluster was restored from a backup. Its answer does not count if a cluster with a leader lists the new member, too.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::time::Duration;
 
+use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use meridian_proto::peer::{self, HelloRefusal, Lane, envelope::Body};
-use tokio::time::Instant;
+use meridian_proto::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
+use prost::Message as _;
+use tokio::io::AsyncWriteExt as _;
+use tokio::time::{Instant, timeout};
 
 use crate::encoding;
 use crate::location::Location;
-use crate::network::connection::Connection;
-use crate::network::dial::{self, DialError};
+use crate::network::dial::{self, DialError, Dialled};
+use crate::network::frame;
 use crate::network::tls::SharedTls;
 use crate::roster::Identity;
 use crate::settings::MemberAddress;
 
+/// The method of [`peer::JoinRequest`]: the only query to a [`crate::Delegate`] that the join lane allows.
+pub const ASK_ADMISSION: u16 = 80;
+
 /// The timeout for one request to a member.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+/// The time that the leader has for an admission, which may include the removal of a lost member.
+const ADMISSION_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// What is at a peer URL.
+#[derive(Debug)]
+pub enum PeerAnswer {
+    /// The member with this id.
+    Member { id: u64, cluster: ExistingCluster },
+    /// A member that has no member list yet, or does not accept the certificate of this process.
+    WithoutList { cluster_id: u64, reason: String },
+    /// A process with an empty data directory: see [`crate::waiting`].
+    Empty(peer::EmptyMember),
+    /// Nothing is known about it.
+    Silent(DialError),
+}
+
+/// Why the leader has not decided about an admission.
+#[derive(Debug, thiserror::Error)]
+pub enum AdmissionError {
+    #[error("the leader runs a version that does not admit members by itself")]
+    NotSupported,
+    #[error(transparent)]
+    Dial(#[from] DialError),
+    /// For example because it does not lead any more.
+    #[error("the leader could not decide: {0}")]
+    Undecided(String),
+}
 
 /// An existing cluster, as one of its members describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,6 +116,17 @@ impl ExistingCluster {
             id,
             location: self.locations.get(&id).cloned().unwrap_or_default(),
         }
+    }
+
+    /// The entry without a vote that has these peer URLs. That is what `member add` leaves until the new member has caught up.
+    pub fn added_with_urls(&self, peer_urls: &[String]) -> Option<AddedMember> {
+        let member = self.member_with_urls(peer_urls).ok()?;
+        (!self.voters.contains(&member.id)).then(|| self.added(member.id))
+    }
+
+    /// Whether this is the cluster `cluster_id`, and has the member `id`.
+    pub fn contains(&self, cluster_id: u64, id: u64) -> bool {
+        self.cluster_id == cluster_id && self.members.iter().any(|member| member.id == id)
     }
 
     /// Finds the member with exactly these peer URLs, in any order.
@@ -192,17 +237,85 @@ fn choose(answers: &[ExistingCluster], own: &[String]) -> Result<AddedMember, Jo
 }
 
 async fn ask_member(url: &str, tls: Option<&SharedTls>) -> Result<ExistingCluster, String> {
-    let deadline = Instant::now() + REQUEST_TIMEOUT;
+    match ask(url, tls).await {
+        PeerAnswer::Member { cluster, .. } => Ok(cluster),
+        PeerAnswer::WithoutList { reason, .. } => Err(reason),
+        PeerAnswer::Empty(_) => Err("its data directory is empty".into()),
+        PeerAnswer::Silent(error) => Err(error.to_string()),
+    }
+}
+
+/// Asks what is at a peer URL.
+pub async fn ask(url: &str, tls: Option<&SharedTls>) -> PeerAnswer {
+    let request = Body::MemberList(peer::MemberListRequest {});
+    match call(url, tls, request, REQUEST_TIMEOUT).await {
+        Ok((_, Body::MemberListReply(peer::MemberList { empty: Some(empty), .. }))) => {
+            PeerAnswer::Empty(empty)
+        }
+        Ok((hello, answer)) => match parse_member_list(answer) {
+            Ok(cluster) => PeerAnswer::Member { id: hello.member_id, cluster },
+            Err(reason) => PeerAnswer::WithoutList { cluster_id: hello.cluster_id, reason },
+        },
+        Err(error @ DialError::Refused { cluster, .. }) => {
+            PeerAnswer::WithoutList { cluster_id: cluster, reason: error.to_string() }
+        }
+        Err(error) => PeerAnswer::Silent(error),
+    }
+}
+
+/// Asks all peer URLs at once. Returns each with its answer.
+pub async fn ask_all(urls: &[String], tls: Option<&SharedTls>) -> Vec<(String, PeerAnswer)> {
+    let answers = join_all(urls.iter().map(|url| ask(url, tls))).await;
+    urls.iter().cloned().zip(answers).collect()
+}
+
+/// Asks the leader at a peer URL to admit an empty member. It may be repeated: the leader then answers with the same id.
+pub async fn request_admission(
+    url: &str,
+    tls: Option<&SharedTls>,
+    request: &peer::JoinRequest,
+) -> Result<peer::JoinReply, AdmissionError> {
+    let request = Body::Ask(peer::Ask {
+        method: ASK_ADMISSION.into(),
+        body: request.encode_to_vec().into(),
+        timeout_ms: ADMISSION_TIMEOUT.as_millis() as u64,
+        leader_only: true,
+    });
+    let (_, answer) = call(url, tls, request, ADMISSION_TIMEOUT + REQUEST_TIMEOUT).await?;
+    match answer {
+        Body::AskReply(reply) => peer::JoinReply::decode(reply.body)
+            .map_err(|error| AdmissionError::Undecided(error.to_string())),
+        Body::Refusal(refusal) if refusal.code() == RefusalCode::UnknownQuestion => {
+            Err(AdmissionError::NotSupported)
+        }
+        Body::Refusal(refusal) => Err(AdmissionError::Undecided(refusal.reason)),
+        _ => Err(AdmissionError::Undecided("an unexpected response".into())),
+    }
+}
+
+/// Sends one request on a connection of its own, and waits up to `time` for the response.
+async fn call(
+    url: &str,
+    tls: Option<&SharedTls>,
+    request: Body,
+    time: Duration,
+) -> Result<(peer::HelloReply, Body), DialError> {
     let no_identity = Identity { cluster_id: 0, member_id: 0, instance: 0 };
     let hello = dial::hello(&no_identity, 0, Lane::Join, 0);
-    let dialled =
-        dial::dial(url, tls, &hello, deadline).await.map_err(|e: DialError| e.to_string())?;
-    let pushed = std::sync::Arc::new(|_, _| ());
-    let connection = Connection::start(0, dialled.frames, dialled.writer, pushed);
-    let request = Body::MemberList(peer::MemberListRequest {});
-    let answer = connection.call(request, deadline).await;
-    connection.end();
-    parse_member_list(answer.map_err(|error| error.to_string())?)
+    let Dialled { mut frames, mut writer, reply } =
+        dial::dial(url, tls, &hello, Instant::now() + REQUEST_TIMEOUT).await?;
+    let exchange = async {
+        writer.write_all(&frame::encode(&peer::Envelope { id: 1, body: Some(request) })?).await?;
+        writer.flush().await?;
+        let bytes = frames.next().await.ok_or(io::ErrorKind::UnexpectedEof)??;
+        let envelope = peer::Envelope::decode(bytes).map_err(io::Error::other)?;
+        envelope.body.ok_or_else(|| frame::invalid_data("an unknown response"))
+    };
+    match timeout(time, exchange).await {
+        Ok(Ok(answer)) => Ok((reply, answer)),
+        Ok(Err(source)) => Err(DialError::Io { operation: "asking", address: url.into(), source }),
+        Err(_) => Err(DialError::TimedOut(url.into())),
+    }
 }
 
 /// Decodes the response to a request for the member list.
@@ -221,7 +334,7 @@ pub(crate) fn parse_member_list(answer: Body) -> Result<ExistingCluster, String>
         })
         .collect();
     if members.is_empty() {
-        return Err("it does not belong to a cluster yet".into());
+        return Err("it has no member list yet".into());
     }
     Ok(ExistingCluster {
         cluster_id: list.cluster_id,

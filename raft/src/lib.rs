@@ -10,6 +10,7 @@
 //!   runtime, type_config, log_store, state_machine, snapshot  adapters: openraft over storage
 //!   log_retention, log_hold                                   when entries of the log are purged
 //!   network                                                   adapters: openraft over sockets
+//! join, founding, waiting   a process that is not a member yet: its questions, its decision, its answers
 //! offline          the log of a stopped member, for recovery after the loss of a majority
 //! ```
 //!
@@ -61,11 +62,13 @@ mod leader_loss;
 mod suitability;
 pub mod wall_clock;
 
+pub mod founding;
 pub mod join;
 pub mod offline;
 pub mod recovery;
 mod removal;
 pub mod replica;
+pub mod waiting;
 
 pub use location::Location;
 pub use membership::{MemberProgress, MembershipError, NewMember, VoteChange, VoteChangeError};

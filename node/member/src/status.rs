@@ -389,7 +389,7 @@ impl EtcdError {
                 "split the request, or raise --max-request-bytes on every member".into()
             }
             Self::Joining | Self::NotCaughtUp => {
-                "this member is joining the cluster and has not caught up; use another endpoint"
+                "this member is joining the cluster and has not caught up; use another endpoint. Its log says what it waits for"
                     .into()
             }
             Self::Sealed => "open it with `meridian keys unseal`, or use another endpoint".into(),

@@ -5,8 +5,9 @@
 //!   data directory with an identity   the identity is used, also without any --initial-* flag; settings of another cluster or
 //!                                     member are rejected
 //!   new directory, state new          ids are hashes of the initial members' URLs: every initial member computes the same.
-//!                                     If a running member knows this one with other data, it does not start
+//!                                     If a peer has another cluster, or knows this member with other data, it does not start
 //!   new directory, state existing     the other members are asked; the operator added this member before
+//!   new directory, --join             the leader assigns the id, or the member founds a cluster with random ids (`run::join`)
 //!   restored from a backup            as state new, but the hash of the backup is part of the ids
 //!   recovered without a majority      random ids: the new cluster begins with this member alone
 //! ```
@@ -16,15 +17,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_raft::identity;
-use meridian_raft::join;
+use meridian_raft::join::{self, AddedMember, PeerAnswer};
+use meridian_raft::network::dial::{self, DialError};
 use meridian_raft::network::tls::SharedTls;
 use meridian_raft::roster;
 use meridian_raft::settings::{MemberAddress, Start};
 
 use crate::directory::{Directory, DirectoryError, Identity, Ids};
-use crate::pipeline::joining;
+use crate::pipeline::{Phase, joining};
 use crate::run::Failure;
 use crate::settings::{Cluster, Settings, check};
+
+/// How often an initial member asks a peer that listens but does not answer. Each time takes three seconds.
+const BUSY_PEER_ATTEMPTS: usize = 5;
 
 /// The identity of this member, and how it starts if its log is empty.
 pub struct StartIdentity {
@@ -45,6 +50,7 @@ pub async fn determine_identity(
     let members = check::initial_cluster(settings)?;
     let token = &settings.cluster.initial_cluster_token;
     let is_new = settings.cluster.initial_cluster_state == "new";
+    let others = check::listed_peer_urls(settings)?;
     if let Some(known) = directory.identity()? {
         let ids = known.ids().ok_or_else(|| DirectoryError::Damaged {
             path: directory.path().to_owned(),
@@ -56,56 +62,138 @@ pub async fn determine_identity(
         let initial_members = initial_members(&members, &known.token);
         let all: Vec<u64> = initial_members.iter().map(|member| member.id).collect();
         let creates_own = all.contains(&ids.member) && identity::cluster_id(&all) == ids.cluster;
-        let start =
-            if is_new && creates_own { Start::NewCluster(initial_members) } else { Start::Join };
-        let known = known.peer_urls.into_iter();
-        let known = known.chain(members.into_values().flatten());
+        let start = if is_new && creates_own {
+            Start::NewCluster(initial_members)
+        } else if is_founding(directory, ids) {
+            let peer_urls = settings.advertised_peer_urls().to_vec();
+            let own = MemberAddress { id: ids.member, name: settings.name.clone(), peer_urls };
+            Start::NewCluster(vec![own])
+        } else {
+            Start::Join
+        };
+        let known = known.peer_urls.into_iter().chain(others);
         return Ok(StartIdentity { ids, start, other_peer_urls: without_own(settings, known) });
     }
-    let others = members.iter().filter(|(name, _)| **name != settings.name);
-    let others: Vec<String> = others.flat_map(|(_, urls)| urls.clone()).collect();
-    let location = settings.location();
-    let (ids, start) = if is_new {
-        let (ids, initial_members) = compute_ids(settings, &members, token);
-        (ids, Start::NewCluster(initial_members))
+    let (initial_ids, initial_members) = compute_ids(settings, &members, token);
+    let added = if is_new {
+        check_peers(settings, initial_ids, &others, tls).await?
     } else {
-        let added = join::find_own(&others, settings.advertised_peer_urls(), tls)
-            .await
-            .map_err(|error| Failure::Start(error.to_string()))?;
-        added.location.check(&location).map_err(|mismatch| {
-            Failure::Settings(format!(
-                "this member {mismatch}. Start it with this --region and --zone, or remove it and add it again for its new \
-                 place"
-            ))
-        })?;
-        let ids =
-            Ids { cluster: added.cluster_id, member: added.id, instance: identity::random_id() };
-        (ids, Start::Join)
+        let added = join::find_own(&others, settings.advertised_peer_urls(), tls).await;
+        Some(added.map_err(|error| Failure::Start(error.to_string()))?)
     };
-    check_directory(&ids, &location, &others, tls).await?;
+    let (ids, start) = match added {
+        Some(added) => (of_added(settings, &added)?, Start::Join),
+        None => (initial_ids, Start::NewCluster(initial_members)),
+    };
+    check_directory(settings, &ids, &others, tls).await?;
+    begin(settings, directory, ids, members.into_values().flatten().collect())?;
+    Ok(StartIdentity { ids, start, other_peer_urls: others.into_iter().collect() })
+}
+
+/// New ids for a member that founds a cluster alone.
+pub(super) fn of_founder() -> Ids {
+    let member = identity::random_id();
+    Ids { cluster: identity::cluster_id(&[member]), member, instance: identity::random_id() }
+}
+
+/// Whether the ids are those of [`of_founder`], and the member has not finished its first start.
+fn is_founding(directory: &Directory, ids: Ids) -> bool {
+    identity::cluster_id(&[ids.member]) == ids.cluster
+        && joining::phase_of(directory.path(), &Start::Join, false) != Phase::Complete
+}
+
+/// The ids of a member that an operator has added.
+pub(super) fn of_added(settings: &Settings, added: &AddedMember) -> Result<Ids, Failure> {
+    added.location.check(&settings.location()).map_err(|mismatch| {
+        Failure::Settings(format!(
+            "this member {mismatch}. Start it with this --region and --zone, or remove it and add it again for its new place"
+        ))
+    })?;
+    Ok(Ids { cluster: added.cluster_id, member: added.id, instance: identity::random_id() })
+}
+
+/// Writes the identity of a member that has no data yet. `peer_urls` are those of the members that it knows.
+pub(super) fn begin(
+    settings: &Settings,
+    directory: &Directory,
+    ids: Ids,
+    peer_urls: Vec<String>,
+) -> Result<(), DirectoryError> {
     // The mark comes before the identity, because a directory without an identity counts as new.
     joining::mark(directory.path()).map_err(|error| DirectoryError::Io {
         operation: "writing to",
         path: directory.path().to_owned(),
         source: error,
     })?;
-    let peer_urls = write(settings, directory, ids, members)?;
-    let others = without_own(settings, peer_urls.into_iter());
-    Ok(StartIdentity { ids, start, other_peer_urls: others })
+    write(settings, directory, ids, peer_urls)
+}
+
+/// Keeps an initial member from founding a cluster beside the one of its peers. Returns its entry if that cluster expects it. Peers that
+/// are down do not count, because a majority of the initial members is enough to start.
+async fn check_peers(
+    settings: &Settings,
+    ids: Ids,
+    others: &[String],
+    tls: Option<&SharedTls>,
+) -> Result<Option<AddedMember>, Failure> {
+    let own_urls = settings.advertised_peer_urls();
+    let mut running = None;
+    for (url, answer) in ask_patiently(others, tls).await {
+        match answer {
+            PeerAnswer::Member { cluster, .. } if !cluster.contains(ids.cluster, ids.member) => {
+                if let Some(added) = cluster.added_with_urls(own_urls) {
+                    return Ok(Some(added));
+                }
+                running = Some((url, cluster.cluster_id));
+            }
+            PeerAnswer::WithoutList { cluster_id, .. } if cluster_id != ids.cluster => {
+                running = Some((url, cluster_id));
+            }
+            _ => {}
+        }
+    }
+    let Some((url, cluster_id)) = running else {
+        return Ok(None);
+    };
+    Err(Failure::Start(format!(
+        "{url} belongs to cluster {cluster_id:x}, which does not expect this member, so it would found a second cluster. Nothing was \
+         written. To join that cluster, use --join instead of --initial-cluster, or first run `meridian member add {} --peer-urls {}`. \
+         For a new cluster, give all members the same --initial-cluster and --initial-cluster-token, and empty data directories",
+        settings.name,
+        own_urls.join(",")
+    )))
+}
+
+/// Asks all peers, and waits some time for those that listen but do not answer: they may be loading their data.
+async fn ask_patiently(urls: &[String], tls: Option<&SharedTls>) -> Vec<(String, PeerAnswer)> {
+    let (mut answers, mut urls) = (vec![], urls.to_vec());
+    for _ in 0..BUSY_PEER_ATTEMPTS {
+        let asked = join::ask_all(&urls, tls).await;
+        urls.clear();
+        for (url, answer) in asked {
+            let is_late = matches!(answer, PeerAnswer::Silent(DialError::TimedOut(_)));
+            if is_late && dial::is_listening(&url).await {
+                urls.push(url);
+            } else {
+                answers.push((url, answer));
+            }
+        }
+    }
+    answers
 }
 
 /// Rejects a new data directory if this member already started with another one. Otherwise a majority of members that lost their
 /// disks would found an empty cluster. Nothing is written before, so the same directory can be used after the member was added
 /// again.
-async fn check_directory(
+pub(super) async fn check_directory(
+    settings: &Settings,
     ids: &Ids,
-    location: &meridian_raft::Location,
     others: &[String],
     tls: Option<&SharedTls>,
 ) -> Result<(), Failure> {
     let own =
         roster::Identity { cluster_id: ids.cluster, member_id: ids.member, instance: ids.instance };
-    match join::rejects_new_directory(&own, location, others, tls).await {
+    match join::rejects_new_directory(&own, &settings.location(), others, tls).await {
         Some(reason) => Err(Failure::Expelled(reason)),
         None => Ok(()),
     }
@@ -124,7 +212,7 @@ pub fn restore(
     let token = &settings.cluster.initial_cluster_token;
     let origin = identity::restored_origin(token, content, bump);
     let (ids, initial_members) = compute_ids(settings, &members, &origin);
-    write(settings, directory, ids, members)?;
+    write(settings, directory, ids, members.into_values().flatten().collect())?;
     Ok((ids, initial_members))
 }
 
@@ -142,8 +230,7 @@ pub fn recover(
         instance: identity::random_id(),
     });
     let peer_urls = settings.advertised_peer_urls().to_vec();
-    let members = BTreeMap::from([(settings.name.clone(), peer_urls.clone())]);
-    write(settings, directory, ids, members)?;
+    write(settings, directory, ids, peer_urls.clone())?;
     let member = MemberAddress { id: ids.member, name: settings.name.clone(), peer_urls };
     Ok((ids, member))
 }
@@ -176,18 +263,15 @@ fn compute_ids(
     (ids, initial_members)
 }
 
-/// Writes the identity to a new directory. Returns the peer URLs of all members.
+/// Writes the identity to a new directory.
 fn write(
     settings: &Settings,
     directory: &Directory,
     ids: Ids,
-    members: BTreeMap<String, Vec<String>>,
-) -> Result<Vec<String>, DirectoryError> {
-    let peer_urls: Vec<String> = members.into_values().flatten().collect();
+    peer_urls: Vec<String>,
+) -> Result<(), DirectoryError> {
     let token = &settings.cluster.initial_cluster_token;
-    let identity = Identity::new(ids, &settings.name, token, peer_urls.clone());
-    directory.write_identity(&identity)?;
-    Ok(peer_urls)
+    directory.write_identity(&Identity::new(ids, &settings.name, token, peer_urls))
 }
 
 fn without_own(settings: &Settings, urls: impl Iterator<Item = String>) -> BTreeSet<String> {

@@ -38,9 +38,10 @@ use crate::run::identity::StartIdentity;
 use crate::run::own_files::OwnFiles;
 use crate::run::recovery::{OpenedData, RecoveryPeers};
 use crate::run::sockets::{ListeningSocket, Sockets, close_connections};
-use crate::run::{Failure, administrator, identity, recovery, replaced};
+use crate::run::{Failure, administrator, identity, join, recovery, replaced, unused};
 use crate::service;
 use crate::service::http::HttpState;
+use crate::service::starting::Ports;
 use crate::settings::Settings;
 use crate::tls::{Certificates, ClientTls};
 use crate::{tls, version};
@@ -59,6 +60,8 @@ const LOG_FILES_KEPT_MIN: u64 = 4;
 const LOG_FILES_KEPT_MAX: u64 = 16;
 /// Pause between attempts to publish this member's record to the cluster.
 const PUBLISH_PAUSE: Duration = Duration::from_millis(200);
+/// The interval for checking whether a new member has its vote.
+const VOTE_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A running member.
 pub struct Member {
@@ -101,16 +104,14 @@ impl Member {
             Some(directory) => directory,
             None => Directory::open(&settings.data_dir())?,
         };
-        replaced::check(directory.path())?;
+        replaced::check(&directory, &settings)?;
         let mut sockets = Sockets::bind(&settings).await?;
         let peers = PeerSockets {
             listeners: std::mem::take(&mut sockets.peers),
             tls: certificates.peer.as_ref().map(Certificates::current),
         };
-        let identity = tokio::select! {
-            identity = identity::determine_identity(&settings, &directory, peers.tls.as_ref()) => identity?,
-            never = close_connections(&peers.listeners) => match never {},
-        };
+        let identity = find_identity(&settings, &directory, &peers, &sockets, &certificates);
+        let identity = Box::pin(identity).await?;
         let ids = identity.ids;
         let keyring = open_keyring(&settings, &directory, ids, &sockets, &certificates).await?;
         directory.use_seal(keyring.seal());
@@ -217,10 +218,7 @@ impl Member {
         }
         let (urls, data_dir) = (self.client_urls.clone(), self.data_dir().to_owned());
         self.spawn(publish(pipeline(), urls, data_dir.clone(), published));
-        if let Some(first) = self.pipeline.settings.parse_administrator() {
-            let create = administrator::create_when_needed(pipeline(), first, data_dir);
-            self.spawn(create);
-        }
+        self.spawn(administrator::run(pipeline(), data_dir));
         self.spawn(assurance::run(pipeline()));
         self.spawn(background::encryption::run(pipeline(), self.wal.clone()));
         self.spawn(self.own_files().watch_place());
@@ -265,16 +263,16 @@ impl Member {
             let now = leadership.borrow_and_update().clone();
             match now.expelled {
                 Some(Expelled::Removed) if self.is_replacement() => {
-                    return Failure::Expelled(format!(
-                        "a member with these peer URLs was removed from the cluster. If it was added again, delete the data directory \
-                         {} and start the member with --initial-cluster-state existing",
-                        self.data_dir().display()
-                    ));
+                    return Failure::Expelled(
+                        "a member with these peer URLs was removed from the cluster. Start this one again with --join, or after \
+                         `meridian member add`"
+                            .into(),
+                    );
                 }
                 Some(Expelled::Removed) => {
                     return Failure::Expelled(
                         "the member has been permanently removed from the cluster; its data directory can be \
-                         deleted"
+                         deleted. With an empty one and --join, it joins again as a new member"
                             .into(),
                     );
                 }
@@ -294,7 +292,12 @@ impl Member {
                     ));
                 }
                 Some(Expelled::Replaced { cluster, epoch }) => {
-                    return replaced::remember(self.directory.path(), cluster, epoch);
+                    return replaced::remember(
+                        self.data_dir(),
+                        &self.pipeline.settings,
+                        cluster,
+                        epoch,
+                    );
                 }
                 None => {}
             }
@@ -383,6 +386,43 @@ fn create_certificate(settings: &mut Settings) -> Result<Option<Directory>, Fail
     Ok(Some(directory))
 }
 
+/// Reads the identity of this member, or gets one for an empty data directory.
+async fn find_identity(
+    settings: &Settings,
+    directory: &Directory,
+    peers: &PeerSockets,
+    sockets: &Sockets,
+    certificates: &PortCertificates,
+) -> Result<StartIdentity, Failure> {
+    let tls = peers.tls.as_ref();
+    // Biased: no connection is closed if the identity is known without a question to the others.
+    tokio::select! {
+        biased;
+        checked = unused::set_aside(settings, directory, tls) => checked?,
+        never = close_connections(&peers.listeners) => match never {},
+    }
+    if !settings.cluster.join.is_empty() && directory.identity()?.is_none() {
+        let ports = client_ports(sockets, certificates);
+        join::enter(settings, directory, &peers.listeners, certificates.peer.as_ref(), ports)
+            .await?;
+    }
+    tokio::select! {
+        biased;
+        identity = identity::determine_identity(settings, directory, tls) => identity,
+        never = close_connections(&peers.listeners) => match never {},
+    }
+}
+
+/// The ports on which a member answers while it waits at its start.
+fn client_ports<'a>(sockets: &'a Sockets, certificates: &PortCertificates) -> Ports<'a> {
+    let all = sockets.clients.iter().chain(&sockets.http);
+    let all = all.chain(&sockets.flags).chain(&sockets.metrics);
+    Ports {
+        sockets: all.map(|bound| (&bound.socket, bound.encryption)).collect(),
+        tls: certificates.client.as_ref().map(|client| client.current().load_full()),
+    }
+}
+
 /// The data of a member that takes part in replication.
 struct ReplicatedData {
     directory: Directory,
@@ -444,12 +484,7 @@ async fn open_keyring(
     match keyring::open::open(settings, directory, ids).await {
         Ok(Opened::Ready(handle)) => Ok(handle),
         Ok(Opened::Sealed(sealed)) => {
-            let ports = sockets.clients.iter().chain(&sockets.http);
-            let ports = ports.chain(&sockets.metrics);
-            let ports = ports.map(|bound| (&bound.socket, bound.encryption));
-            let tls = certificates.client.as_ref();
-            let tls = tls.map(|client| client.current().load_full());
-            Ok(service::sealed::wait(*sealed, ports.collect(), tls).await)
+            Ok(service::sealed::wait(*sealed, client_ports(sockets, certificates)).await)
         }
         Err(error) => Err(Failure::Directory(error.to_string())),
     }
@@ -549,6 +584,7 @@ async fn publish(
         }
         tokio::time::sleep(PUBLISH_PAUSE).await;
     }
+    wait_for_vote(&pipeline).await;
     // In a new cluster this raises the level before the first client request.
     level::raise_once(&pipeline).await;
     administrator::wait_until_created(&pipeline).await;
@@ -565,6 +601,17 @@ async fn publish(
         if let Err(refusal) = pipeline.write(&pipeline.system_context(tenant), publish).await {
             tracing::debug!(%refusal, "could not record the start of this member");
         }
+    }
+}
+
+/// Waits until a member that has joined as a voter has its vote. Whoever waits for its readiness may stop another member next.
+async fn wait_for_vote(pipeline: &Pipeline) {
+    let awaits_vote = || {
+        let members = pipeline.replica.status().members;
+        members.iter().any(|peer| peer.id == pipeline.ids.member && !peer.voter && !peer.learner)
+    };
+    while pipeline.joining.phase() == Phase::Joining && awaits_vote() {
+        tokio::time::sleep(VOTE_CHECK_INTERVAL).await;
     }
 }
 

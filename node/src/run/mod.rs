@@ -1,7 +1,7 @@
 //! `meridian server`: start and shutdown of a member.
 //!
 //! ```text
-//!   settings -> log -> sockets bound -> data directory -> identity        (sockets, identity)
+//!   settings -> log -> sockets bound -> data directory -> identity        (sockets, unused, join, identity)
 //!            -> WAL, history, machine                                     (boot, recovery)
 //!            -> raft -> pipeline -> background -> services -> ports       (member)
 //!   shutdown in reverse: transfer of leadership, ports, background, raft, storage
@@ -13,7 +13,7 @@
 //! |---|---|
 //! | 0 | stopped by a signal |
 //! | 1 | any other failure at the start or later |
-//! | 2 | invalid settings or flags |
+//! | 2 | invalid settings or flags, or the cluster does not admit a member with them |
 //! | 3 | the data directory is in use, damaged, of another cluster or of a newer format |
 //! | 4 | a port is in use, or an address is not available |
 //! | 5 | this member can never return: it was removed, its id was used with another disk, or its cluster was replaced |
@@ -22,12 +22,14 @@
 pub mod administrator;
 pub mod boot;
 pub mod identity;
+mod join;
 pub mod member;
 pub mod own_files;
 pub mod recovery;
-mod replaced;
+pub mod replaced;
 pub mod sockets;
 mod systemd;
+mod unused;
 
 use std::process::ExitCode;
 use std::sync::Arc;

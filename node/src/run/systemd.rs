@@ -16,6 +16,11 @@ pub fn report_start() {
     report("EXTEND_TIMEOUT_USEC=86400000000");
 }
 
+/// Sets the line that `systemctl status` shows; an empty one removes it.
+pub fn report_status(text: &str) {
+    report(&format!("STATUS={}", text.replace('\n', " ")));
+}
+
 /// Reports that the member serves clients.
 pub fn report_ready() {
     report("READY=1");

@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use meridian_data_plane::service::audience::ask;
 use meridian_data_plane::service::etcd::lease::{self, Lease};
 use meridian_data_plane::service::instances::collect;
+use meridian_raft::join::ASK_ADMISSION;
 use meridian_raft::{Delegate, Unavailable};
 use meridian_storage::store::Store;
 use prost::Message as _;
@@ -26,6 +27,7 @@ use crate::metering::{ASK_TENANT_USAGE, Metering};
 use crate::pipeline::Pipeline;
 use crate::request_counts::{ASK_REQUESTS, RequestCounts};
 use crate::service::cluster::LocalStatus;
+use crate::service::join::Admissions;
 use crate::service::overview::ASK_STATUS;
 use crate::service::placement::ASK_PLACEMENT;
 use crate::service::subject::purge::Purge;
@@ -49,6 +51,7 @@ pub struct MemberDelegate {
     member: u64,
     traces: Traces,
     controls: compliance::Collector,
+    admissions: Admissions,
 }
 
 impl MemberDelegate {
@@ -67,6 +70,7 @@ impl MemberDelegate {
         Self {
             lease,
             controls,
+            admissions: Admissions::new(Arc::clone(pipeline)),
             audience: Arc::clone(&pipeline.audience),
             instances: Arc::clone(&pipeline.instances),
             backups,
@@ -112,6 +116,7 @@ impl Delegate for MemberDelegate {
                 ASK_TRACES => self.traces.answer(body).await,
                 ASK_MEMBER_STATE => Ok(self.controls.member_state()),
                 ASK_CONTROLS => self.controls.answer(&body).await,
+                ASK_ADMISSION => self.admissions.answer(body, deadline).await,
                 _ => Err(Unavailable::NotCapable),
             }
         })

@@ -296,7 +296,12 @@ async fn report(
     let mut all_passed = true;
     for check in checks {
         let name = check.name();
-        let is_used = *check != Check::SecretKeys || state.pipeline.settings.encrypts_files();
+        let settings = &state.pipeline.settings;
+        let is_used = match check {
+            Check::SecretKeys => settings.encrypts_files(),
+            Check::NonLearner => !settings.cluster.join_as_learner || checks.len() == 1,
+            _ => true,
+        };
         if !is_used || requested.excluded.iter().any(|excluded| excluded == name) {
             continue;
         }

@@ -2,8 +2,7 @@
 //!
 //! ```text
 //!   EncryptionService/Unseal     opens the keyring; the secret is the only credential, because access rules are encrypted
-//!   /livez                       ok: a restart does not help
-//!   anything else                not available, also for probes of /readyz
+//!   anything else                as on every member that waits: see `starting`
 //! ```
 //!
 //! Meanwhile the key file and the key service are tried again regularly.
@@ -14,11 +13,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
-use meridian_data_plane::connection::listen::{Accepted, Encryption, Socket};
 use meridian_data_plane::service::Answer;
-use meridian_data_plane::service::dispatch::is_grpc;
-use meridian_http::{ByteStream, Respond};
 use meridian_proto::api::v1::encryption_service_server::{
     EncryptionService, EncryptionServiceServer,
 };
@@ -28,40 +23,23 @@ use meridian_proto::api::v1::{
     RotateRootKeyRequest, RotateRootKeyResponse, RotateStorageKeysRequest,
     RotateStorageKeysResponse, UnsealRequest, UnsealResponse,
 };
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Notify, Semaphore};
-use tokio_rustls::TlsAcceptor;
-use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
-use tonic::{Request, Response, Status};
-use tower::ServiceExt as _;
+use tonic::{Request, Response};
 
 use crate::keyring::open::SealedKeyring;
 use crate::keyring::{KeyringHandle, SlotRequest};
 use crate::service::encryption::{invalid, precondition, secret_of, slot_message};
-use crate::status::{EtcdError, Failure, RequestError};
-use crate::tls::ClientTls;
+use crate::service::starting::{self, Ports};
+use crate::status::{EtcdError, Failure};
 
 /// The interval for trying the key file and the key service again.
 const RETRY: Duration = Duration::from_secs(10);
 /// How long the request that opened the keyring waits for the slot of this member.
 const SLOT_TIME: Duration = Duration::from_secs(15);
-/// Maximum number of open connections of a port.
-const CONNECTIONS_MAX: usize = 64;
-/// Maximum number of open requests of a connection.
-const STREAMS_MAX: u32 = 16;
-/// Maximum duration of a connection. Deriving a key from a passphrase takes about a second.
-const CONNECTION_TIME: Duration = Duration::from_secs(30);
-
-/// A client port, and whether its clients use TLS.
-pub type Port<'a> = (&'a Socket, Encryption);
 
 /// Waits until the keyring is open.
-pub async fn wait(
-    sealed: SealedKeyring,
-    ports: Vec<Port<'_>>,
-    tls: Option<Arc<ClientTls>>,
-) -> Arc<KeyringHandle> {
+pub async fn wait(sealed: SealedKeyring, ports: Ports<'_>) -> Arc<KeyringHandle> {
     tracing::error!(
         problems = sealed.problems,
         "the data of this member is encrypted, and it has no key: open it with `meridian keys unseal`"
@@ -72,110 +50,14 @@ pub async fn wait(
         attempts: Semaphore::new(1),
     });
     let routes = Routes::new(EncryptionServiceServer::from_arc(Arc::clone(&waiting)));
-    let livez = axum::routing::get(|| async { "ok\n" });
-    let routes = routes.prepare().into_axum_router().route("/livez", livez);
-    let routes = routes.fallback(reject);
-    let tls = tls.map(|tls| TlsAcceptor::from(Arc::clone(&tls.server)));
-    let has_ports = !ports.is_empty();
-    let stop = CancellationToken::new();
-    let serving = ports.into_iter().map(|(socket, encryption)| {
-        let connections = Connections { routes: routes.clone(), stop: stop.clone() };
-        serve(socket, encryption, tls.clone(), connections)
-    });
+    let routes = routes.prepare().into_axum_router();
     tokio::select! {
         () = waiting.retry() => {}
         () = waiting.opened.notified() => {}
-        // The ports are served until then.
-        _ = futures::future::join_all(serving), if has_ports => {}
+        never = starting::serve(ports, routes, || EtcdError::Sealed) => match never {},
     }
-    // Clients connect again for their next requests, which the started member serves.
-    stop.cancel();
     tracing::info!("the keyring of this member is open");
     waiting.sealed.handle()
-}
-
-/// Rejects a request, so that clients and load balancers try another member. Only gRPC has its own status, beside the HTTP
-/// status 200.
-async fn reject(request: http::Request<Body>) -> http::Response<Body> {
-    let sealed = RequestError::from(EtcdError::Sealed);
-    if is_grpc(request.headers()) {
-        return Status::from(sealed).into_http();
-    }
-    let text = format!("{sealed}: {}\n", sealed.hint().unwrap_or_default());
-    let mut response = http::Response::new(Body::from(text));
-    *response.status_mut() = http::StatusCode::SERVICE_UNAVAILABLE;
-    response
-}
-
-/// What all connections have in common.
-#[derive(Clone)]
-struct Connections {
-    routes: axum::Router,
-    /// Cancelled when the keyring is open. Then open requests are finished, and no new ones are accepted.
-    stop: CancellationToken,
-}
-
-/// Serves one port. Its connections continue after this is dropped, until their requests are finished.
-async fn serve(
-    socket: &Socket,
-    encryption: Encryption,
-    tls: Option<TlsAcceptor>,
-    connections: Connections,
-) {
-    let tls = tls.filter(|_| encryption != Encryption::None);
-    let free = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-    loop {
-        let Ok(permit) = Arc::clone(&free).acquire_owned().await else {
-            return;
-        };
-        let (tls, connections) = (tls.clone(), connections.clone());
-        let serving = async move |accepted| match accepted {
-            Accepted::Network(stream) => {
-                if let Ok(uses_tls) = encryption.is_used_by(&stream).await {
-                    connection(stream, tls.filter(|_| uses_tls), connections).await;
-                }
-            }
-            Accepted::Unix(stream) => connection(stream, tls, connections).await,
-        };
-        match socket.accept().await {
-            Ok((accepted, _)) => {
-                tokio::spawn(async move {
-                    let _ = tokio::time::timeout(CONNECTION_TIME, serving(accepted)).await;
-                    drop(permit);
-                });
-            }
-            Err(error) => {
-                tracing::warn!(%error, "could not accept a connection");
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-        }
-    }
-}
-
-async fn connection<S>(stream: S, tls: Option<TlsAcceptor>, connections: Connections)
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    match tls {
-        None => http(ByteStream::new(stream), connections).await,
-        Some(tls) => match tls.accept(stream).await {
-            Ok(stream) => http(ByteStream::new(stream), connections).await,
-            Err(error) => tracing::debug!(%error, "a TLS handshake failed"),
-        },
-    }
-}
-
-async fn http(stream: ByteStream, Connections { routes, stop }: Connections) {
-    let respond = Respond::new(move |request| {
-        let routes = routes.clone();
-        async move {
-            let Ok(response) = routes.oneshot(request).await;
-            response
-        }
-    });
-    if let Err(error) = meridian_http::serve(stream, STREAMS_MAX, respond, stop).await {
-        tracing::debug!(%error, "a client disconnected");
-    }
 }
 
 struct Waiting {

@@ -8,7 +8,8 @@
 //! | promote a learner | a majority, the learner counted | the learner, which must be in sync |
 //! | remove a voter that is connected | a majority of the others | a majority of the others |
 //! | remove a voter that is not | a majority of the others | |
-//! | remove a learner | | |
+//! | remove a member that has no vote yet, or a learner | | |
+//! | admit a member that asks for it | | |
 //!
 //! "Voters" here are all members except learners: a member that was added as a voter counts before it has caught up.
 //! Without the strict check, the only restriction is that the last voter cannot be removed.
@@ -22,39 +23,39 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::Instant;
 
 use crate::membership::lag::LAG_MAX;
-use crate::membership::{Changes, MembershipError};
+use crate::membership::{Changes, MembershipError, NewMember};
 use crate::network::dial::PeerAddress;
 use crate::status::Peer;
 use crate::type_config;
 
 impl Changes {
-    pub(super) fn check_add(
-        &self,
-        peers: &[Peer],
-        id: u64,
-        peer_urls: &[String],
-        learner: bool,
-    ) -> Result<(), MembershipError> {
-        if !are_valid(peer_urls) {
+    pub(super) fn check_add(&self, peers: &[Peer], new: &NewMember) -> Result<(), MembershipError> {
+        self.check_new(peers, new)?;
+        if self.strict {
+            if !new.learner {
+                check_started(peers, &Voters::Added)?;
+            }
+            self.check_connected(peers)?;
+        }
+        Ok(())
+    }
+
+    /// The checks of a new member that do not concern the quorum.
+    pub(super) fn check_new(&self, peers: &[Peer], new: &NewMember) -> Result<(), MembershipError> {
+        if !are_valid(&new.peer_urls) {
             return Err(MembershipError::InvalidUrls);
         }
-        if are_in_use(peers, peer_urls, id) {
+        if are_in_use(peers, &new.peer_urls, new.id) {
             return Err(MembershipError::PeerUrlExists);
         }
-        if id == 0 || peers.iter().any(|peer| peer.id == id) {
+        if new.id == 0 || peers.iter().any(|peer| peer.id == new.id) {
             return Err(MembershipError::IdExists);
         }
         if peers.len() >= limits::MEMBERS_MAX {
             return Err(MembershipError::TooManyMembers);
         }
-        if learner && peers.iter().filter(|peer| peer.learner).count() >= self.learners_max {
+        if new.learner && peers.iter().filter(|peer| peer.learner).count() >= self.learners_max {
             return Err(MembershipError::TooManyLearners);
-        }
-        if self.strict {
-            if !learner {
-                check_started(peers, &Voters::Added)?;
-            }
-            self.check_connected(peers)?;
         }
         Ok(())
     }
@@ -77,11 +78,11 @@ impl Changes {
 
     pub(super) fn check_remove(&self, peers: &[Peer], id: u64) -> Result<Peer, MembershipError> {
         let peer = peers.iter().find(|peer| peer.id == id).ok_or(MembershipError::NotFound)?;
-        if peer.learner {
+        if !peer.voter {
             return Ok(peer.clone());
         }
         let voters: Vec<&Peer> = peers.iter().filter(|peer| !peer.learner).collect();
-        if peer.voter && voters.iter().filter(|peer| peer.voter).count() == 1 {
+        if voters.iter().filter(|peer| peer.voter).count() == 1 {
             return Err(MembershipError::NotEnoughStarted);
         }
         if self.strict {

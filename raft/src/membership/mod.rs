@@ -166,6 +166,26 @@ impl Changes {
         result
     }
 
+    /// Adds a member that is known to run, also while other members are down. That cannot endanger the quorum, because it gets its vote
+    /// only when it has caught up. Returns the log position of the change.
+    pub async fn admit(
+        &self,
+        member: NewMember,
+        deadline: Instant,
+    ) -> Result<LogId, MembershipError> {
+        let added = async {
+            let _one = self.change_lock.lock().await;
+            if !self.raft.is_leader() {
+                return Err(MembershipError::NotLeader);
+            }
+            self.complete_joint().await?;
+            self.check_new(&self.roster.peers(), &member)?;
+            self.submit(addition(member), Leaving::BecomeLearners).await
+        };
+        let timed_out = |_| MembershipError::Unavailable(Unavailable::TimedOut(Delay::Plain));
+        timeout_at(deadline, added).await.map_err(timed_out)?
+    }
+
     /// A new leader has not had answers from all members yet, so `Unhealthy` is returned only if the condition lasts.
     async fn retry_while_unhealthy(&self, change: Change) -> Result<LogId, MembershipError> {
         let began = Instant::now();
@@ -187,17 +207,9 @@ impl Changes {
         self.apply_committed().await;
         let peers = self.roster.peers();
         match change {
-            Change::Add(NewMember { id, name, peer_urls, learner, location }) => {
-                self.check_add(&peers, id, &peer_urls, learner)?;
-                let address = Address {
-                    is_planned: !name.is_empty(),
-                    name,
-                    peer_urls,
-                    joining: !learner,
-                    location,
-                };
-                let change = ChangeMembers::AddNodes(BTreeMap::from([(id, address)]));
-                self.submit(change, Leaving::BecomeLearners).await
+            Change::Add(member) => {
+                self.check_add(&peers, &member)?;
+                self.submit(addition(member), Leaving::BecomeLearners).await
             }
             Change::Promote(id) => {
                 self.check_promote(&peers, id)?;
@@ -337,6 +349,14 @@ impl Changes {
             Err(_) => tracing::warn!("a membership change is stuck in the joint configuration"),
         }
     }
+}
+
+/// The addition of a member without a vote.
+fn addition(member: NewMember) -> ChangeMembers<u64, Address> {
+    let NewMember { id, name, peer_urls, learner, location } = member;
+    let address =
+        Address { is_planned: !name.is_empty(), name, peer_urls, joining: !learner, location };
+    ChangeMembers::AddNodes(BTreeMap::from([(id, address)]))
 }
 
 /// The removal of a member from the cluster. `spare` is the learner that gets its vote in the same change.

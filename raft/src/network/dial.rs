@@ -133,6 +133,14 @@ pub async fn dial(
     }
 }
 
+/// Whether a process accepts connections at a peer URL, even if it does not answer them.
+pub async fn is_listening(url: &str) -> bool {
+    let Ok(address) = PeerAddress::parse(url) else {
+        return false;
+    };
+    matches!(timeout(ATTEMPT_TIME, connect(&address.authority)).await, Ok(Ok(_)))
+}
+
 async fn dial_address(
     address: &PeerAddress,
     tls: Option<&SharedTls>,

@@ -38,6 +38,7 @@ use meridian_storage::fault::Fault;
 use meridian_storage::wal::Entry;
 use tokio::time::Instant;
 
+use crate::join::{self, PeerAnswer};
 use crate::membership::{
     Change, MemberProgress, MembershipError, NewMember, VoteChange, VoteChangeError,
 };
@@ -201,6 +202,23 @@ impl Replica {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<(), MembershipError>> {
         Box::pin(async move { self.change(Change::Add(member), deadline).await })
+    }
+
+    /// As [`Replica::add`], for a member that is known to run: other members may be down. Fails unless this member is the leader.
+    pub fn admit(
+        &self,
+        member: NewMember,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(async move {
+            let at = self.core.changes.admit(member, deadline).await?;
+            self.wait_for_membership(at, deadline).await
+        })
+    }
+
+    /// Asks what is at a peer URL, with the certificate of this member.
+    pub fn ask_peer<'a>(&'a self, url: &'a str) -> BoxFuture<'a, PeerAnswer> {
+        Box::pin(join::ask(url, self.core.tls.as_ref()))
     }
 
     /// Makes a learner a voter.
@@ -398,7 +416,15 @@ impl Replica {
 
     async fn change(&self, change: Change, deadline: Instant) -> Result<(), MembershipError> {
         let at = self.core.change(change, deadline).await?;
-        // The caller can then see the new member list on this member.
+        self.wait_for_membership(at, deadline).await
+    }
+
+    /// Waits until the caller of a change can see the new member list on this member.
+    async fn wait_for_membership(
+        &self,
+        at: LogId,
+        deadline: Instant,
+    ) -> Result<(), MembershipError> {
         let mut member_state = self.watch_state();
         // A member that was removed may never get that entry.
         let seen = member_state

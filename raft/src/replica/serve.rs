@@ -6,7 +6,7 @@
 //!   snapshots           ConnectionState   a response to the header, and to the last chunk or the first failed one
 //! ```
 //!
-//! A process that is not a member yet uses the join lane. It can only request the member list.
+//! A process that is not a member yet uses the join lane. It can only request the member list, and its admission.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +23,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::encoding::{self, Malformed};
+use crate::join;
 use crate::membership::{Change, MembershipError};
 use crate::network::relay;
 use crate::read_index::ask_raft;
@@ -42,9 +43,13 @@ pub async fn answer(core: &Arc<Core>, lane: Lane, body: Body) -> Body {
     if lane == Lane::Join {
         return match body {
             Body::MemberList(_) => member_list(core),
+            Body::Ask(request) if request.method == u32::from(join::ASK_ADMISSION) => {
+                let answer = ask(core, request).await;
+                answer.unwrap_or_else(|Failed(code, reason)| refusal(code, &reason))
+            }
             _ => refusal(
                 RefusalCode::UnknownQuestion,
-                "only the member list is available before joining",
+                "only the member list and admission are available before joining",
             ),
         };
     }
@@ -314,6 +319,7 @@ fn member_list(core: &Core) -> Body {
         cluster_id: roster.identity().cluster_id,
         membership: Some(encoding::membership(log_id, membership.membership())),
         leader_id: core.leadership.borrow().leader.unwrap_or_default(),
+        empty: None,
     })
 }
 

@@ -131,6 +131,14 @@ pub fn initial_cluster(
     Ok(members)
 }
 
+/// The peer URLs of other members in `--join` and `--initial-cluster`.
+pub fn listed_peer_urls(settings: &Settings) -> Result<Vec<String>, SettingsError> {
+    let initial = initial_cluster(settings)?.into_values().flatten();
+    let listed: BTreeSet<String> = initial.chain(settings.cluster.join.iter().cloned()).collect();
+    let own = settings.advertised_peer_urls();
+    Ok(listed.into_iter().filter(|url| !own.contains(url)).collect())
+}
+
 /// Parses the settings of automatic compaction; `None` keeps all history.
 pub fn auto_compaction(of: &Compaction) -> Result<Option<AutoCompaction>, SettingsError> {
     let invalid = |what: &str| {
@@ -163,6 +171,12 @@ pub fn auto_compaction(of: &Compaction) -> Result<Option<AutoCompaction>, Settin
 
 /// Validates the settings. Errors name the flags of the settings.
 pub fn check(settings: &Settings) -> Result<(), SettingsError> {
+    let after = &settings.cluster.finish_upgrade_after;
+    if settings.finish_upgrade_after().is_none() && after != "never" {
+        return Err(SettingsError::Invalid(format!(
+            "--finish-upgrade-after: {after:?} is neither a duration such as 7d nor `never`"
+        )));
+    }
     if settings.name.is_empty() || settings.name.contains([',', '=']) {
         return Err(SettingsError::Invalid(format!(
             "--name: {:?} is empty or contains `,` or `=`",
@@ -257,9 +271,10 @@ fn check_peer_port(settings: &Settings) -> Result<(), SettingsError> {
     }
     let urls = &peer.listen_urls;
     check_port("listen-peer-urls", urls, "peer-", &peer.tls, false)?;
+    check_join(settings)?;
     check_members(settings)?;
     // A member with data does not tell its URLs to others any more.
-    if !directory::has_identity(&settings.data_dir()) && initial_cluster(settings)?.len() > 1 {
+    if !directory::has_identity(&settings.data_dir()) && !listed_peer_urls(settings)?.is_empty() {
         let flag = "initial-advertise-peer-urls";
         check_reachable(flag, settings.advertised_peer_urls())?;
     }
@@ -471,6 +486,51 @@ fn check_reachable(flag: &str, urls: &[String]) -> Result<(), SettingsError> {
                 "--{flag}: {url} is not reachable; set it to an address that other hosts can reach"
             )));
         }
+    }
+    Ok(())
+}
+
+fn check_join(settings: &Settings) -> Result<(), SettingsError> {
+    let invalid = |text: String| Err(SettingsError::Invalid(text));
+    let cluster = &settings.cluster;
+    if cluster.join.len() > limits::MEMBERS_MAX {
+        let (count, most) = (cluster.join.len(), limits::MEMBERS_MAX);
+        return invalid(format!("--join has {count} URLs; the maximum is {most}"));
+    }
+    for url in &cluster.join {
+        if url.contains('=') {
+            return invalid(format!("--join: {url:?} has a name; list only the peer URLs"));
+        }
+        let address = parse_address(url)
+            .map_err(|error| SettingsError::Invalid(format!("--join: {error}")))?;
+        if address.is_wildcard() || address.port == 0 {
+            return invalid(format!("--join: {url} is not the address of one member"));
+        }
+        match (address.secure, settings.peer.tls.is_on()) {
+            (true, false) => {
+                return invalid(format!(
+                    "--join: {url} needs --peer-cert-file and --peer-key-file"
+                ));
+            }
+            (false, true) => {
+                return invalid(format!(
+                    "--join: {url} is plain text although --peer-cert-file is set; use https://"
+                ));
+            }
+            _ => {}
+        }
+    }
+    if directory::has_identity(&settings.data_dir()) {
+        return Ok(());
+    }
+    if cluster.join.is_empty() && cluster.join_as_learner {
+        return invalid("--join-as-learner needs --join".into());
+    }
+    let is_initial = !cluster.initial_cluster.is_empty() || cluster.initial_cluster_state != "new";
+    if !cluster.join.is_empty() && is_initial {
+        return invalid(
+            "--join replaces --initial-cluster and --initial-cluster-state; remove them".into(),
+        );
     }
     Ok(())
 }

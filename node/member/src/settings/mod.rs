@@ -221,6 +221,10 @@ pub struct Handshake {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Cluster {
+    /// The peer URLs of all intended members. A member with an empty data directory joins their cluster, or founds one with them.
+    pub join: Vec<String>,
+    /// Whether a member that joins stays without a vote.
+    pub join_as_learner: bool,
     /// `name=peer-url` of every initial member, comma separated; empty: only this member.
     pub initial_cluster: String,
     /// `new` to found a cluster, `existing` to join one.
@@ -231,6 +235,8 @@ pub struct Cluster {
     pub strict_reconfig_check: bool,
     /// Maximum number of learners.
     pub max_learners: usize,
+    /// The time after which an upgrade finishes by itself, or `never`.
+    pub finish_upgrade_after: String,
 }
 
 /// Timeouts of Raft.
@@ -371,11 +377,14 @@ impl Default for Handshake {
 impl Default for Cluster {
     fn default() -> Self {
         Self {
+            join: vec![],
+            join_as_learner: false,
             initial_cluster: String::new(),
             initial_cluster_state: "new".into(),
             initial_cluster_token: "meridian-cluster".into(),
             strict_reconfig_check: true,
             max_learners: 8,
+            finish_upgrade_after: "7d".into(),
         }
     }
 }
@@ -597,6 +606,11 @@ impl Settings {
             0 => Some(2 << 30),
             bytes => u64::try_from(bytes).ok(),
         }
+    }
+
+    /// How long after the upgrade of the last member the level rises; `None` if only an operator raises it.
+    pub fn finish_upgrade_after(&self) -> Option<Duration> {
+        audit::duration(&self.cluster.finish_upgrade_after)
     }
 
     /// The history that automatic compaction keeps; `None` is all.

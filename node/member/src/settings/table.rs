@@ -184,6 +184,16 @@ pub const SETTINGS: &[Setting] = &[
         "User of requests without credentials; for development on this host",
     ),
     setting(
+        "cluster.join",
+        "join",
+        "Peer URLs of all intended members; with an empty data directory, join their cluster, or found one if all are empty",
+    ),
+    setting(
+        "cluster.join-as-learner",
+        "join-as-learner",
+        "With --join: stay a learner instead of getting a vote",
+    ),
+    setting(
         "cluster.initial-cluster",
         "initial-cluster",
         "name=peer-url of every initial member, comma separated [default: only this member]",
@@ -192,6 +202,11 @@ pub const SETTINGS: &[Setting] = &[
         "cluster.initial-cluster-state",
         "initial-cluster-state",
         "Whether the member founds a cluster or joins one: new | existing",
+    ),
+    setting(
+        "cluster.finish-upgrade-after",
+        "finish-upgrade-after",
+        "Time after the upgrade of the last member for which the earlier version can be started again, or `never` to wait for `meridian upgrade finish`",
     ),
     setting(
         "cluster.initial-cluster-token",
@@ -402,7 +417,8 @@ pub fn flags(mut command: Command) -> Command {
                 .value_name("true|false"),
             Some(toml::Value::Integer(_)) => arg.value_name("N").allow_negative_numbers(true),
             Some(toml::Value::Array(_)) => {
-                arg.value_name(if row.flag.ends_with("urls") { "URL,..." } else { "TEXT,..." })
+                let has_urls = row.flag.ends_with("urls") || row.flag == "join";
+                arg.value_name(if has_urls { "URL,..." } else { "TEXT,..." })
             }
             _ => arg.value_name("TEXT"),
         };

@@ -1,0 +1,105 @@
+//! The peer port of a process whose data directory is empty, while it waits to found or join a cluster.
+//!
+//! It answers one question: who it is, and whom it lists. Other empty members need that to choose a founder ([`crate::founding`]), and
+//! a leader to check that the advertised URL reaches this process. Nothing is granted or changed here, so every certificate of the
+//! members' authority may ask.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::io;
+use std::time::Duration;
+
+use futures::future::join_all;
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use meridian_proto::peer::{self, EmptyMember, HelloRefusal, Lane, RefusalCode, envelope::Body};
+use prost::Message;
+use tokio::io::AsyncWriteExt as _;
+use tokio::time::{sleep, timeout};
+
+use crate::network::connection::{Reader, Writer};
+use crate::network::dial::{self, PROTOCOL};
+use crate::network::frame;
+use crate::network::tls::SharedTls;
+use crate::runtime::{TcpListener, TcpStream};
+
+/// The maximum duration of a connection.
+const CONNECTION_TIME: Duration = Duration::from_secs(5);
+/// The maximum number of open connections of a listener. Further ones wait in the queue of the system.
+const CONNECTIONS_MAX: usize = 256;
+/// The pause after a connection could not be accepted.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// The reason for all other requests.
+const REFUSAL: &str = "its data directory is empty, and it waits to join a cluster";
+
+/// Answers on the listeners until the future is dropped.
+pub async fn answer_as_empty(
+    listeners: &[TcpListener],
+    tls: Option<&SharedTls>,
+    own: &EmptyMember,
+) -> Infallible {
+    join_all(listeners.iter().map(|listener| accept(listener, tls, own))).await;
+    pending().await
+}
+
+async fn accept(listener: &TcpListener, tls: Option<&SharedTls>, own: &EmptyMember) -> Infallible {
+    let mut open = FuturesUnordered::new();
+    loop {
+        tokio::select! {
+            biased;
+            // The other side reports a connection that failed.
+            Some(_) = open.next() => {}
+            accepted = listener.accept(), if open.len() < CONNECTIONS_MAX => match accepted {
+                Ok((stream, _)) => open.push(timeout(CONNECTION_TIME, answer(stream, tls, own))),
+                Err(error) => {
+                    tracing::debug!(%error, "could not accept a peer connection");
+                    sleep(ACCEPT_PAUSE).await;
+                }
+            },
+        }
+    }
+}
+
+async fn answer(stream: TcpStream, tls: Option<&SharedTls>, own: &EmptyMember) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    let (reader, mut writer): (Reader, Writer) = if let Some(tls) = tls {
+        let acceptor = tokio_rustls::TlsAcceptor::from(tls.load().server.clone());
+        dial::split(acceptor.accept(stream).await?)
+    } else {
+        let (reader, writer) = stream.into_split();
+        (Box::new(reader), Box::new(writer))
+    };
+    let mut frames = dial::hello_frames(reader);
+    let bytes = frames.next().await.ok_or(io::ErrorKind::UnexpectedEof)??;
+    let hello = peer::Hello::decode(bytes).map_err(io::Error::other)?;
+    let mut reply = peer::HelloReply {
+        ok: hello.lane() == Lane::Join,
+        protocol: PROTOCOL.min(hello.protocol),
+        version: env!("CARGO_PKG_VERSION").into(),
+        process: own.process,
+        ..peer::HelloReply::default()
+    };
+    if !reply.ok {
+        // A leader dials a new member a moment before that one has its identity, and does not log this refusal at first.
+        reply.set_refusal(HelloRefusal::UnknownMember);
+        reply.reason = REFUSAL.into();
+        return send(&mut writer, &reply).await;
+    }
+    send(&mut writer, &reply).await?;
+    let bytes = frames.next().await.ok_or(io::ErrorKind::UnexpectedEof)??;
+    let request = peer::Envelope::decode(bytes).map_err(io::Error::other)?;
+    let body = if matches!(request.body, Some(Body::MemberList(_))) {
+        let empty = Some(own.clone());
+        Body::MemberListReply(peer::MemberList { empty, ..peer::MemberList::default() })
+    } else {
+        let code = RefusalCode::NotLeader.into();
+        Body::Refusal(peer::Refusal { code, reason: REFUSAL.into(), leader_id: 0 })
+    };
+    send(&mut writer, &peer::Envelope { id: request.id, body: Some(body) }).await
+}
+
+async fn send(writer: &mut Writer, message: &impl Message) -> io::Result<()> {
+    let bytes = frame::encode(message)?;
+    writer.write_all(&bytes).await?;
+    writer.flush().await
+}
