@@ -110,6 +110,12 @@ fn is_certificate_alert(text: &str) -> bool {
     })
 }
 
+/// Whether the member waits to join its cluster, or for its data. That can last, so calls should avoid it instead of using up the
+/// [`Budget`].
+pub(crate) fn is_joining(status: &Status) -> bool {
+    trailer(status, "meridian-code").as_deref() == Some("MEMBER_JOINING")
+}
+
 /// Whether an attempt failed because no connection could be opened.
 pub(crate) fn has_no_connection(status: &Status) -> bool {
     let mut source = status.source();
@@ -180,6 +186,12 @@ fn was_not_proposed(status: &Status) -> bool {
     }
 }
 
+/// Whether the member has rejected the request because it cannot open the keys for secrets, which another member may have.
+pub(crate) fn lacks_keys(status: &Status) -> bool {
+    let code = trailer(status, "meridian-code");
+    matches!(code.as_deref(), Some("KEYS_LOCKED" | "KEYS_OFF" | "KEYS_STARTING"))
+}
+
 /// Whether to send a request again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -205,6 +217,18 @@ pub(crate) fn verdict(effect: Effect, has_request_id: bool, status: &Status) -> 
         Effect::Write if has_request_id => Verdict::AgainIfDeduplicated,
         Effect::Write => Verdict::Stop,
     }
+}
+
+/// The time that must be left to repeat an attempt that took `duration`. If a write without a request id were cut off by the deadline,
+/// an unknown outcome would hide the definite refusal of the attempts before.
+pub(crate) fn time_needed(
+    effect: Effect,
+    has_request_id: bool,
+    status: &Status,
+    duration: Duration,
+) -> Duration {
+    let is_refused = Delivery::of(status) == Delivery::Answered;
+    if effect.is_write() && !has_request_id && is_refused { duration * 2 } else { Duration::ZERO }
 }
 
 /// The request names what it is based on, which has changed: only another request can succeed.

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use meridian_client::{Client, KeySlot, Kind, Member as Record, Membership};
+use meridian_client::{Client, Error, KeySlot, Kind, Member as Record, Membership};
 use meridian_domain::shell;
 use serde_json::{Value, json};
 
@@ -21,7 +21,7 @@ pub(super) struct Member {
 enum Verb {
     /// List members
     List,
-    /// Add a member, which must then be started with --initial-cluster-state existing
+    /// Add a member, which must then be started with --join or the flags that this prints
     Add {
         /// Name of the new member, as in its --name
         name: String,
@@ -76,9 +76,13 @@ impl Member {
             Verb::Add { name, peer_urls, learner, region, zone } => {
                 let urls = peer_urls.clone();
                 let after = if region.is_empty() && zone.is_empty() {
-                    client.member_add_named(name, urls, *learner).await?
+                    client.member_add_named(name, urls, *learner).await
                 } else {
-                    client.member_add_named_in(name, region, zone, urls, *learner).await?
+                    client.member_add_named_in(name, region, zone, urls, *learner).await
+                };
+                let after = match after {
+                    Ok(after) => after,
+                    Err(error) => return Err(explain_refusal(client, error).await),
                 };
                 // Callers who may not see the slots start the member with the flags that they know.
                 let slots = client.encryption_status().await.map(|status| status.slots);
@@ -109,6 +113,26 @@ impl Member {
         }
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Names the members that must start before another one can be added, if that is the reason for an error.
+async fn explain_refusal(client: &Client, error: Error) -> Failure {
+    if !matches!(error.code(), Some("UNHEALTHY_CLUSTER" | "NOT_ENOUGH_STARTED_MEMBERS")) {
+        return error.into();
+    }
+    let members = client.members().await.map(|list| list.members).unwrap_or_default();
+    let unstarted: Vec<String> = members
+        .into_iter()
+        .filter(|member| member.client_urls.is_empty() && !member.is_learner)
+        .map(|member| if member.name.is_empty() { member_id(member.id) } else { member.name })
+        .collect();
+    if unstarted.is_empty() {
+        return error.into();
+    }
+    let names = unstarted.join(", ");
+    Failure::from(error).hint(format!(
+        "{names} must start first; `meridian member remove` removes a member that will not"
+    ))
 }
 
 /// Only the leader can transfer leadership. If it is not among the endpoints, the other members are asked, too.

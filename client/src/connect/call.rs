@@ -16,7 +16,9 @@ use crate::connect::{Client, Member, probe};
 use crate::error::{Error, Kind, Result};
 use crate::options::Prefer;
 use crate::request_id;
-use crate::retry::{Delivery, Effect, Verdict, requested_pause, timeout_status, verdict};
+use crate::retry::{
+    self, Delivery, Effect, Verdict, lacks_keys, requested_pause, timeout_status, verdict,
+};
 
 /// The member to which a call is sent.
 #[derive(Clone, Debug)]
@@ -264,6 +266,7 @@ impl Client {
             self.add_metadata(&mut metadata, call, id.as_deref(), session.as_ref())?;
             let attempt =
                 Attempt { metadata, limit: self.attempt_limit(call, id.is_some(), failures, left) };
+            let sent_at = Instant::now();
             let sent = self.send_attempt(call, member, &tried_members, attempt, send);
             let (tried_member, outcome) = sent.await;
             member = tried_member;
@@ -281,10 +284,17 @@ impl Client {
                     continue;
                 }
             }
+            let needed = retry::time_needed(call.effect, id.is_some(), &status, sent_at.elapsed());
             failures += 1;
             self.record_failure(&member, &status);
             tried_members.push(member.url().clone());
-            let again = verdict(call.effect, id.is_some(), &status);
+            let is_any_untried =
+                || !tried_members.contains(self.choose_member(&call.to, &tried_members).url());
+            let again = if lacks_keys(&status) && is_any_untried() {
+                Verdict::Again
+            } else {
+                verdict(call.effect, id.is_some(), &status)
+            };
             let exhausted = failures >= inner.options.retry.attempts_max.max(1);
             if again == Verdict::Stop || exhausted || !inner.budget.spend() {
                 // Even a rejection does not settle an earlier attempt, which may still be applied.
@@ -302,7 +312,7 @@ impl Client {
             let is_untried = !tried_members.contains(next.url());
             if !(is_untried && Delivery::of(&status) == Delivery::NotSent) {
                 let pause = inner.options.retry.pause(failures) + requested_pause(Some(&status));
-                if Instant::now() + pause >= deadline {
+                if Instant::now() + pause + needed >= deadline {
                     return Err(call.error(status, &member, maybe_applied));
                 }
                 tokio::time::sleep(pause).await;
@@ -424,7 +434,9 @@ impl Client {
     /// Updates the health of a member after a failed request.
     pub(crate) fn record_failure(&self, member: &Member, status: &Status) {
         match Delivery::of(status) {
-            Delivery::Answered if status.code() != Code::Unavailable => {
+            Delivery::Answered
+                if status.code() != Code::Unavailable && !retry::is_joining(status) =>
+            {
                 member.mark_healthy();
             }
             // The member is reachable but cannot serve the request, for example because there is no leader.

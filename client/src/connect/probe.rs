@@ -15,7 +15,7 @@ use tonic::{Code, Status};
 use crate::connect::pool::ServerKind;
 use crate::connect::{Member, Pool};
 use crate::error::{Error, Result};
-use crate::retry::{Delivery, Effect, not_sent, timeout_status, trailer};
+use crate::retry::{Delivery, Effect, is_joining, not_sent, timeout_status, trailer};
 
 /// Minimum time between two rounds, even if many calls fail.
 const ROUND_MIN: Duration = Duration::from_millis(200);
@@ -86,6 +86,7 @@ async fn probe(pool: &Pool, member: &Arc<Member>) -> Result<(), Status> {
             member.set_id(id);
             member.set_role(id != 0 && status.leader == id, status.is_learner);
         }
+        Err(status) if is_joining(&status) => member.mark_failed(),
         Err(status) if is_answer(&status) => member.mark_healthy(),
         Err(status) => {
             pool.mark_failed(member);
