@@ -9,7 +9,7 @@ groups:
           severity: critical
         annotations:
           summary: "No member of {{ $labels.job }} sees a leader"
-          description: "Writes and linearizable reads are refused. Bring a majority of members back, or restore from a snapshot."
+          description: "Writes and linearizable reads are refused. Bring a majority of members back, or run `meridian recover`."
       - alert: MeridianMemberWithoutLeader
         expr: etcd_server_has_leader == 0
         for: 2m
@@ -34,7 +34,36 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "One more failure may cost the quorum. Restart it, or replace it with `meridian member remove` and `meridian member add`."
+          description: "One more failure may cost the quorum. Restart it. With --join and an empty data directory, it replaces the lost member by itself."
+      - alert: MeridianNoMembers
+        # Pods that are pending or deleted are no targets, so they have no `up`.
+        expr: >-
+          group by (job, namespace) (last_over_time(meridian_node_build_info[1d])) unless group by (job, namespace) (meridian_node_build_info)
+          or absent_over_time(meridian_node_build_info[1d])
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Prometheus gets metrics from no member {{ with $labels.job }}of {{ . }}{{ else }}of Meridian{{ end }}"
+          description: "No other rule can fire. The members are down, wait to join, or are no targets any more. Look at their pods or services."
+      - alert: MeridianVoterMissing
+        expr: max by (job, namespace) (meridian_cluster_voters) - count by (job, namespace) (meridian_cluster_voters unless on (job, instance) etcd_server_is_learner == 1) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} voters of {{ $labels.job }} report no metrics"
+          description: "They count for the quorum whether they run or not. `meridian status --cluster` names them. Start them, or remove them with `meridian member remove`."
+      - alert: MeridianSeveralClusters
+        expr: >-
+          count by (job, namespace) (group by (job, namespace, cluster_id) (meridian_cluster_info)) > 1
+          or sum by (job, namespace) (etcd_server_is_leader and on (job, instance) meridian_node_build_info) > 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The members of {{ $labels.job }} form {{ $value }} clusters"
+          description: "Clients get different data, depending on the member. `meridian status` shows the cluster of each endpoint. Stop the members of the wrong one, and keep their data."
       - alert: MeridianManyLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total[15m]) > 4
         for: 5m
@@ -90,7 +119,15 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its space quota"
-          description: "At the limit, the alarm NOSPACE refuses puts of all tenants. Compact, set a retention with `--auto-compaction-retention`, or raise `--quota-backend-bytes`."
+          description: "At the limit, the alarm NOSPACE refuses puts of all tenants. Compact, set a retention with `--auto-compaction-retention`, or raise `--quota-backend-bytes`. The audit trail does not count here, but it fills the disk."
+      - alert: MeridianFullSoon
+        expr: min by (job, namespace, space) (meridian_quota_full_in_seconds) < 14 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.space }} of {{ $labels.job }} will be full in {{ $value | humanizeDuration }}"
+          description: "Then puts are refused. `meridian status` names the day. Old versions fill both quota and disk: set `--auto-compaction-retention`. The audit trail fills only the disk: set `--audit-retention`."
       - alert: MeridianNotActivated
         expr: max by (job) (meridian_node_muted) == 1
         for: 1h
@@ -106,7 +143,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left"
-          description: "Other members serve its clients when only the reserve is left. If most disks are full, writes are refused; reads, watches and deletes go on. Free space; no restart is needed."
+          description: "Other members serve its clients when only the reserve is left. If most disks are full, writes are refused; reads, watches and deletes go on. Free space; no restart is needed. `meridian status` shows the size of the audit trail, and `meridian audit prune` reduces it."
       - alert: MeridianClockDiffers
         expr: abs(meridian_raft_clock_ahead_seconds) > 1
         for: 1m
@@ -316,3 +353,111 @@ groups:
         annotations:
           summary: "{{ $value }} credentials of {{ $labels.job }} are older than their schedule allows"
           description: "`meridian rotation list` shows the next step of each rotation."
+  # One rule for each check of `meridian status`. Leave out this group for clusters that are not in production.
+  - name: meridian-production
+    rules:
+      - alert: MeridianNoTls
+        expr: meridian_production_missing{check="tls"} == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} accepts connections without TLS or without verified certificates"
+          description: "Create certificates with `meridian certificate`, and start the members with `--mode production`."
+      - alert: MeridianNoAuthentication
+        expr: max by (job, namespace) (meridian_production_missing{check="authentication"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Everybody who reaches {{ $labels.job }} has all permissions"
+          description: "Run `meridian auth enable`."
+      - alert: MeridianNoLastingAdministrator
+        expr: max by (job, namespace) (meridian_production_missing{check="administrator"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has no administrator without an end"
+          description: "Tokens expire. Run `meridian access user create NAME` and `meridian access bind add NAME root`. If it is too late, run `meridian break-glass open --data-dir DIR` on a member."
+      - alert: MeridianNotEncrypted
+        expr: meridian_production_missing{check="encryption"} == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has data on its disk that is not encrypted"
+          description: "Start it with `--encryption`; `meridian keys status` shows the progress."
+      - alert: MeridianNoRecoveryKey
+        expr: max by (job, namespace) (meridian_production_missing{check="recovery-key"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Only the key file opens the keys of {{ $labels.job }}"
+          description: "If that file is lost, so are the secrets, also those in backups. Run `meridian keys slot add passphrase`, and keep the passphrase elsewhere."
+      - alert: MeridianSecretsLocked
+        expr: meridian_production_missing{check="secret-keys"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot open the keys for secrets"
+          description: "Its clients cannot read or write secrets. All members need the same `--encryption-key-file`; `meridian keys status --cluster` has details."
+      - alert: MeridianBackupsOff
+        expr: max by (job, namespace) (meridian_production_missing{check="backups"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} makes no backups"
+          description: "Run `meridian backup set`, or `meridian backup resume`."
+      - alert: MeridianNoHistoryRetention
+        expr: max by (job, namespace) (meridian_production_missing{check="history-retention"}) == 1
+        for: 1d
+        labels:
+          severity: info
+        annotations:
+          summary: "{{ $labels.job }} keeps old versions forever"
+          description: "They fill the quota, and then puts are refused. Set `--auto-compaction-retention`, unless a client such as Kubernetes compacts."
+      - alert: MeridianNoAuditRetention
+        expr: max by (job, namespace) (meridian_production_missing{check="audit-retention"}) == 1
+        for: 1d
+        labels:
+          severity: info
+        annotations:
+          summary: "{{ $labels.job }} keeps its audit trail forever"
+          description: "It counts for no quota and fills the disk. `meridian status` shows its size. Set `--audit-retention`."
+      - alert: MeridianTooFewVoters
+        expr: max by (job, namespace) (meridian_production_missing{check="voters"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has fewer than three voters"
+          description: "The failure of one member stops writes. Start further members with `--join`."
+      - alert: MeridianPeerUrlDiffers
+        expr: meridian_production_missing{check="peer-url"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has another peer URL than the membership says"
+          description: "The others may not reach it after their next start. Run `meridian member update`."
+      - alert: MeridianAuthorityExpires
+        expr: max by (job, namespace) (meridian_production_missing{check="authority"}) == 1
+        for: 1h
+        labels:
+          severity: info
+        annotations:
+          summary: "A certificate of {{ $labels.job }} or its authority expires within 30 days"
+          description: "`meridian status` names the day. Replace the files; members load them without a restart. A new authority must reach all clients first."
+      - alert: MeridianUpgradeUnfinished
+        # By default, an upgrade finishes by itself after seven days.
+        expr: max by (job, namespace) (meridian_upgrade_unfinished) == 1
+        for: 8d
+        labels:
+          severity: warning
+        annotations:
+          summary: "The upgrade of {{ $labels.job }} is not finished"
+          description: "Some features wait for it. `meridian upgrade status` says which, and whether a member still runs the old version. `meridian upgrade finish` ends it."
