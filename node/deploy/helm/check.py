@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
-"""Checks the chart without a Kubernetes cluster: node/deploy/helm/check.py PATH_TO_MERIDIAN.
+"""Checks the chart without a Kubernetes cluster; scenarios.py runs it.
 
-Renders it with several values and validates the objects for the oldest and the newest known version of Kubernetes. Then it starts three
-members on this host with the variables of the rendered pods, runs the command of `helm test`, and reads a document through both
-kinds of agents.
+Renders it with several values, and validates the objects for the oldest and the newest known version of Kubernetes.
 
 Needs `helm`, and the packages kubernetes-validate and pyyaml.
 """
@@ -12,12 +10,13 @@ import json
 import subprocess
 import sys
 import tempfile
+import tomllib
 from pathlib import Path
 from typing import Any
 
 import kubernetes_validate
+import manifest
 import yaml
-from members import Members, container_of, free_ports, variables
 
 FOLDER = Path(__file__).resolve().parent
 REQUIRED = {"tls.secretName": "certificates", "encryption.secretName": "key"}
@@ -33,11 +32,27 @@ EVERYTHING = {f"{name}.enabled": "true" for name in ("agent", "serviceMonitor", 
     "priorityClassName": "high",
     "settings.heartbeat-interval": "100",
     "podPatch.hostNetwork": "true",
+    "podLabels.team": "platform",
+    "podAnnotations.owner": "platform",
+    "serviceAccount.annotations.owner": "platform",
+    "service.type": "LoadBalancer",
+    "ingress.host": "meridian.example",
+    "dashboard.enabled": "true",
+    "image.digest": "sha256:" + "0" * 64,
+    "extraEnv[0].name": "TZ",
+    "extraEnv[0].value": "UTC",
+    "extraContainers[0].name": "kms",
+    "extraInitContainers[0].name": "prepare",
+    "restore.from": "s3://backups",
+    "restore.secretName": "restore",
+    "recover.member": "meridian-1",
+    "recover.id": "1",
 }
 CASES: dict[str, dict[str, str]] = {
     "certificates in a secret": {},
     "certificates of cert-manager": ISSUER,
     "everything": ISSUER | EVERYTHING,
+    "identities of pods": EVERYTHING | {"backup.credentialsSecretName": "", "backup.roleArn": "arn:aws:iam::1:role/backups", "agent.tokenSecretName": ""},
     "one member": {"replicas": "1"},
     "five members": {"replicas": "5"},
 }
@@ -64,18 +79,27 @@ def validate(objects: list[dict[str, Any]], oldest: str = OLDEST) -> None:
                 kubernetes_validate.validate(found, version, strict=True)
 
 
+def members(objects: list[dict[str, Any]]) -> dict[str, Any]:
+    """The specification of the StatefulSet."""
+    return dict(next(found["spec"] for found in objects if found["kind"] == "StatefulSet"))
+
+
 def fixed_fields(objects: list[dict[str, Any]]) -> dict[str, Any]:
     """The fields of members that Kubernetes never changes: with another value, no upgrade is possible."""
-    spec = next(found["spec"] for found in objects if found["kind"] == "StatefulSet")
-    return {name: spec[name] for name in ("serviceName", "podManagementPolicy", "selector", "volumeClaimTemplates")}
+    return {name: members(objects)[name] for name in ("serviceName", "podManagementPolicy", "selector", "volumeClaimTemplates")}
 
 
 def check_values() -> None:
     """Checks values that a file contains, where all numbers are floats, and the error for an agent that would serve nothing."""
     with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
-        file.write("settings: {quota-backend-bytes: 8589934592, pre-vote: true}")
+        file.write("settings: {quota-backend-bytes: 8589934592, pre-vote: true}\nconfig: {audit: {sinks: [{file: {keep: 3}}]}}")
         file.flush()
-        found = variables(render({}, "--values", file.name), "StatefulSet")
+        objects = render({}, "--values", file.name)
+    found = {one["name"]: one.get("value") for one in members(objects)["template"]["spec"]["containers"][0]["env"]}
+    settings = tomllib.loads(config_map(objects, "meridian-settings")["node.toml"])
+    # Without retentions: nothing tells `helm template` that the cluster is new.
+    if json.dumps(settings) != '{"audit": {"sinks": [{"file": {"keep": 3}}]}}':
+        sys.exit(f"the settings file has other values: {settings}")
     if (found["MERIDIAN_QUOTA_BACKEND_BYTES"], found["MERIDIAN_PRE_VOTE"]) != ("8589934592", "true"):
         sys.exit(f"the settings of a file have other values: {found}")
     for kind in ("agent", "sidecar"):
@@ -115,57 +139,33 @@ def check_network_policy() -> None:
     """Checks that a list of clients does not exclude the pods of the release."""
     objects = render(EVERYTHING | {"networkPolicy.clients[0].podSelector.matchLabels.app": "shop"})
     by_kind = {found["kind"]: found for found in objects}
-    rules = [
-        rule for rule in by_kind["NetworkPolicy"]["spec"]["ingress"] if {"port": "client"} in rule.get("ports", [])
-    ]
-    admitted = [peer["podSelector"]["matchLabels"] for rule in rules for peer in rule["from"]]
-    for pod in (by_kind["DaemonSet"]["spec"]["template"], by_kind["Pod"]):
+    pods = {found["metadata"]["name"]: found for found in objects if found["kind"] == "Pod"}
+    for pod, port in ((by_kind["DaemonSet"]["spec"]["template"], "client"), (pods["meridian-status"], "client"), (pods["meridian-upgrade-check"], "metrics")):
+        rules = [rule for rule in by_kind["NetworkPolicy"]["spec"]["ingress"] if {"port": port} in rule.get("ports", [])]
+        admitted = [peer["podSelector"]["matchLabels"] for rule in rules for peer in rule.get("from", [])]
         labels = pod["metadata"]["labels"]
         if not any(selector.items() <= labels.items() for selector in admitted):
             sys.exit(f"the network policy excludes the pods with {labels}")
 
 
-def start_agents(members: Members, scratch: Path) -> None:
-    """Reads a document through the agent of a node and through a sidecar."""
-    (port,) = free_ports(1)
-    settings = f"""cache = "/var/cache/meridian/documents"
-        [http]
-        listen = ["127.0.0.1:{port}"]
-        serve = ["checkout/*"]
-        prefetch = ["checkout/limits"]"""
-    file = scratch / "values.yaml"
-    agent = {"enabled": True, "config": settings, "tokenSecretName": "admin"}
-    file.write_text(yaml.safe_dump({"agent": agent, "sidecar": agent}))
-    release = render({"test.tokenSecretName": "admin"}, "--values", str(file))
-    members.run(release, "app", "create", "checkout")
-    members.run(release, "config", "set", "checkout/limits", "/max_items", "50")
-    containers = {"agent": container_of(release, "DaemonSet"), "sidecar": sidecar_pod(release)["initContainers"][0]}
-    for kind, container in containers.items():
-        rendered = config_map(release, f"meridian-{kind}")["agent.toml"]
-        found = members.read_through_agent(container, rendered, port, "checkout/limits")
-        if found != {"max_items": 50}:
-            sys.exit(f"{kind}: the document is {found}")
+def check_restarts() -> None:
+    """Checks that the pods of members restart for new settings, but not for another number of members."""
+    templates = [members(render(ISSUER | EVERYTHING | values))["template"] for values in ({}, {"replicas": "12"}, {"config.log.level": "warn"})]
+    if templates[0] != templates[1]:
+        sys.exit("the template of the pods depends on `replicas`")
+    if templates[0] == templates[2]:
+        sys.exit("the template of the pods does not depend on `config`")
 
 
-def start(program: str, scratch: Path) -> None:
-    """Starts the members of a release on this host, runs the command of `helm test`, and adds a member as docs/kubernetes.md says."""
-    administrator = {"test.tokenSecretName": "admin"}
-    release = render(administrator)
-    test = container_of(release, "Pod")
-    with Members(program, scratch, count_max=4) as members:
-        members.start(release, range(3))
-        members.log_in()
-        members.run(release, *test["args"])
-        start_agents(members, scratch)
-        peer = "https://meridian-3.meridian-peers:2380"
-        members.run(release, "member", "add", "meridian-3", "--peer-urls", members.local(peer))
-        members.start(render({"replicas": "4", "cluster.initialState": "existing"}), range(3, 4))
+def check_manifest() -> None:
+    """Checks that the manifest is current and valid."""
+    if manifest.FILE.read_text() != manifest.generate():
+        sys.exit(f"{manifest.FILE} differs from the chart: run node/deploy/helm/manifest.py")
+    validate(list(yaml.safe_load_all(manifest.FILE.read_text())))
 
 
 def main() -> None:
     """Runs all checks."""
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
     subprocess.run(
         ["helm", "lint", "--strict", "--quiet", str(FOLDER / "meridian")]
         + [text for name, value in REQUIRED.items() for text in ("--set", f"{name}={value}")],
@@ -183,9 +183,8 @@ def main() -> None:
     check_values()
     check_sidecar()
     check_network_policy()
-    with tempfile.TemporaryDirectory() as scratch:
-        start(str(Path(sys.argv[1]).resolve()), Path(scratch))
-    print("members and agents start with the variables of the chart")
+    check_restarts()
+    check_manifest()
 
 
 if __name__ == "__main__":

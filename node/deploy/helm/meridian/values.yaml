@@ -1,19 +1,26 @@
 # Every value with its default. `helm show values` prints this file; docs/kubernetes.md explains the first steps.
 
-# Members. To add one, first run `meridian member add`, then increase this number: see "Operation" in docs/kubernetes.md.
+# Members. New ones join by themselves. Before you lower this number, remove the last members with `meridian member remove`.
 replicas: 3
+
+# The name of all objects, and a part of the members' host names. That of the release if empty. It cannot change later.
+fullnameOverride: ""
 
 image:
   # No registry has this image: build it, push it to yours, and name it here (docs/kubernetes.md).
   repository: meridian
   # The version of the chart if empty.
   tag: ""
+  # For example sha256:0123...; takes the place of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
 # Required: a secret with ca.crt, tls.crt and tls.key, or an issuer of cert-manager that creates it.
 tls:
   secretName: ""
+  # Whether the certificate in that secret has the name *.NAME-peers.NAMESPACE.svc. Members then advertise URLs that work in all namespaces.
+  namespaced: false
   certManager:
     # For example {name: internal, kind: ClusterIssuer}
     issuerRef: {}
@@ -23,13 +30,18 @@ encryption:
   secretName: ""
 
 cluster:
-  # `existing` for members that are added later.
-  initialState: new
   # The first administrator: the SPIFFE ID of a client certificate. If empty, the first leader creates a token.
   initialAdmin: ""
   token: meridian
+  # The DNS domain of Kubernetes, for the certificate of cert-manager.
+  domain: cluster.local
 
-# Further settings, named as the flags of `meridian server`: {heartbeat-interval: 100, log-level: info}
+# The settings file of the members (docs/reference/settings.md), as YAML: {audit: {sinks: [{name: siem, syslog: {address: ...}}]}}
+# `helm install` without existing volumes adds these, and later upgrades keep them; "0" keeps everything:
+#   {compaction: {retention: 72h}, audit: {retention: 400d}}
+config: {}
+
+# Settings by the flags of `meridian server`, which override `config`: {heartbeat-interval: 100, log-level: info}
 settings: {}
 
 storage:
@@ -44,16 +56,84 @@ resources:
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+podLabels: {}
+podAnnotations: {}
+
+# For the pods of members, in the formats of Kubernetes. Files with secrets need `defaultMode: 0440`.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+# These start before `restore` and `recover`, which need a KMS plugin as much as a member does.
+extraInitContainers: []
+
+# The account of the members. It needs no permissions, and its token is not mounted.
+serviceAccount:
+  create: true
+  # The name of the other objects if empty.
+  name: ""
+  annotations: {}
+
+# The Service for clients.
+service:
+  type: ClusterIP
+  annotations: {}
+
+# An Ingress for the Service. Its controller must speak TLS to the members.
+ingress:
+  # No Ingress if empty.
+  host: ""
+  className: ""
+  annotations: {}
+  tlsSecretName: ""
+
+# Refuses an upgrade while a voter is down, or if a voter would lose its pod. `--no-hooks` skips the check once, also for a rollback.
+upgradeCheck:
+  enabled: true
+  # For example, to keep the proxy of a service mesh out of its pod.
+  podLabels: {}
+
+# How long a pod delays its end while another voter is down and the quorum depends on it.
+stopDelaySeconds: 300
 
 backup:
   # A secret with the entry `credentials`, in the format of ~/.aws/credentials. `meridian backup set` turns backups on.
   credentialsSecretName: ""
+  # Instead of keys: a role that trusts the service account of the members, and the audience of its token.
+  roleArn: ""
+  audience: sts.amazonaws.com
+  # The service that exchanges the token, for other storage than Amazon S3.
+  stsEndpoint: ""
+  # Instead of a bucket: a claim that all members can mount, at /var/backups/meridian.
+  claimName: ""
+
+# Starts a new release with the data of a backup. Without effect on a cluster that has data.
+restore:
+  # The location of the backups.
+  from: ""
+  # A secret with the recovery file of `meridian init`, or with the private key of the backups if `entry` does not end in .toml.
+  secretName: ""
+  entry: recovery.toml
+  # Further options of `meridian recover`.
+  extraArgs: []
+
+# After the loss of a majority: the member that continues alone at its next start. The others join it.
+recover:
+  member: ""
+  # Any word, such as the date. The member recovers once for each.
+  id: ""
+  extraArgs: []
 
 # For the Prometheus operator.
 serviceMonitor:
   enabled: false
   labels: {}
 rules:
+  enabled: false
+  labels: {}
+
+# A ConfigMap with the dashboard, which the sidecar of Grafana's chart finds by its labels: {grafana_dashboard: "1"} if empty.
+dashboard:
   enabled: false
   labels: {}
 
@@ -73,8 +153,9 @@ agent:
     [http]
     listen = ["0.0.0.0:2378"]
     serve = []
-  # A secret with the entry `token`, with which the agent reads.
+  # A secret with the entry `token`. If empty, the agent reads as the service account NAME-agent, with a token for `audience`.
   tokenSecretName: ""
+  audience: meridian
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 256Mi}

@@ -1,6 +1,11 @@
-{{/* The name of all objects: that of the release, which should be short, because it is a part of host names. */}}
+{{/*
+`helm upgrade --reuse-values` takes the defaults of the installed chart, not those of values.yaml. So values that version 0.1 did not have
+may be missing: templates read them as `(.Values.restore).from`, and repeat their defaults.
+*/}}
+
+{{/* The name of all objects. It should be short, because it is a part of host names. */}}
 {{- define "meridian.name" -}}
-{{- .Release.Name | trunc 40 | trimSuffix "-" -}}
+{{- .Values.fullnameOverride | default .Release.Name | trunc 40 | trimSuffix "-" -}}
 {{- end }}
 
 {{/* Never the version: these labels cannot change after the first installation. */}}
@@ -18,7 +23,16 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end }}
 
 {{- define "meridian.image" -}}
+{{- if .Values.image.digest -}}
+{{ .Values.image.repository }}@{{ .Values.image.digest }}
+{{- else -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end -}}
+{{- end }}
+
+{{- define "meridian.serviceAccount" -}}
+{{- $account := .Values.serviceAccount | default dict -}}
+{{ $account.name | default (dig "create" true $account | ternary (include "meridian.name" .) "default") }}
 {{- end }}
 
 {{/* The secret with the certificates of the members. */}}
@@ -32,22 +46,23 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end -}}
 {{- end }}
 
-{{/* The members of the first start, for --initial-cluster. Members that have data ignore it. */}}
+{{/* The names of the members, with commas. Nothing in the template of their pods may use it, or a change of `replicas` would restart them. */}}
 {{- define "meridian.members" -}}
-{{- $name := include "meridian.name" . -}}
 {{- range $index := until (int .Values.replicas) -}}
-{{- if $index }},{{ end -}}
-{{ $name }}-{{ $index }}=https://{{ $name }}-{{ $index }}.{{ $name }}-peers:2380
+{{- if $index }},{{ end }}{{ include "meridian.name" $ }}-{{ $index }}
 {{- end -}}
 {{- end }}
 
-{{/* The addresses of all members for clients. */}}
-{{- define "meridian.endpoints" -}}
-{{- $name := include "meridian.name" . -}}
-{{- range $index := until (int .Values.replicas) -}}
-{{- if $index }},{{ end -}}
-https://{{ $name }}-{{ $index }}.{{ $name }}-peers:2379
+{{/* The URLs of all members for `port`, with commas. */}}
+{{- define "meridian.urls" -}}
+{{- range $index, $member := splitList "," (include "meridian.members" .) -}}
+{{- if $index }},{{ end }}https://{{ $member }}.{{ include "meridian.name" $ }}-peers:{{ $.port }}
 {{- end -}}
+{{- end }}
+
+{{/* For `meridian quorum`. */}}
+{{- define "meridian.metricsUrl" -}}
+http://{name}.{{ include "meridian.name" . }}-peers:2381
 {{- end }}
 
 {{/* Fails for settings with which an agent would not start. */}}

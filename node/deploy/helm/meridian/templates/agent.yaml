@@ -3,6 +3,13 @@
 {{- $name := printf "%s-agent" (include "meridian.name" .) }}
 {{- $agent := merge (dict "component" "agent") . }}
 apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  labels: {{- include "meridian.labels" $agent | nindent 4 }}
+automountServiceAccountToken: false
+---
+apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
@@ -38,6 +45,7 @@ spec:
         checksum/config: {{ .Values.agent.config | sha256sum }}
     spec:
       enableServiceLinks: false
+      serviceAccountName: {{ $name }}
       securityContext: {{- include "meridian.podSecurity" . | nindent 8 }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
@@ -54,9 +62,7 @@ spec:
             - {name: MERIDIAN_INSTANCE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: MERIDIAN_ENDPOINTS, value: "https://{{ include "meridian.name" . }}:2379"}
             - {name: MERIDIAN_CACERT, value: /etc/meridian/tls/ca.crt}
-            {{- if .Values.agent.tokenSecretName }}
             - {name: MERIDIAN_TOKEN_FILE, value: /etc/meridian/token/token}
-            {{- end }}
           ports:
             - {name: http, containerPort: 2378}
           livenessProbe:
@@ -69,15 +75,18 @@ spec:
             - {name: settings, mountPath: /etc/meridian/agent, readOnly: true}
             - {name: authority, mountPath: /etc/meridian/tls, readOnly: true}
             - {name: cache, mountPath: /var/cache/meridian}
-            {{- if .Values.agent.tokenSecretName }}
             - {name: token, mountPath: /etc/meridian/token, readOnly: true}
-            {{- end }}
       volumes:
         - {name: settings, configMap: {name: {{ $name }}}}
         # Only the certificate of the authority: the key belongs to the members.
         - {name: authority, secret: {secretName: {{ include "meridian.certificate" . }}, items: [{key: ca.crt, path: ca.crt}]}}
         - {name: cache, emptyDir: {}}
-        {{- with .Values.agent.tokenSecretName }}
-        - {name: token, secret: {secretName: {{ . }}, defaultMode: 0440}}
-        {{- end }}
+        - name: token
+          {{- with .Values.agent.tokenSecretName }}
+          secret: {secretName: {{ . }}, defaultMode: 0440}
+          {{- else }}
+          projected:
+            defaultMode: 0440
+            sources: [{serviceAccountToken: {path: token, audience: {{ .Values.agent.audience | default "meridian" | quote }}}}]
+          {{- end }}
 {{- end }}

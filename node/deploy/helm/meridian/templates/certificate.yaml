@@ -15,7 +15,10 @@ spec:
     - {{ $name }}
     - {{ $name }}.{{ .Release.Namespace }}
     - {{ $name }}.{{ .Release.Namespace }}.svc
-    {{- range $index := until (int .Values.replicas) }}
+    - {{ $name }}.{{ .Release.Namespace }}.svc.{{ .Values.cluster.domain | default "cluster.local" }}
+    # More than there are, so that a new member does not wait for the next certificate.
+    {{- range $index := until (max 9 .Values.replicas | int) }}
     - {{ $name }}-{{ $index }}.{{ $name }}-peers
+    - {{ $name }}-{{ $index }}.{{ $name }}-peers.{{ $.Release.Namespace }}.svc
     {{- end }}
 {{- end }}

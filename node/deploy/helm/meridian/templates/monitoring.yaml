@@ -21,3 +21,14 @@ metadata:
   labels: {{- mustMerge (include "meridian.labels" $member | fromYaml) .Values.rules.labels | toYaml | nindent 4 }}
 spec: {{- .Files.Get "files/alerts.yaml" | fromYaml | toYaml | nindent 2 }}
 {{- end }}
+{{- if (.Values.dashboard).enabled }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-dashboard
+  {{- $labels := .Values.dashboard.labels | default (dict "grafana_dashboard" "1") }}
+  labels: {{- mustMerge (include "meridian.labels" $member | fromYaml) $labels | toYaml | nindent 4 }}
+data:
+  meridian.json: {{ .Files.Get "files/dashboard.json" | quote }}
+{{- end }}

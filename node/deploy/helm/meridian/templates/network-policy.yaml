@@ -21,6 +21,11 @@ spec:
         - podSelector:
             matchLabels: {{- include "meridian.selector" (merge (dict "component" .) $) | nindent 14 }}
         {{- end }}
+    # The check before an upgrade.
+    - ports: [{port: metrics}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "meridian.selector" (merge (dict "component" "check") $) | nindent 14 }}
     - ports: [{port: client}]
       {{- with .Values.networkPolicy.clients }}
       from: {{- toYaml . | nindent 8 }}

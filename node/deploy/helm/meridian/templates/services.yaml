@@ -20,7 +20,11 @@ kind: Service
 metadata:
   name: {{ $name }}
   labels: {{- include "meridian.labels" $member | nindent 4 }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
+  type: {{ (.Values.service).type | default "ClusterIP" }}
   selector: {{- include "meridian.selector" $member | nindent 4 }}
   ports:
     - {name: client, port: 2379, targetPort: client}

@@ -10,6 +10,10 @@ metadata:
 spec:
   restartPolicy: Never
   enableServiceLinks: false
+  automountServiceAccountToken: false
+  {{- with .Values.image.pullSecrets }}
+  imagePullSecrets: {{- toYaml . | nindent 4 }}
+  {{- end }}
   securityContext: {{- include "meridian.podSecurity" . | nindent 4 }}
   containers:
     - name: status
@@ -18,7 +22,7 @@ spec:
       # Asks each member by its name. Fails if a name in the certificates is wrong, or a member is missing.
       args: ["status", "--cluster"]
       env:
-        - {name: MERIDIAN_ENDPOINTS, value: "{{ include "meridian.endpoints" . }}"}
+        - {name: MERIDIAN_ENDPOINTS, value: "{{ include "meridian.urls" (merge (dict "port" 2379) .) }}"}
         - {name: MERIDIAN_CACERT, value: /etc/meridian/tls/ca.crt}
         - {name: MERIDIAN_TOKEN_FILE, value: /etc/meridian/token/token}
       securityContext: {{- include "meridian.restrictions" . | nindent 8 }}
