@@ -167,6 +167,15 @@ impl ArchiveError {
     }
 }
 
+/// No credentials were issued for a role. It has no source, so that [`cause`] shows the role.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot assume the role {role} with the token in {token_file}: {reason}")]
+pub(crate) struct RoleError {
+    pub role: String,
+    pub token_file: String,
+    pub reason: String,
+}
+
 /// The cause of an error of the storage. The texts around the innermost one contain durations and numbers of attempts, so the
 /// same problem would look like a new one after each attempt.
 pub(crate) fn cause(error: &object_store::Error) -> String {

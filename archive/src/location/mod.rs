@@ -10,6 +10,7 @@
 //! between members: files with credentials and certificates.
 
 mod credentials;
+mod role;
 mod s3;
 
 use std::fmt;
@@ -51,7 +52,7 @@ pub struct Bucket {
 /// Local files that are needed to use a location.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Access {
-    /// A file in the format of `~/.aws/credentials`, with the profile `default`. It is read again when it changes.
+    /// A file in the format of `~/.aws/credentials`, with keys or a role in the profile `default`. It is read again when it changes.
     pub credentials: Option<PathBuf>,
     /// Certificates in PEM format of authorities that the system does not know.
     pub ca: Option<PathBuf>,

@@ -7,6 +7,7 @@ use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::{BackoffConfig, Certificate, ClientOptions, ObjectStore, RetryConfig};
 
 use super::credentials::FileCredentials;
+use super::role::TokenService;
 use super::{Access, Bucket};
 use crate::error::ArchiveError;
 
@@ -54,18 +55,20 @@ pub(super) fn open(bucket: &Bucket, access: &Access) -> Result<Arc<dyn ObjectSto
     } else {
         &bucket.region
     };
+    let retry = RetryConfig {
+        backoff: BackoffConfig::default(),
+        max_retries: RETRIES_MAX,
+        retry_timeout: RETRY_TIMEOUT,
+    };
+    let service = TokenService::new(bucket, client.clone(), retry.clone());
     let mut builder = AmazonS3Builder::new()
         .with_bucket_name(&bucket.name)
         .with_region(region)
-        .with_credentials(Arc::new(FileCredentials::new(credentials.clone())))
+        .with_credentials(Arc::new(FileCredentials::new(credentials.clone(), service)))
         // The storage rejects what was damaged on the way.
         .with_checksum_algorithm(Checksum::SHA256)
         .with_client_options(client)
-        .with_retry(RetryConfig {
-            backoff: BackoffConfig::default(),
-            max_retries: RETRIES_MAX,
-            retry_timeout: RETRY_TIMEOUT,
-        });
+        .with_retry(retry);
     if !bucket.endpoint.is_empty() {
         builder = builder.with_endpoint(&bucket.endpoint);
     }
