@@ -4,16 +4,16 @@
 //! rows or a machine --facts: new members, higher epoch, raised revisions--> <data-dir>/snapshots/
 //! ```
 //!
-//! Both `snapshot restore` and `recover apply` create data directories in this way.
+//! Both `snapshot restore` and `recover` create data directories in this way.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use meridian_domain::epoch::Epoch;
 use meridian_domain::revision::LogId;
-use meridian_storage::disk::{Disk, OsDisk};
+use meridian_node::directory::Directory;
+use meridian_storage::disk::OsDisk;
 use meridian_storage::fault::Fault;
 use meridian_storage::history::History;
 use meridian_storage::machine::{
@@ -58,44 +58,44 @@ pub(crate) fn now_ms() -> u64 {
     now.map_or(0, |now| u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
 }
 
-/// The transformation of all bytes before they are written to disk. Currently none.
+/// For files of a copy that has no keys.
 pub(crate) fn seal() -> Arc<dyn Seal> {
     Arc::new(Plain)
 }
 
 impl NewCluster {
-    /// Writes the state in `rows` into `snapshots`. Returns what its members need besides.
+    /// Writes the state in `rows` into the snapshots of a directory. Returns what its members need besides.
     pub fn write_rows(
         &self,
         rows: &mut dyn Rows,
-        snapshots: &Path,
+        directory: &Directory,
     ) -> Result<SourceSettings, Fault> {
-        let disk = OsDisk::new();
-        disk.create_dir_all(snapshots)?;
+        let (disk, snapshots) = (directory.disk(OsDisk::new()), directory.snapshots());
+        disk.create_dir_all(&snapshots)?;
         let change = Box::new(|facts| self.change(facts));
         let mut observed = ObservedRows::new(rows);
         let mut restored = RestoredRows::new(&mut observed, FIRST_LOG_POSITION, change);
         let membership = Some(self.membership.clone());
-        write_rows(&disk, snapshots, self.id, membership, &mut restored)?;
+        write_rows(&*disk, &snapshots, self.id, membership, &mut restored)?;
         drop(restored);
         Ok(observed.settings)
     }
 
-    /// Writes the state of a machine into `snapshots`. `history` is that of the machine. Returns what its members need besides.
+    /// Writes the state of a machine into the snapshots of a directory. `history` is that of the machine. Returns what its members need besides.
     pub fn write_machine(
         &self,
         machine: &Machine,
         history: &History,
-        snapshots: &Path,
+        directory: &Directory,
     ) -> Result<SourceSettings, Fault> {
-        let disk = OsDisk::new();
-        disk.create_dir_all(snapshots)?;
+        let (disk, snapshots) = (directory.disk(OsDisk::new()), directory.snapshots());
+        disk.create_dir_all(&snapshots)?;
         let pin = history.pin();
         let frozen = machine.freeze();
         let facts = self.change(frozen.facts.to_vec())?;
         let membership = self.membership.clone();
         let state = RestoredState::new(&frozen, FIRST_LOG_POSITION, membership, facts);
-        snapshot::write(&disk, snapshots, self.id, &state, &pin)?;
+        snapshot::write(&*disk, &snapshots, self.id, &state, &pin)?;
         Ok(SourceSettings::of(machine))
     }
 

@@ -19,10 +19,9 @@ pub struct ArchiveAccess {
     pub identity: Option<PathBuf>,
     /// File with the credentials for the bucket, in the format of ~/.aws/credentials
     #[arg(long = "credentials", id = "storage_credentials", value_name = "FILE")]
-    #[arg(requires = "from")]
     pub credentials: Option<PathBuf>,
     /// Certificate authority of the bucket's server, in PEM
-    #[arg(long, value_name = "FILE", requires = "from")]
+    #[arg(long, value_name = "FILE")]
     pub storage_ca: Option<PathBuf>,
     /// The archive of this cluster and epoch; required if there are several, which the error then lists
     #[arg(long, value_name = "CLUSTER/EPOCH", requires = "from")]

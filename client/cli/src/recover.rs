@@ -1,6 +1,7 @@
 //! `meridian recover`: a new cluster from what is left after the loss of a majority.
 //!
 //! ```text
+//! a stopped member, backups ---------> the same data directory, with the first member of a new cluster
 //! data directories, backups --plan---> the most recent copy, and what may be lost
 //!                            --apply-> the data directory of the first member of a new cluster
 //! the new cluster            --activate
@@ -19,6 +20,7 @@ use meridian_client::{Client, Error, Kind};
 use serde_json::json;
 
 use super::archive::ArchiveAccess;
+use super::confirmation::confirm_final;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
 use super::member::parse_id;
@@ -28,14 +30,91 @@ use super::snapshot::{Offline, RunOffline};
 #[derive(Debug, Args)]
 pub(super) struct Recover {
     #[command(subcommand)]
-    verb: Verb,
+    verb: Option<Verb>,
+    #[command(flatten)]
+    in_place: InPlace,
+}
+
+/// The options of `meridian recover` without a subcommand.
+#[derive(Debug, Default, PartialEq, Eq, Args)]
+pub struct InPlace {
+    /// The settings file of the member. Its MERIDIAN_* variables are read, too
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+    /// The data directory of the member, if the settings do not name it
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// The recovery file of `meridian init`: it has the location of the backups and all keys
+    #[arg(long, value_name = "FILE")]
+    pub recovery_file: Option<PathBuf>,
+    /// The location of the backups; by default the one in the data of the member
+    #[arg(long, value_name = "LOCATION")]
+    pub from: Option<String>,
+    /// File with the private key of the backups; not needed if the data of the member has the key of the cluster
+    #[arg(long, value_name = "FILE")]
+    pub identity: Option<PathBuf>,
+    /// The archive of this cluster and epoch, if the member has no data and there are several
+    #[arg(long, value_name = "CLUSTER/EPOCH")]
+    pub archive: Option<String>,
+    /// Accept only backups that are signed with this key: name+id+base64, or a file with one per line; can be repeated
+    #[arg(long, value_name = "KEY|FILE")]
+    pub signed_by: Vec<String>,
+    /// Also consider this file of `meridian snapshot save`; can be repeated
+    #[arg(long, value_name = "FILE")]
+    pub backup: Vec<PathBuf>,
+    /// Continue without the archive, although it cannot be read or has later writes
+    #[arg(long, conflicts_with = "ignore_data_dir")]
+    pub ignore_archive: bool,
+    /// Continue without the data of the member, although it may have later writes. Its files are kept
+    #[arg(long)]
+    pub ignore_data_dir: bool,
+    /// Do not end the archive, and use it although another recovery has ended it
+    #[arg(long)]
+    pub leave_archive_open: bool,
+    /// Deliver no audit records, apply no scheduled changes, write no backups, expire no leases and stop no old members until
+    /// `meridian recover activate`
+    #[arg(long)]
+    pub muted: bool,
+    /// Show the plan, and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    pub yes: bool,
+    /// Do nothing unless the member has this name. For a command that runs before each start of all members
+    #[arg(long, value_name = "NAME")]
+    pub member: Option<String>,
+    /// Do nothing if the command has run with this word before, if the member has no data, or if a majority answers
+    #[arg(long, value_name = "WORD", value_parser = parse_word, conflicts_with = "if_new")]
+    pub once: Option<String>,
+    /// Do nothing if this member or another one has data. Waits until that is certain
+    #[arg(long)]
+    pub if_new: bool,
+    /// Further flags with which the member starts
+    #[arg(last = true, value_name = "SERVER-FLAGS")]
+    pub server_flags: Vec<String>,
+}
+
+impl InPlace {
+    /// Asks whether to continue, after the plan was shown.
+    pub fn confirm(&self) -> Result<(), Failure> {
+        if self.yes { Ok(()) } else { confirm_final("A new cluster will replace the lost one") }
+    }
+}
+
+fn parse_word(text: &str) -> Result<String, String> {
+    if (1..=100).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic()) {
+        Ok(text.to_owned())
+    } else {
+        Err("expected up to 100 characters without spaces, such as 2026-01-31".into())
+    }
 }
 
 #[derive(Debug, Subcommand)]
 enum Verb {
     /// Compare copies of a lost cluster: which is the most recent one, and what may be lost
     ///
-    /// Changes nothing. Name the client URLs of all members with --endpoints: while a majority of them answers, the
+    /// The archive that the copies name is compared, too. Changes nothing. Name the client URLs of all members with --endpoints: while a majority of them answers, the
     /// command fails.
     Plan(Copies),
     /// Create the data directory for the first member of a new cluster from the most recent copy
@@ -109,11 +188,16 @@ pub struct Apply {
     /// cluster and no other recovered cluster is in use
     #[arg(long, requires = "from")]
     pub leave_archive_open: bool,
+    /// Continue although the archive that the copies name has later writes
+    #[arg(long, conflicts_with = "from")]
+    pub ignore_archive: bool,
 }
 
 /// A command on copies of a cluster.
 #[derive(Clone, Copy, Debug)]
 pub enum Recovery<'a> {
+    /// `recover`
+    InPlace(&'a InPlace),
     /// `recover plan`
     Plan(&'a Copies),
     /// `recover apply`
@@ -134,7 +218,17 @@ impl Recover {
         offline: RunOffline,
         out: &mut Out,
     ) -> Result<ExitCode, Failure> {
-        let recovery = match &self.verb {
+        let Some(verb) = &self.verb else {
+            // It asks the other members at their peer URLs, which needs no login.
+            offline(Offline::Recover(Recovery::InPlace(&self.in_place), &[]), out)?;
+            return Ok(ExitCode::SUCCESS);
+        };
+        if self.in_place != InPlace::default() {
+            let failure =
+                Failure::usage("options before the subcommand are those of a recovery in place");
+            return Err(failure.hint("omit the subcommand, or put its options after it"));
+        }
+        let recovery = match verb {
             Verb::Plan(copies) => Recovery::Plan(copies),
             Verb::Apply(args) => Recovery::Apply(args),
             Verb::Activate { replaces } => {

@@ -17,9 +17,11 @@ use std::future::Future;
 use std::path::Path;
 
 use meridian_archive::clock::find;
-use meridian_archive::encryption::identities;
+use meridian_archive::encryption::{Identity, identities};
 use meridian_archive::log::{Point, Until};
-use meridian_archive::{Access, Archive, ArchiveError, Catalog, Keys, Lineage, Location, lineages};
+use meridian_archive::{
+    Access, Archive, ArchiveError, Catalog, Keys, Lineage, Location, Store, lineages,
+};
 use meridian_cli::archive::{ArchiveAccess, PointOptions, TenantRevision};
 use meridian_cli::failure::Failure;
 use meridian_cli::recover::time;
@@ -88,12 +90,20 @@ impl Source {
         access: &ArchiveAccess,
         target: Option<&Target>,
     ) -> Result<Self, Failure> {
-        let location = location.parse::<Location>().map_err(|error| failure(&error))?;
-        let files =
-            Access { credentials: access.credentials.clone(), ca: access.storage_ca.clone() };
-        let keys = keys(access)?;
+        Self::open_with(location, access, target, vec![])
+    }
+
+    /// Like [`Source::open`], with further private keys.
+    pub fn open_with(
+        location: &str,
+        access: &ArchiveAccess,
+        target: Option<&Target>,
+        identities: Vec<Identity>,
+    ) -> Result<Self, Failure> {
+        let mut keys = keys(access)?;
+        keys.identities.extend(identities);
         let wanted = access.archive.as_deref().map(parse_lineage).transpose()?;
-        let store = location.open(&files).map_err(|error| failure(&error))?;
+        let (location, store) = open_store(location, access)?;
         block_on(|| async {
             let found = lineages(&store).await.map_err(|error| failure(&error))?;
             let newest = Target::Newest;
@@ -154,6 +164,20 @@ impl Source {
             })
         })
     }
+}
+
+fn open_store(location: &str, access: &ArchiveAccess) -> Result<(Location, Store), Failure> {
+    let location = location.parse::<Location>().map_err(|error| failure(&error))?;
+    let files = Access { credentials: access.credentials.clone(), ca: access.storage_ca.clone() };
+    let store = location.open(&files).map_err(|error| failure(&error))?;
+    Ok((location, store))
+}
+
+/// The archives at a location. Fails if there are none, because its file system may not be mounted.
+pub(crate) fn list(location: &str, access: &ArchiveAccess) -> Result<Vec<Lineage>, Failure> {
+    let (location, store) = open_store(location, access)?;
+    let found = block_on(|| async { lineages(&store).await.map_err(|error| failure(&error)) })?;
+    if found.is_empty() { Err(missing(&found, None, &location)) } else { Ok(found) }
 }
 
 /// The error if a location does not contain the wanted archive.

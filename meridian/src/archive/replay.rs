@@ -22,16 +22,16 @@ use meridian_cli::recover::time;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::revision::{LogId, Revision};
 use meridian_raft::offline;
-use meridian_storage::disk::{Disk, OsDisk};
+use meridian_storage::disk::{Disk, EncryptedDisk, OsDisk};
 use meridian_storage::fault::Fault;
 use meridian_storage::history::{self, History};
 use meridian_storage::machine::{self, Machine};
+use meridian_storage::seal::Seal;
 use meridian_storage::snapshot::{self, SnapshotFile};
 use meridian_storage::store::Digest;
 use tokio::sync::mpsc;
 
 use super::{Source, Target, block_on, failure};
-use crate::new_cluster::seal;
 
 /// The number of segments that are read ahead. They have about 8 MiB each.
 const SEGMENTS_AHEAD: usize = 4;
@@ -63,13 +63,18 @@ struct Base<'a> {
     damage: Option<String>,
 }
 
-/// Restores the state at the point of `source`. `scratch` is created; the caller removes it after the machine.
-pub(crate) fn replay(source: &Source, scratch: &Path) -> Result<Replayed, Failure> {
+/// Restores the state at the point of `source`. `scratch` is created, and its files are encrypted with `seal`; the caller removes
+/// it after the machine.
+pub(crate) fn replay(
+    source: &Source,
+    scratch: &Path,
+    seal: &Arc<dyn Seal>,
+) -> Result<Replayed, Failure> {
     let target = &source.target;
     block_on(|| async {
-        let base = download_base(source, target, scratch).await?;
+        let base = download_base(source, target, scratch, seal).await?;
         let damage = base.damage.clone();
-        let replayed = replay_after(base, source, target, scratch).await;
+        let replayed = replay_after(base, source, target, scratch, seal).await;
         replayed.map_err(|failure| match &damage {
             Some(damage) => failure.within(damage),
             None => failure,
@@ -83,9 +88,10 @@ async fn replay_after(
     source: &Source,
     target: &Target,
     scratch: &Path,
+    seal: &Arc<dyn Seal>,
 ) -> Result<Replayed, Failure> {
     let Base { full, file, damage } = base;
-    let (machine, history) = load(source, full, &file, scratch)?;
+    let (machine, history) = load(source, full, &file, scratch, seal)?;
     let mut run = Run {
         machine,
         target,
@@ -199,8 +205,10 @@ async fn download_base<'a>(
     source: &'a Source,
     target: &Target,
     scratch: &Path,
+    seal: &Arc<dyn Seal>,
 ) -> Result<Base<'a>, Failure> {
-    let disk: Arc<dyn Disk> = Arc::new(OsDisk::new());
+    let disk: Arc<dyn Disk> =
+        Arc::new(EncryptedDisk::new(Arc::new(OsDisk::new()), Arc::clone(seal)));
     disk.create_dir_all(scratch).map_err(fault)?;
     let last = base(source, target)?.manifest.applied.index;
     let fulls = source.catalog.fulls.iter().rev();
@@ -225,12 +233,13 @@ fn load(
     full: &Full,
     file: &SnapshotFile,
     scratch: &Path,
+    seal: &Arc<dyn Seal>,
 ) -> Result<(Machine, History), Failure> {
-    let disk = OsDisk::new();
+    let disk = EncryptedDisk::new(Arc::new(OsDisk::new()), Arc::clone(seal));
     let contents = full.contents(source.archive.keys());
     let contents = contents.map_err(|error| failure(&error))?;
     let (history, _) =
-        History::open(&scratch.join("history"), history::Settings::temporary(), seal())
+        History::open(&scratch.join("history"), history::Settings::temporary(), Arc::clone(seal))
             .map_err(fault)?;
     let mut rows = snapshot::open(&disk, &file.path).map_err(fault)?;
     history.reset(&mut rows).map_err(fault)?;

@@ -23,7 +23,7 @@ pub(crate) fn read_tenant(args: &RestoreTenant, read: ReadTenant<'_>) -> Result<
 fn find(args: &RestoreTenant, scratch: &Scratch, read: ReadTenant<'_>) -> Result<(), Failure> {
     let source = Source::open(&args.from, &args.access, Some(&Target::from(&args.point)))?;
     let dir = scratch.directory.path().join("replay");
-    let replayed = replay(&source, &dir)?;
+    let replayed = replay(&source, &dir, &scratch.directory.seal())?;
     let Some(tenant) = replayed.machine.store().tenant_named(&args.name) else {
         let text = format!("there was no tenant {} at this point", args.name);
         return Err(Failure::not_found(text).hint("select another point with --at"));

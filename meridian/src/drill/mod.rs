@@ -67,7 +67,7 @@ fn perform(args: &Drill, directory: &Directory, report: &mut Report) -> Result<(
     let source = Source::open(&args.from, &args.access, Some(&target))?;
     report.location = Some(source.location.to_string());
     report.archive = Some(source.archive.lineage().to_string());
-    let replayed = replay(&source, &replay_dir)?;
+    let replayed = replay(&source, &replay_dir, &seal())?;
     let wanted_ms = args.at.unwrap_or(report.started_ms);
     let state = replayed.machine.digest();
     report.restored = Some(Restored {
@@ -89,8 +89,7 @@ fn perform(args: &Drill, directory: &Directory, report: &mut Report) -> Result<(
         epoch: Epoch { number: epoch, begins_muted: true },
         raise: Raise { by: bump(before, epoch), is_compacted: false },
     };
-    new.write_machine(&replayed.machine, &replayed.history, &directory.snapshots())
-        .map_err(fault)?;
+    new.write_machine(&replayed.machine, &replayed.history, directory).map_err(fault)?;
     let damage = replayed.damage.clone();
     drop(replayed);
     remove(&replay_dir)?;

@@ -29,7 +29,7 @@ use serde_json::json;
 
 use super::archived::{end_archive, epoch_after};
 use super::copy::ClusterCopy;
-use super::plan;
+use super::{general, plan};
 use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump};
 use crate::partial::remove;
 use crate::snapshot::restore::{begin_log, write_origin};
@@ -45,7 +45,9 @@ pub(super) fn run(args: &Apply, out: &mut Out) -> Result<(), Failure> {
     if args.new_data_dir.exists() {
         return Err(existing(&args.new_data_dir));
     }
-    let opened = plan::open(&args.copies);
+    let mut opened = plan::open(&args.copies);
+    let own_archive =
+        if args.ignore_archive { None } else { plan::open_own_archive(&args.copies, &mut opened) };
     let copies = opened
         .into_iter()
         .map(|(_, copy)| copy)
@@ -53,6 +55,10 @@ pub(super) fn run(args: &Apply, out: &mut Out) -> Result<(), Failure> {
         .map_err(|error| error.add_hint("to go on without this copy, do not name it"))?;
     // Fails if the copies belong to different clusters.
     plan::most_recent(&copies.iter().collect::<Vec<_>>())?;
+    let mut has_archive = args.copies.locations.from.is_some();
+    if let Some((location, archive)) = own_archive {
+        has_archive = compare_with_archive(&copies, &location, archive)?;
+    }
     let epoch = next_epoch(args, &copies)?;
     let settings = settings(args, &copies)?;
 
@@ -83,7 +89,34 @@ pub(super) fn run(args: &Apply, out: &mut Out) -> Result<(), Failure> {
             let what = format!("cannot create {}", args.new_data_dir.display());
             Failure::io(&what, &error)
         })?;
-    done.show(args, &settings, out)
+    done.show(args, &settings, has_archive, out)
+}
+
+/// Fails if the archive that the copies name is more recent than all of them. Returns whether it could be read.
+fn compare_with_archive(
+    copies: &[ClusterCopy],
+    location: &Path,
+    archive: Result<ClusterCopy, Failure>,
+) -> Result<bool, Failure> {
+    let location = location.display();
+    match archive {
+        Ok(archive) if copies.iter().all(|copy| copy.lacks(archive.last)) => {
+            let text = format!(
+                "the archive in {location} has writes that the copies lack: it ends with entry {} of {}",
+                archive.last,
+                time(archive.last_write_ms)
+            );
+            Err(Failure::general(text).hint(format!(
+                "to use it, add {}\nto continue without these writes, add --ignore-archive",
+                plan::archive_options(&archive)
+            )))
+        }
+        Ok(_) => Ok(true),
+        Err(failure) => {
+            eprintln!("meridian: {location} may have later writes: {}", failure.message());
+            Ok(false)
+        }
+    }
 }
 
 /// The error if the new data directory exists: probably an earlier command has finished.
@@ -159,7 +192,6 @@ fn create(
     mut copies: Vec<ClusterCopy>,
     mut epoch: u64,
 ) -> Result<Recovered, Failure> {
-    let general = |error: &dyn std::fmt::Display| Failure::general(error.to_string());
     for name in DATA {
         remove(&directory.path().join(name))?;
     }
@@ -185,7 +217,7 @@ fn create(
         raise: Raise { by: bump(best.epoch, epoch), is_compacted: false },
     };
     let scratch = directory.path().join("scratch");
-    let source = best.write(&new, &directory.snapshots(), &scratch)?;
+    let source = best.write(&new, directory, &scratch)?;
     let origin = Origin { cluster: best.cluster, epoch: best.epoch, last: best.last };
     write_origin(directory, origin)?;
     remove(&scratch)?;
@@ -204,7 +236,13 @@ struct Recovered {
 }
 
 impl Recovered {
-    fn show(&self, args: &Apply, settings: &Settings, out: &mut Out) -> Result<(), Failure> {
+    fn show(
+        &self,
+        args: &Apply,
+        settings: &Settings,
+        has_archive: bool,
+        out: &mut Out,
+    ) -> Result<(), Failure> {
         let (member, cluster) = (member_id(self.ids.member), member_id(self.ids.cluster));
         let (dir, source) = (args.new_data_dir.display(), self.best.path.display());
         let best = &self.best;
@@ -227,7 +265,7 @@ impl Recovered {
                 "Recovered {source} up to entry {} as the new cluster {cluster}, epoch {}",
                 best.last, self.epoch
             ))?;
-            out.line(plan::loss(best, self.may_lose))?;
+            out.line(plan::loss(best, self.may_lose, has_archive))?;
             let (name, token) = (&settings.name, &settings.cluster.initial_cluster_token);
             let own = shown_urls(settings);
             let urls = own.join(",");

@@ -12,6 +12,7 @@
 //! Ending the archive also reaches members that were only cut off: the next upload of their cluster finds its successor.
 
 use bytes::Bytes;
+use meridian_archive::encryption::Identity;
 use meridian_archive::log::{Writer, end};
 use meridian_archive::{ArchiveError, Lineage};
 use meridian_cli::archive::ArchiveAccess;
@@ -19,17 +20,64 @@ use meridian_cli::failure::Failure;
 use meridian_node::directory::Ids;
 
 use super::copy::{ClusterCopy, Data};
-use crate::archive::{Source, block_on, failure};
+use crate::archive::{Source, block_on, failure, list};
 
 /// Opens an archive as a copy.
 pub(super) fn open(location: &str, access: &ArchiveAccess) -> Result<ClusterCopy, Failure> {
-    let source = Source::open(location, access, None)?;
-    let newest = source.newest()?;
+    let copy = copy_of(Source::open(location, access, None)?)?;
     // A wrong key must be noticed before the archive is ended.
-    if let Some(full) = source.catalog.fulls.last() {
-        let contents = full.contents(source.archive.keys());
-        contents.map_err(|error| failure(&error))?;
+    check_key(&copy)?;
+    Ok(copy)
+}
+
+/// Opens the archive of the cluster of another copy. `None` if the location has no full backup of this cluster. Positions and
+/// times can be read without a private key.
+pub(super) fn open_for(
+    copy: &ClusterCopy,
+    location: &str,
+    access: &ArchiveAccess,
+    identities: Vec<Identity>,
+) -> Result<Option<ClusterCopy>, Failure> {
+    let lineage = Lineage { cluster: copy.cluster, epoch: copy.epoch };
+    if !list(location, access)?.contains(&lineage) {
+        return Ok(None);
     }
+    let access = ArchiveAccess { archive: Some(lineage.to_string()), ..access.clone() };
+    let source = Source::open_with(location, &access, None, identities)?;
+    if source.catalog.fulls.is_empty() && source.catalog.unreadable.is_empty() {
+        return Ok(None);
+    }
+    copy_of(source).map(Some)
+}
+
+/// Fails if a copy is an archive that none of the private keys decrypts.
+pub(super) fn check_key(copy: &ClusterCopy) -> Result<(), Failure> {
+    if let Data::Archive(source) = &copy.data
+        && let Some(full) = source.catalog.fulls.last()
+    {
+        full.contents(source.archive.keys()).map_err(|error| failure(&error))?;
+    }
+    Ok(())
+}
+
+/// The cluster that was recovered from a copy, if that is an archive.
+pub(super) fn successor(copy: &ClusterCopy) -> Option<Lineage> {
+    let Data::Archive(source) = &copy.data else { return None };
+    source.catalog.tail.as_ref()?.successor
+}
+
+/// Reads the end of an archive again.
+pub(super) fn reload(copy: &mut ClusterCopy) -> Result<(), Failure> {
+    if let Data::Archive(source) = &mut copy.data {
+        source.reload()?;
+        let newest = source.newest()?;
+        (copy.last, copy.last_write_ms) = (newest.log_id, newest.time_ms);
+    }
+    Ok(())
+}
+
+pub(super) fn copy_of(source: Source) -> Result<ClusterCopy, Failure> {
+    let newest = source.newest()?;
     let lineage = source.archive.lineage();
     Ok(ClusterCopy {
         path: source.location.to_string().into(),
@@ -61,12 +109,10 @@ pub(super) fn epoch_after(copy: &ClusterCopy, epoch: u64) -> u64 {
 /// Ends the archive of a copy with a note that names the new cluster. Returns the epoch of the new cluster: that of the
 /// note if an interrupted command has written it with the same ids.
 pub(super) fn end_archive(copy: &mut ClusterCopy, ids: Ids, epoch: u64) -> Result<u64, Failure> {
-    let Data::Archive(source) = &mut copy.data else {
+    let Data::Archive(source) = &copy.data else {
         return Ok(epoch);
     };
-    let tail = source.catalog.tail.as_ref();
-    let known = tail.and_then(|tail| tail.successor);
-    let known = known.filter(|successor| successor.cluster == ids.cluster);
+    let known = successor(copy).filter(|successor| successor.cluster == ids.cluster);
     let successor = known.unwrap_or(Lineage { cluster: ids.cluster, epoch });
     let archive = &source.archive;
     let writer = Writer { member: ids.member, appointment: 0 };
@@ -86,8 +132,6 @@ pub(super) fn end_archive(copy: &mut ClusterCopy, ids: Ids, epoch: u64) -> Resul
         })
     })?;
     // Members of the lost cluster may have written until now.
-    source.reload()?;
-    let newest = source.newest()?;
-    (copy.last, copy.last_write_ms) = (newest.log_id, newest.time_ms);
+    reload(copy)?;
     Ok(successor.epoch)
 }

@@ -26,13 +26,15 @@ use meridian_storage::history::{self, History};
 use meridian_storage::import;
 use meridian_storage::machine::{self, Machine, epoch_of, membership_of};
 use meridian_storage::row::Rows;
+use meridian_storage::seal::Seal;
 use meridian_storage::snapshot::{self, SnapshotRows};
 use meridian_storage::stored_state::{self, Newest, SnapshotDirectory};
 use meridian_storage::wal::offline::OfflineLog;
 use zeroize::Zeroizing;
 
+use super::general;
 use crate::archive::{Source, replay};
-use crate::new_cluster::{NewCluster, seal};
+use crate::new_cluster::NewCluster;
 use crate::source_settings::SourceSettings;
 
 /// An opened copy. The data directory of a member stays locked until it is dropped.
@@ -53,6 +55,7 @@ pub(super) struct ClusterCopy {
     /// The damaged files that were not needed.
     pub damage: Vec<String>,
     pub data: Data,
+    /// The lock of a data directory, unless the caller holds it.
     #[expect(dead_code, reason = "held for its lock")]
     pub directory: Option<Directory>,
 }
@@ -100,7 +103,6 @@ pub(super) fn open_data_dir(
     key_file: &str,
     ask: &mut dyn FnMut(&str) -> Option<Zeroizing<String>>,
 ) -> Result<ClusterCopy, Failure> {
-    let general = |error: &dyn std::fmt::Display| Failure::general(error.to_string());
     if !path.is_dir() {
         let text = format!("directory {} does not exist", path.display());
         return Err(Failure::not_found(text));
@@ -117,13 +119,22 @@ pub(super) fn open_data_dir(
             "{error}; name the key file of the member with --encryption-key-file"
         ))
     })?;
-    let missing =
-        missing_data(path).map_err(|error| Failure::io("cannot read the data", &error))?;
-    let opened = read_data_dir(&directory, ids.cluster).map_err(|fault| general(&fault))?;
+    let opened = read_unlocked(&directory, identity, ids.cluster)?;
+    Ok(ClusterCopy { directory: Some(directory), ..opened })
+}
+
+/// Reads a data directory whose keys are open. The caller keeps it locked.
+pub(super) fn read_unlocked(
+    directory: &Directory,
+    identity: Identity,
+    cluster: u64,
+) -> Result<ClusterCopy, Failure> {
+    let missing = missing_data(directory.path());
+    let missing = missing.map_err(|error| Failure::io("cannot read the data", &error))?;
+    let opened = read_data_dir(directory, cluster).map_err(|fault| general(&fault))?;
     Ok(ClusterCopy {
         problem: missing.map(str::to_owned).or(opened.problem),
         member: Some(identity),
-        directory: Some(directory),
         ..opened
     })
 }
@@ -246,43 +257,52 @@ impl ClusterCopy {
         matches!(&self.data, Data::Files { log: Some(log), .. } if log.state().index < committed.index && !log.contains(committed))
     }
 
-    /// Writes the state of the new cluster into `snapshots`. Returns what its members need besides. Entries are applied with the help of a version store in
-    /// `scratch`, which the caller removes.
+    pub(super) fn is_archive(&self) -> bool {
+        matches!(self.data, Data::Archive(_))
+    }
+
+    /// Writes the state of the new cluster into a directory. Returns what its members need besides. `scratch` is as for
+    /// [`ClusterCopy::load`].
     pub(super) fn write(
         &mut self,
         new: &NewCluster,
-        snapshots: &Path,
+        directory: &Directory,
         scratch: &Path,
     ) -> Result<SourceSettings, Failure> {
+        let written = if let Data::Files { state: Some(rows), log: None } = &mut self.data {
+            new.write_rows(&mut **rows, directory)
+        } else {
+            let (machine, history) = self.load(scratch, &directory.seal())?;
+            new.write_machine(&machine, &history, directory)
+        };
+        written.map_err(|fault| general(&fault))
+    }
+
+    /// Applies all entries to the state. Its version store is in `scratch`, which the caller removes.
+    pub(super) fn load(
+        &mut self,
+        scratch: &Path,
+        seal: &Arc<dyn Seal>,
+    ) -> Result<(Machine, History), Failure> {
         match &mut self.data {
-            Data::Files { state, log } => {
-                write_files(state.as_mut(), log.as_deref(), new, snapshots, scratch)
-            }
+            Data::Files { state, log } => load_files(state.as_mut(), log.as_deref(), scratch, seal)
+                .map_err(|fault| general(&fault)),
             Data::Archive(source) => {
-                let replayed = replay(source, scratch)?;
+                let replayed = replay(source, scratch, seal)?;
                 self.membership = replayed.machine.membership().unwrap_or_default();
-                new.write_machine(&replayed.machine, &replayed.history, snapshots)
+                Ok((replayed.machine, replayed.history))
             }
         }
-        .map_err(|fault| Failure::general(fault.to_string()))
     }
 }
 
-fn write_files(
+fn load_files(
     state: Option<&mut Box<dyn Rows>>,
     log: Option<&OfflineLog>,
-    new: &NewCluster,
-    snapshots: &Path,
     scratch: &Path,
-) -> Result<SourceSettings, Fault> {
-    let Some(log) = log else {
-        let Some(rows) = state else {
-            let what = "a copy has neither a state nor a log".into();
-            return Err(Fault::Inconsistent { what });
-        };
-        return new.write_rows(&mut **rows, snapshots);
-    };
-    let (history, _) = History::open(scratch, history::Settings::temporary(), seal())?;
+    seal: &Arc<dyn Seal>,
+) -> Result<(Machine, History), Fault> {
+    let (history, _) = History::open(scratch, history::Settings::temporary(), Arc::clone(seal))?;
     let settings = machine::Settings::default();
     let mut machine = match state {
         Some(rows) => {
@@ -291,6 +311,8 @@ fn write_files(
         }
         None => Machine::new(history.clone(), settings),
     };
-    offline::replay(log, &mut machine)?;
-    new.write_machine(&machine, &history, snapshots)
+    if let Some(log) = log {
+        offline::replay(log, &mut machine)?;
+    }
+    Ok((machine, history))
 }

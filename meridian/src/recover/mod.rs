@@ -1,4 +1,5 @@
-//! `meridian recover plan` and `apply`: read copies of a lost cluster, and create the first member of a new one.
+//! `meridian recover`: reads copies of a lost cluster, and creates the first member of a new one: in place, or with `plan` and
+//! `apply` in another directory.
 //!
 //! ```text
 //! data directories --\
@@ -12,7 +13,9 @@
 
 mod apply;
 mod archived;
+mod backup_rows;
 mod copy;
+mod in_place;
 mod plan;
 
 use meridian_cli::failure::Failure;
@@ -25,7 +28,13 @@ pub(super) fn run(
     out: &mut Out,
 ) -> Result<(), Failure> {
     match recovery {
+        Recovery::InPlace(args) => in_place::run(args, out),
         Recovery::Plan(copies) => plan::run(copies, silent, out),
         Recovery::Apply(args) => apply::run(args, out),
     }
+}
+
+/// An error whose text contains the next step.
+fn general(error: &dyn std::fmt::Display) -> Failure {
+    Failure::general(error.to_string())
 }

@@ -1,25 +1,30 @@
 //! `meridian recover plan`: compares the copies.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use meridian_cli::failure::Failure;
 use meridian_cli::out::{Out, member_id};
 use meridian_cli::password::prompt;
 use meridian_cli::recover::{Copies, SilentEndpoint, time};
 use meridian_cli::snapshot::spinner;
+use meridian_domain::shell;
 use meridian_raft::offline;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use super::archived;
-use super::copy::{self, ClusterCopy, Data};
+use super::copy::{self, ClusterCopy};
+use super::{archived, backup_rows};
 
 /// A copy, or why it cannot be used.
-type Opened<'a> = (&'a Path, Result<ClusterCopy, Failure>);
+type Opened = (PathBuf, Result<ClusterCopy, Failure>);
+
+/// The columns of [`row`].
+pub(super) const HEADER: [&str; 6] =
+    ["COPY", "CLUSTER", "EPOCH", "LAST ENTRY", "LAST WRITE", "STATE"];
 
 /// Opens all copies.
-pub(super) fn open(copies: &Copies) -> Vec<Opened<'_>> {
+pub(super) fn open(copies: &Copies) -> Vec<Opened> {
     let spinner = spinner("reading the copies");
     let key_file = copies.encryption_key_file.as_deref();
     let key_file = key_file.map_or_else(String::new, |path| path.display().to_string());
@@ -32,17 +37,32 @@ pub(super) fn open(copies: &Copies) -> Vec<Opened<'_>> {
     let directories = copies.locations.data_dir.iter().map(|path| {
         let mut ask = |problem: &str| ask(path, problem).map(Zeroizing::new);
         let copy = copy::open_data_dir(path, &key_file, &mut ask);
-        (path.as_path(), copy)
+        (path.clone(), copy)
     });
     let backups = copies.locations.backup.iter();
-    let backups = backups.map(|path| (path.as_path(), copy::open_backup(path)));
+    let backups = backups.map(|path| (path.clone(), copy::open_backup(path)));
     let archives = copies.locations.from.iter().map(|location| {
         let copy = archived::open(location, &copies.access);
-        (Path::new(location), copy)
+        (PathBuf::from(location), copy)
     });
     let opened = directories.chain(backups).chain(archives).collect();
     spinner.finish_and_clear();
     opened
+}
+
+/// Opens the archive that the most recent copy names in its data, unless the command names one.
+pub(super) fn open_own_archive(copies: &Copies, opened: &mut [Opened]) -> Option<Opened> {
+    if copies.locations.from.is_some() {
+        return None;
+    }
+    let usable = opened.iter_mut().filter_map(|(_, copy)| copy.as_mut().ok());
+    let copy = usable.max_by_key(|copy| copy.last)?;
+    let location = match backup_rows::read(copy) {
+        Ok(rows) => rows.location?,
+        Err(failure) => return Some(("the archive".into(), Err(failure))),
+    };
+    let archive = archived::open_for(copy, &location, &copies.access, vec![]).transpose()?;
+    Some((location.into(), archive))
 }
 
 /// Returns the index of the most recent copy. Fails if the copies belong to different clusters: their positions cannot be
@@ -60,7 +80,7 @@ pub(super) fn most_recent(copies: &[&ClusterCopy]) -> Result<Option<usize>, Fail
         }
         return Err(Failure::general(text).hint("name only the copies of the lost cluster"));
     }
-    let archives = copies.iter().filter(|copy| matches!(copy.data, Data::Archive(_)));
+    let archives = copies.iter().filter(|copy| copy.is_archive());
     let archived = archives.map(|copy| copy.last).max();
     let all = copies.iter().enumerate();
     let best = all.max_by_key(|(_, copy)| {
@@ -86,7 +106,9 @@ pub(super) fn run(
     silent: &[SilentEndpoint],
     out: &mut Out,
 ) -> Result<(), Failure> {
-    let opened = open(copies);
+    let mut opened = open(copies);
+    let own_archive = open_own_archive(copies, &mut opened);
+    opened.extend(own_archive);
     let usable: Vec<&ClusterCopy> = opened.iter().filter_map(|(_, it)| it.as_ref().ok()).collect();
     let Some(best) = most_recent(&usable)?.and_then(|index| usable.get(index).copied()) else {
         let errors = opened.iter().filter_map(|(_, copy)| copy.as_ref().err());
@@ -105,8 +127,7 @@ pub(super) fn run(
         })
     };
     out.show(&json, |out| {
-        let header = ["COPY", "CLUSTER", "EPOCH", "LAST ENTRY", "LAST WRITE", "STATE"];
-        out.table(&header, opened.iter().map(cells).collect())?;
+        out.table(&HEADER, opened.iter().map(cells).collect())?;
         for SilentEndpoint { endpoint, reason } in silent {
             out.line(format!("No majority answers at {endpoint}: {reason}"))?;
         }
@@ -114,7 +135,10 @@ pub(super) fn run(
             out.line(format!("Not needed: {damage}"))?;
         }
         out.line(format!("Most recent: {}", best.path.display()))?;
-        out.line(loss(best, may_lose))?;
+        out.line(loss(best, may_lose, usable.iter().any(|copy| copy.is_archive())))?;
+        if best.is_archive() && copies.locations.from.is_none() {
+            out.line(format!("To use the archive, add {}", archive_options(best)))?;
+        }
         if usable.len() < opened.len() {
             out.line("A copy that cannot be read may be more recent.")?;
         }
@@ -122,55 +146,73 @@ pub(super) fn run(
     })
 }
 
-/// Says what may be lost.
-pub(super) fn loss(best: &ClusterCopy, may_lose: bool) -> String {
-    if may_lose {
-        format!(
-            "Writes may be lost that other members acknowledged. The last write found is of {}.",
-            time(best.last_write_ms)
-        )
-    } else {
-        "No acknowledged write is lost: the copies contain the logs of a majority.".into()
+/// The options of `recover apply` for an archive.
+pub(super) fn archive_options(archive: &ClusterCopy) -> String {
+    format!("--from {} --identity KEY-FILE", shell::quote(&archive.path.display().to_string()))
+}
+
+/// Says what may be lost. `has_archive` is whether the archive of the cluster was one of the copies.
+pub(super) fn loss(best: &ClusterCopy, may_lose: bool, has_archive: bool) -> String {
+    let last = time(best.last_write_ms);
+    match (may_lose, has_archive) {
+        (false, _) => {
+            "No acknowledged write is lost: the copies contain the logs of a majority.".into()
+        }
+        (true, true) => format!(
+            "No write is known to be lost: everything in the archive is included. A write after {last} is missing only if the \
+             lost members acknowledged it and did not archive it, which normally takes a second."
+        ),
+        (true, false) => format!(
+            "Writes may be lost that other members acknowledged. The last write found is of {last}."
+        ),
     }
 }
 
-fn cells((path, copy): &Opened<'_>) -> Vec<String> {
-    let path = path.display().to_string();
+fn cells((path, copy): &Opened) -> Vec<String> {
     match copy {
-        Ok(copy) => vec![
-            path,
-            member_id(copy.cluster),
-            copy.epoch.to_string(),
-            copy.last.to_string(),
-            time(copy.last_write_ms),
-            match &copy.problem {
-                None => "complete".into(),
-                Some(problem) => format!("incomplete: {problem}"),
-            },
-        ],
+        Ok(copy) => row(copy),
         Err(error) => {
             let mut cells = vec![String::new(); 6];
-            cells.splice(..1, [path]);
+            cells.splice(..1, [path.display().to_string()]);
             cells.splice(5.., [format!("not usable: {}", error.message())]);
             cells
         }
     }
 }
 
-fn to_json((path, copy): &Opened<'_>) -> Value {
-    let path = path.display().to_string();
+/// A copy in a table.
+pub(super) fn row(copy: &ClusterCopy) -> Vec<String> {
+    vec![
+        copy.path.display().to_string(),
+        member_id(copy.cluster),
+        copy.epoch.to_string(),
+        copy.last.to_string(),
+        time(copy.last_write_ms),
+        match &copy.problem {
+            None => "complete".into(),
+            Some(problem) => format!("incomplete: {problem}"),
+        },
+    ]
+}
+
+fn to_json((path, copy): &Opened) -> Value {
     match copy {
-        Ok(copy) => json!({
-            "path": path,
-            "cluster_id": member_id(copy.cluster),
-            "epoch": copy.epoch,
-            "term": copy.last.term,
-            "index": copy.last.index,
-            "last_write": time(copy.last_write_ms),
-            "complete": copy.problem.is_none(),
-            "problem": copy.problem,
-            "damage": copy.damage,
-        }),
-        Err(error) => json!({"path": path, "error": error.message()}),
+        Ok(copy) => describe(path, copy),
+        Err(error) => json!({"path": path.display().to_string(), "error": error.message()}),
     }
+}
+
+/// A copy for programs.
+pub(super) fn describe(path: &Path, copy: &ClusterCopy) -> Value {
+    json!({
+        "path": path.display().to_string(),
+        "cluster_id": member_id(copy.cluster),
+        "epoch": copy.epoch,
+        "term": copy.last.term,
+        "index": copy.last.index,
+        "last_write": time(copy.last_write_ms),
+        "complete": copy.problem.is_none(),
+        "problem": copy.problem,
+        "damage": copy.damage,
+    })
 }

@@ -42,15 +42,14 @@ pub(super) fn restore(
     source: &Source,
 ) -> Result<Restored, Failure> {
     let scratch = directory.path().join("scratch");
-    let replayed = replay(source, &scratch)?;
+    let replayed = replay(source, &scratch, &directory.seal())?;
     let before = replayed.machine.store().cluster().epoch().number;
     let epoch = epoch(args, before, source.highest_epoch())?;
     let raise = raise(args, bump(before, epoch.number));
     let content = content(source, &replayed);
     let (ids, membership) = create_identity(settings, directory, &content, epoch, raise)?;
     let new = NewCluster { id: ids.cluster, membership, epoch, raise };
-    let source_settings =
-        new.write_machine(&replayed.machine, &replayed.history, &directory.snapshots());
+    let source_settings = new.write_machine(&replayed.machine, &replayed.history, directory);
     let source_settings = source_settings.map_err(|fault| Failure::general(fault.to_string()))?;
     let Lineage { cluster, epoch: earlier } = source.archive.lineage();
     let last = replayed.last.log_id;

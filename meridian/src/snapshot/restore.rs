@@ -52,7 +52,7 @@ use sha2::{Digest, Sha256};
 use super::from_archive::{self, RestoredPoint};
 use super::status::snapshot_failure;
 use crate::archive::{Source, Target};
-use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump, seal};
+use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump};
 use crate::partial::{clear, remove};
 use crate::source_settings::SourceSettings;
 
@@ -203,7 +203,7 @@ fn from_file(
     let raise = raise(args, if backup.etcd { 0 } else { bump(before.number, epoch.number) });
     let (ids, membership) = create_identity(settings, directory, &backup.content, epoch, raise)?;
     let new = NewCluster { id: ids.cluster, membership, epoch, raise };
-    let source = new.write_rows(rows.as_mut(), &directory.snapshots()).map_err(fault)?;
+    let source = new.write_rows(rows.as_mut(), directory).map_err(fault)?;
     let next_epoch = next_epoch(args, epoch, raise);
     Ok(Restored { ids, point: None, source, next_epoch })
 }
@@ -342,7 +342,7 @@ pub(crate) fn begin_log(directory: &Directory, member: u64) -> Result<(), Fault>
         Arc::new(OsDisk::new()),
         wal::Settings { segment_bytes: FIRST_SEGMENT_BYTES, ..wal::Settings::default() },
     );
-    let (log, _) = Wal::open(disk, seal(), &directory.wal(), settings)?;
+    let (log, _) = Wal::open(disk, directory.seal(), &directory.wal(), settings)?;
     let (sender, receiver) = std::sync::mpsc::sync_channel(1);
     let vote = initial_vote(member, FIRST_LOG_POSITION);
     log.save_vote(

@@ -1,6 +1,6 @@
 //! Runs the commands of `docs/emergencies.md` on a host with the problem, and checks that it is solved.
 //!
-//! Each `sh` block runs as it is shown, apart from paths, addresses and ports. The member is a real process. Only the tools of the
+//! Each `sh` block runs as it is shown, apart from paths, addresses, ports and confirmations. The member is a real process. Only the tools of the
 //! host are replaced: `systemctl` starts and stops the member, and the others do nothing.
 
 use std::collections::BTreeMap;
@@ -21,18 +21,29 @@ struct Case {
 /// The key file of the systemd unit.
 const KEY_FILE: &str = "[encryption]\nkey-file = \"/etc/meridian/encryption.key\"";
 
+/// The same, and all members.
+const THREE: &str = "[encryption]\nkey-file = \"/etc/meridian/encryption.key\"
+    [cluster]\njoin = [\"https://m1.example:2380\", \"https://m2.example:2380\", \"https://m3.example:2380\"]";
+
+/// Shell functions for members that are started by hand. `HOST` replaces the address in their peer URLs.
+const FUNCTIONS: &str = r#"
+member() {
+    urls=$(echo "$2 https://m1.example:2380,https://m2.example:2380,https://m3.example:2380" | sed "s/127.0.0.1/${HOST:-127.0.0.1}/g")
+    meridian server --name $1 --data-dir ${3:-$1} --listen-peer-urls ${urls% *} --join ${urls#* } \
+        --encryption-key-file /etc/meridian/encryption.key --listen-client-urls http://127.0.0.1:0 > $1.log 2>&1 &
+    echo $! > $1.pid
+}
+others() { member m2 https://m2.example:2380; member m3 https://m3.example:2380; }
+ready() { for name; do until grep -q 'ready to serve' $name.log; do sleep 0.1; done; done; }
+crash() { for name; do kill -9 $(cat $name.pid); wait $(cat $name.pid) || true; rm $name.pid $name.log; done; }
+"#;
+
 const CASES: &[Case] = &[
     Case {
         section: "Lost password of root",
-        settings: "[client]\nlisten-urls = [\"https://127.0.0.1:2379\"]
-            [client.tls]\ncert-file = \"/etc/meridian/tls.crt\"\nkey-file = \"/etc/meridian/tls.key\"
-            trusted-ca-file = \"/etc/meridian/ca.crt\"",
-        before: "meridian certificate authority; meridian certificate member 127.0.0.1
-            cp certificates/ca.pem /etc/meridian/ca.crt; cp certificates/127.0.0.1.pem /etc/meridian/tls.crt
-            cp certificates/127.0.0.1-key.pem /etc/meridian/tls.key
-            systemctl start; echo forgotten-password > old.txt
-            meridian --cacert /etc/meridian/ca.crt auth enable --password-file old.txt",
-        after: "meridian --cacert /etc/meridian/ca.crt --user root --password-file root.txt access user list",
+        settings: "",
+        before: "systemctl start; echo forgotten-password | meridian auth enable",
+        after: "meridian --user root --password-file root.txt access user list",
     },
     Case {
         section: "Full store",
@@ -72,37 +83,32 @@ const CASES: &[Case] = &[
     },
     Case {
         section: "Lost member or region",
-        settings: "",
-        before: "systemctl start
-            add() {
-                until meridian member add $1 --peer-urls $2 > added; do sleep 0.1; done
-                start=$(sed '1,/^Start/d; /^$/d' added)
-                sh -c \"exec $start --data-dir $1 --listen-client-urls http://127.0.0.1:0\" > $1.log 2>&1 & echo $! > $1.pid
-                until meridian member list | grep -q \" started .* $1 \"; do sleep 0.1; done
-            }
-            add m2 https://m2.example:2380; add m3 https://m3.example:2380
-            kill -9 $(cat m3.pid); rm -r m3",
-        after: "peers=m1=https://m1.example:2380,m2=https://m2.example:2380,m3=https://m3.example:2380
-            meridian server --name m3 --data-dir m3 --initial-cluster-state existing --initial-cluster $peers \
-                --initial-advertise-peer-urls https://m3.example:2380 --listen-peer-urls https://m3.example:2380 \
-                --listen-client-urls http://127.0.0.1:0 > m3.log 2>&1 & echo $! > m3.pid
-            until meridian member list | grep -q ' started .* m3 '; do sleep 0.1; done; meridian kv put k v",
+        settings: THREE,
+        before: "others; systemctl start; ready m2 m3; meridian kv put k kept; systemctl stop; rm -r /var/lib/meridian",
+        after: "meridian kv get k | grep kept; test $(meridian member list | grep -c ' started ') = 3",
+    },
+    Case {
+        section: "Changed addresses",
+        settings: THREE,
+        before: "HOST=127.0.0.2; member m1 https://m1.example:2380 /var/lib/meridian; others; ready m1 m2 m3
+            crash m1 m2 m3; HOST=; others",
+        after: "meridian kv put k v; test $(meridian member list | grep -c 127.0.0.2) = 0",
     },
     Case {
         section: "Lost majority",
-        settings: KEY_FILE,
-        before: "systemctl start; meridian kv put k kept; sleep 1; systemctl stop
-            meridian recover plan --data-dir /var/lib/meridian 2>&1 | grep -e --encryption-key-file
-            systemctl start",
-        after: "meridian kv get k | grep kept; meridian kv put k v",
+        settings: THREE,
+        before: "others; systemctl start; ready m2 m3; meridian kv put k kept; crash m2 m3; rm -r m2 m3",
+        after: "others; ready m2 m3; meridian kv get k | grep kept; meridian kv put k v
+            test $(meridian member list | grep -c ' started ') = 3",
     },
     Case {
         section: "Everything lost",
         settings: KEY_FILE,
-        before: "systemctl start; until printf x | meridian secret put shop/db; do sleep 0.1; done
-            meridian backup set --location /mnt/backups \\
-                --recipient $(meridian backup keygen backup-key.txt -o simple)
-            meridian backup now; systemctl stop; mv /etc/meridian/encryption.key meridian.key; rm -r /var/lib/meridian*",
+        before: "meridian init --member m1.example --backups /mnt/backups; cp meridian-setup/recovery.toml .
+            cp meridian-setup/m1/encryption.key /etc/meridian
+            systemctl start; until printf x | meridian secret put shop/db; do sleep 0.1; done
+            meridian backup set --location /mnt/backups --recipient $(grep -o 'age1[a-z0-9]*' recovery.toml | head -n 1)
+            meridian backup now; systemctl stop; rm -r /etc/meridian/encryption.key /var/lib/meridian",
         after: "until meridian secret get shop/db; do sleep 0.1; done",
     },
     Case {
@@ -131,7 +137,9 @@ for try in $(seq 600); do
     ! curl -fsk "$MERIDIAN_ENDPOINTS/livez" > /dev/null || break
     sleep 0.05
 done
-for try in $(seq 40); do
+# With `join`, it waits for the other members.
+if grep -q '^ *join' etc/meridian/node.toml; then tries=900; else tries=40; fi
+for try in $(seq $tries); do
     ! curl -fsk "$MERIDIAN_ENDPOINTS/readyz" > /dev/null || exit 0
     sleep 0.05
 done
@@ -153,8 +161,8 @@ fn sections() -> BTreeMap<String, String> {
 struct Host {
     dir: tempfile::TempDir,
     scheme: &'static str,
-    /// The ports for clients, for other members, and of a member that was started by hand; then those of the members `m2` and `m3`.
-    ports: [u16; 5],
+    /// The ports for clients and for other members; then those of the members `m2` and `m3`.
+    ports: [u16; 4],
 }
 
 impl Drop for Host {
@@ -165,18 +173,17 @@ impl Drop for Host {
 
 impl Host {
     fn new(settings: &str) -> Self {
-        let sockets = [(); 5].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let sockets = [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let ports = sockets.each_ref().map(|socket| socket.local_addr().unwrap().port());
         drop(sockets);
         let dir = tempfile::tempdir().unwrap();
-        let scheme = if settings.contains("https") { "https" } else { "http" };
+        let scheme = if settings.contains("[client.tls]") { "https" } else { "http" };
         let host = Self { dir, scheme, ports };
         for folder in ["bin", "etc/meridian", "var/lib", "mnt/backups"] {
             std::fs::create_dir_all(host.dir.path().join(folder)).unwrap();
         }
         let tools = [
             ("systemctl", SYSTEMCTL),
-            ("sudo", "#!/bin/sh\nshift 2\nexec \"$@\"\n"),
             ("chown", "#!/bin/sh\n"),
             ("journalctl", "#!/bin/sh\n"),
             ("timedatectl", "#!/bin/sh\n"),
@@ -192,7 +199,7 @@ impl Host {
             "[client]\nlisten-urls = [\"http://127.0.0.1:2379\"]\n"
         };
         let all = format!(
-            "name = \"m1\"\n{client}[peer]\nlisten-urls = [\"https://m1.example:2380\"]\n{settings}\n"
+            "name = \"m1\"\ndata-dir = \"/var/lib/meridian\"\n{client}[peer]\nlisten-urls = [\"https://m1.example:2380\"]\n{settings}\n"
         );
         std::fs::write(host.dir.path().join("etc/meridian/node.toml"), host.map(&all)).unwrap();
         host
@@ -200,15 +207,14 @@ impl Host {
 
     /// Replaces the paths and addresses of the document by those of this host.
     fn map(&self, text: &str) -> String {
-        let [client, peer, by_hand, second, third] =
-            self.ports.map(|port| format!("127.0.0.1:{port}"));
+        let [client, peer, second, third] = self.ports.map(|port| format!("127.0.0.1:{port}"));
         let mut text = text
             .replace("https://m1.example:2380", &format!("http://{peer}"))
             .replace("https://m2.example:2380", &format!("http://{second}"))
             .replace("https://m3.example:2380", &format!("http://{third}"))
             .replace("https://m1.example:2379", &format!("{}://{client}", self.scheme))
             .replace("127.0.0.1:2379", &client)
-            .replace("127.0.0.1:2399", &by_hand);
+            .replace("meridian recover --config", "meridian recover --yes --config");
         for folder in ["/var/lib/meridian", "/etc/meridian", "/mnt/backups"] {
             text = text.replace(folder, &format!("{}{folder}", self.dir.path().display()));
         }
@@ -222,7 +228,7 @@ impl Host {
         let path = format!("{}:{}:{path}", tools.display(), binaries.display());
         let endpoint = format!("{}://127.0.0.1:{}", self.scheme, self.ports[0]);
         Command::new("timeout")
-            .args(["60", "sh", "-ec", &self.map(commands)])
+            .args(["60", "sh", "-ec", &self.map(&format!("{FUNCTIONS}{commands}"))])
             .current_dir(self.dir.path())
             .env("PATH", path)
             .env("HOST_DIR", self.dir.path())

@@ -21,11 +21,18 @@
 //!     usage-0, -1    what tenants have used since the leader asked last  (metering)
 //!     snapshots/     states at one log position                     (storage)
 //!     backup-verification/   a restored backup while it is verified (backup)
+//!     recovery/      the next member, while `meridian recover` creates it       (exchange)
+//!     recovered      the report of the recovery that created this member
+//!     recoveries     the words of `meridian recover --once` that were used
+//!     lost-<cluster>/   the files of an earlier member                          (exchange)
 //! ```
 //!
 //! The identity takes precedence over flags: after the first start the directory determines cluster and member. A
 //! directory that belongs to another cluster, has a newer format or is in use is rejected before anything in it
 //! changes.
+
+pub mod exchange;
+pub mod owner;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
@@ -41,8 +48,10 @@ use meridian_storage::wal;
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
-/// The newest format of the identity file that this version supports.
+/// The format of a new identity file, which all versions read.
 const FORMAT: u32 = 1;
+/// The newest format. It has the same fields, and says that the records are at level 4: see [`exclude_earlier_versions`].
+const NEWEST_FORMAT: u32 = 2;
 /// A valid identity file has a few hundred bytes.
 const IDENTITY_BYTES_MAX: u64 = 64 << 10;
 
@@ -74,7 +83,7 @@ pub enum DirectoryError {
     InUse { path: PathBuf },
     /// A newer version wrote it.
     #[error(
-        "the data directory {path} has format {found}; this version reads up to {FORMAT}. Start a newer version",
+        "the data directory {path} has format {found}; this version reads up to {NEWEST_FORMAT}. Start a newer version",
         path = path.display()
     )]
     NewerFormat { path: PathBuf, found: u32 },
@@ -85,6 +94,12 @@ pub enum DirectoryError {
         path = path.display()
     )]
     Damaged { path: PathBuf, what: String },
+    /// Its files are being exchanged.
+    #[error(
+        "the recovery of the data directory {path} was interrupted; repeat `meridian recover`, or start its member",
+        path = path.display()
+    )]
+    Interrupted { path: PathBuf },
     /// It contains the data of an etcd member.
     #[error(
         "the data directory {path} belongs to an etcd member; use another --data-dir. To import its keys, run `etcdctl \
@@ -192,6 +207,17 @@ pub fn has_identity(path: &Path) -> bool {
     path.join("identity").exists()
 }
 
+/// Makes earlier versions refuse the directory of this running member. They do not look at the level of the cluster, so they would start,
+/// and ignore the records that protect it.
+pub fn exclude_earlier_versions(path: &Path) -> io::Result<()> {
+    let identity: Identity = serde_json::from_slice(&fs::read(path.join("identity"))?)?;
+    if identity.format >= NEWEST_FORMAT {
+        return Ok(());
+    }
+    let text = serde_json::to_vec_pretty(&Identity { format: NEWEST_FORMAT, ..identity })?;
+    write_durably(path, "identity", &text)
+}
+
 /// The version store in a data directory.
 pub fn history_dir(path: &Path) -> PathBuf {
     path.join("history")
@@ -207,7 +233,7 @@ pub fn snapshots_dir(path: &Path) -> PathBuf {
     path.join("snapshots")
 }
 
-/// The names of damaged files and directories that were set aside for inspection. Those that cannot be listed are omitted.
+/// The names of files and directories that were set aside: damaged ones, and those of earlier members. Those that cannot be listed are omitted.
 pub fn damaged_names(path: &Path) -> Vec<String> {
     // The log can be elsewhere, and is set aside beside its directory.
     let log = fs::canonicalize(path.join("wal")).unwrap_or_default();
@@ -217,7 +243,8 @@ pub fn damaged_names(path: &Path) -> Vec<String> {
         let entries = fs::read_dir(dir).into_iter().flatten();
         let entries = entries.filter_map(Result::ok);
         let found = entries.filter_map(|entry| entry.file_name().into_string().ok());
-        names.extend(found.filter(|name| name.contains(".damaged")));
+        let is_kept = |name: &str| name.starts_with(exchange::KEPT_PREFIX);
+        names.extend(found.filter(|name| name.contains(".damaged") || is_kept(name)));
     }
     names.into_iter().collect()
 }
@@ -273,7 +300,7 @@ pub struct Directory {
 
 impl Directory {
     /// Creates the directory if necessary, with access for its owner only, and locks it. A directory of etcd is
-    /// rejected: the member would serve an empty store to clients that expect etcd's keys.
+    /// rejected: the member would serve an empty store to clients that expect etcd's keys. An interrupted [`exchange`] is finished.
     pub fn open(path: &Path) -> Result<Self, DirectoryError> {
         let failed = |operation| io_error(operation, path);
         let is_etcds = path.join("member/wal").is_dir() || path.join("member/snap").is_dir();
@@ -292,7 +319,9 @@ impl Directory {
             .mode(0o600)
             .open(path.join("LOCK"))
             .map_err(failed("opening the lock of"))?;
-        Self::lock(path, lock, FlockOperation::NonBlockingLockExclusive)
+        let directory = Self::lock(path, lock, FlockOperation::NonBlockingLockExclusive)?;
+        exchange::finish(path)?;
+        Ok(directory)
     }
 
     /// Opens the directory of a stopped member for reading: no member can use it meanwhile. Changes nothing in it.
@@ -446,9 +475,12 @@ impl Directory {
             Err(error) => return Err(io_error("reading", &path)(error)),
         }
         let bytes = fs::read(&path).map_err(io_error("reading", &path))?;
+        if exchange::is_in_progress(&bytes) {
+            return Err(DirectoryError::Interrupted { path: self.path.clone() });
+        }
         let any: FormatOnly = serde_json::from_slice(&bytes)
             .map_err(|error| damaged(format!("its identity cannot be read: {error}")))?;
-        if any.format > FORMAT {
+        if any.format > NEWEST_FORMAT {
             return Err(DirectoryError::NewerFormat { path: self.path.clone(), found: any.format });
         }
         let identity: Identity = serde_json::from_slice(&bytes)

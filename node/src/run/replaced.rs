@@ -1,7 +1,8 @@
-//! A member whose cluster was replaced by another one stops, and does not start again.
+//! A member whose cluster was replaced by another one stops, and never serves its data again.
 //!
 //! [`meridian_raft::replacement`] explains how it learns this. The file `replaced` in the data directory remembers it.
-//! Otherwise the member would serve clients after each restart until it reaches the new cluster.
+//! Otherwise the member would serve clients after each restart until it reaches the new cluster. With `--join`, its next start sets
+//! its files aside and joins the new cluster; without, it does not start again.
 
 use std::fs;
 use std::io;
@@ -9,38 +10,59 @@ use std::path::Path;
 
 use meridian_private_file as private_file;
 
+use crate::directory::{Directory, exchange};
 use crate::run::Failure;
+use crate::settings::Settings;
 
 /// The file with the name of the new cluster.
 const FILE: &str = "replaced";
 
-/// Fails if the cluster of this data directory was replaced. Blocks.
-pub fn check(data_dir: &Path) -> Result<(), Failure> {
+/// The cluster that has replaced that of a data directory, for people. Blocks.
+pub fn successor(data_dir: &Path) -> Result<Option<String>, Failure> {
     let path = data_dir.join(FILE);
     match fs::read_to_string(&path) {
-        Ok(by) => Err(failure(&path, &by)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => {
-            let text = format!("reading {}: {error}", path.display());
-            Err(Failure::Directory(text))
-        }
+        Ok(by) => Ok(Some(by)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Failure::Directory(format!("reading {}: {error}", path.display()))),
     }
 }
 
+/// If the cluster of this data directory was replaced, makes the directory new, or fails if the member cannot join. Blocks.
+pub fn check(directory: &Directory, settings: &Settings) -> Result<(), Failure> {
+    let Some(by) = successor(directory.path())? else {
+        return Ok(());
+    };
+    if settings.cluster.join.is_empty() {
+        return Err(failure(&directory.path().join(FILE), &by));
+    }
+    let files = exchange::set_aside(directory, settings)?;
+    tracing::warn!(
+        files = %files.display(),
+        "the cluster of this member was replaced by {by}; it keeps its old files, and joins the new cluster"
+    );
+    Ok(())
+}
+
 /// Remembers that a cluster has replaced that of this member, and returns why this member stops. Blocks.
-pub fn remember(data_dir: &Path, cluster: u64, epoch: u64) -> Failure {
+pub fn remember(data_dir: &Path, settings: &Settings, cluster: u64, epoch: u64) -> Failure {
     let path = data_dir.join(FILE);
     let by = format!("cluster {cluster:x} in epoch {epoch}");
     if let Err(error) = private_file::replace(&path, by.as_bytes()) {
         tracing::warn!(%error, "could not remember that the cluster was replaced; the next start finds it out again");
     }
-    failure(&path, &by)
+    if settings.cluster.join.is_empty() {
+        return failure(&path, &by);
+    }
+    // After this exit code, systemd starts the member again.
+    Failure::Start(format!(
+        "the cluster of this member was lost and replaced by {by}. Its next start keeps its old files, and joins the new cluster"
+    ))
 }
 
 fn failure(path: &Path, by: &str) -> Failure {
     Failure::Expelled(format!(
-        "the cluster of this member was lost and replaced by {by}, so it serves no clients any more. To use this host again, add \
-         the member to the new cluster and start it with an empty data directory. If the old cluster is the right one, stop the \
+        "the cluster of this member was lost and replaced by {by}, so it serves no clients any more. To use this host again, start \
+         it with the peer URLs of the new cluster in --join. If the old cluster is the right one, stop the \
          other one, delete {} and start this member again",
         path.display()
     ))
@@ -55,13 +77,14 @@ mod tests {
     #[test]
     fn a_member_of_a_replaced_cluster_does_not_start_again() {
         let dir = tempfile::tempdir().unwrap();
-        assert!(check(dir.path()).is_ok());
-        let first = remember(dir.path(), 0xab, 3);
+        let (directory, settings) = (Directory::open(dir.path()).unwrap(), Settings::default());
+        assert!(check(&directory, &settings).is_ok());
+        let first = remember(dir.path(), &settings, 0xab, 3);
         assert_eq!(first.code(), 5);
-        let again = check(dir.path()).unwrap_err();
+        let again = check(&directory, &settings).unwrap_err();
         assert_eq!(again.to_string(), first.to_string());
         assert!(again.to_string().contains("cluster ab in epoch 3"));
         fs::remove_file(dir.path().join(FILE)).unwrap();
-        assert!(check(dir.path()).is_ok());
+        assert!(check(&directory, &settings).is_ok());
     }
 }

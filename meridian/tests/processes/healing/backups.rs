@@ -16,8 +16,9 @@ use serde_json::Value;
 use crate::healing::processes::{Processes, TIMEOUT, flip};
 
 /// The example of the standard of age.
-const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
-const PRIVATE: &str = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
+pub(super) const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+pub(super) const PRIVATE: &str =
+    "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -32,13 +33,13 @@ fn status(cluster: &Processes, at: usize) -> Value {
 }
 
 /// Creates or verifies a full backup.
-fn complete(cluster: &Processes, at: usize, verb: &str) {
+pub(super) fn complete(cluster: &Processes, at: usize, verb: &str) {
     let done = cluster.meridian(at, &["backup", verb, "--timeout", "60s"]);
     assert!(done.contains("complete"), "{verb}: {done}");
 }
 
 /// Waits until the status fulfils a condition.
-async fn until(
+pub(super) async fn until(
     cluster: &Processes,
     at: usize,
     what: &str,
@@ -56,7 +57,7 @@ async fn until(
 }
 
 /// Waits until everything that is applied on a member now is archived.
-async fn archived(cluster: &Processes, at: usize) -> u64 {
+pub(super) async fn archived(cluster: &Processes, at: usize) -> u64 {
     let applied = cluster.status(at).await.unwrap().raft_applied_index;
     let is_met = |status: &Value| status["archived"]["index"].as_u64() >= Some(applied);
     let status = until(cluster, at, "archived", is_met).await;
@@ -72,7 +73,7 @@ fn writer(cluster: &Processes, status: &Value) -> usize {
 }
 
 /// Reads the archive like an operator who has only the private key. Everything up to `applied` must be restorable.
-async fn check_archive(location: &str, access: &Access, applied: u64) {
+pub(super) async fn check_archive(location: &str, access: &Access, applied: u64) {
     let store = location.parse::<Location>().unwrap();
     let store = store.open(access).unwrap();
     let found = lineages(&store).await.unwrap();
@@ -391,7 +392,7 @@ async fn every_second_can_be_restored_also_after_a_restore() {
 }
 
 /// A server with the API of S3.
-struct S3(Child, String);
+pub(super) struct S3(Child, pub String);
 
 impl Drop for S3 {
     fn drop(&mut self) {
@@ -402,7 +403,7 @@ impl Drop for S3 {
 
 impl S3 {
     /// Starts `moto_server` with a bucket.
-    async fn start() -> Self {
+    pub(super) async fn start() -> Self {
         let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let port = socket.local_addr().unwrap().port().to_string();
         drop(socket);

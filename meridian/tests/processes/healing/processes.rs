@@ -25,6 +25,8 @@ pub struct Processes {
     pub members: Vec<Member>,
     pub dir: tempfile::TempDir,
     pub token: &'static str,
+    /// Whether the members get `--join` instead of `--initial-cluster`.
+    pub joins: bool,
     initial: String,
 }
 
@@ -75,7 +77,7 @@ impl Processes {
             .collect();
         let initial: Vec<_> =
             members.iter().map(|member| format!("{}={}", member.name, member.peer_url)).collect();
-        Self { initial: initial.join(","), members, dir, token: "healing" }
+        Self { initial: initial.join(","), members, dir, token: "healing", joins: false }
     }
 
     /// Starts `count` members and waits until all of them are ready.
@@ -146,10 +148,12 @@ impl Processes {
     /// The flags that determine the identity of a member.
     pub fn identity(&self, at: usize) -> Vec<String> {
         let member = &self.members[at];
+        let urls: Vec<&str> = self.members.iter().map(|member| member.peer_url.as_str()).collect();
+        let urls = urls.join(",");
         [
             ("name", &member.name),
             ("data-dir", &member.data.display().to_string()),
-            ("initial-cluster", &self.initial),
+            if self.joins { ("join", &urls) } else { ("initial-cluster", &self.initial) },
             ("initial-cluster-token", &self.token.to_owned()),
             ("initial-advertise-peer-urls", &member.peer_url),
         ]
@@ -158,10 +162,19 @@ impl Processes {
         .collect()
     }
 
+    /// All flags with which a member starts.
+    pub fn server_flags(&self, at: usize) -> Vec<String> {
+        let member = &self.members[at];
+        let peers = member.listen_peer_url.as_ref().unwrap_or(&member.peer_url);
+        let clients = format!("http://{}", member.client);
+        let listen = ["--listen-peer-urls", peers, "--listen-client-urls", &clients];
+        [self.identity(at), listen.map(str::to_owned).to_vec(), member.flags.clone()].concat()
+    }
+
     /// Starts the process of a member.
     pub fn spawn(&mut self, at: usize) {
         let log = File::create(self.log(at)).unwrap();
-        let identity = self.identity(at);
+        let flags = self.server_flags(at);
         let member = &mut self.members[at];
         assert!(member.child.is_none(), "{} runs", member.name);
         let mut command = Command::new(env!("CARGO_BIN_EXE_meridian"));
@@ -177,13 +190,7 @@ impl Processes {
         }
         let child = command
             .arg("server")
-            .args(identity)
-            .args([
-                "--listen-peer-urls",
-                member.listen_peer_url.as_ref().unwrap_or(&member.peer_url),
-            ])
-            .args(["--listen-client-urls", &format!("http://{}", member.client)])
-            .args(&member.flags)
+            .args(flags)
             .envs([crate::SMALL_LOG])
             .stdin(Stdio::null())
             .stdout(Stdio::null())

@@ -372,8 +372,7 @@ async fn copies_that_cannot_be_used_are_named() {
     assert_eq!(damaged["most_recent"], Value::from(file), "{damaged}");
 
     let format = path.join("identity");
-    let newer = std::fs::read_to_string(&format).unwrap();
-    std::fs::write(&format, newer.replace("\"format\": 1", "\"format\": 9")).unwrap();
+    std::fs::write(&format, r#"{"format": 9}"#).unwrap();
     assert!(plan_of(&["--data-dir", &old]).contains("newer version"));
 
     cluster.members[0].data = from_backup.into();

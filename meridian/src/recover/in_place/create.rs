@@ -1,0 +1,232 @@
+//! Creates the new member beside the old one, and exchanges them.
+//!
+//! If the member encrypts its files, the new one gets its keys first, so nothing is written in plain text.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
+use std::path::Path;
+
+use meridian_archive::Origin;
+use meridian_cli::failure::Failure;
+use meridian_cli::init::RecoveryFile;
+use meridian_cli::recover::InPlace;
+use meridian_cli::snapshot::spinner;
+use meridian_domain::command::{Command, Guards, Proposal};
+use meridian_domain::epoch::Epoch;
+use meridian_domain::name::TenantId;
+use meridian_domain::stamp::Stamp;
+use meridian_node::backup::secrets::StoredSecrets;
+use meridian_node::directory::exchange::Exchange;
+use meridian_node::directory::owner::hand_over;
+use meridian_node::directory::{Directory, Identity, Ids};
+use meridian_node::keyring::key_file::KeyFile;
+use meridian_node::keyring::{KeyringHandle, open};
+use meridian_node::run::identity;
+use meridian_node::settings::Settings;
+use meridian_private_file as private_file;
+use meridian_raft::encoding::initial_membership;
+use meridian_raft::{MemberAddress, offline};
+use meridian_storage::machine::{Machine, Raise};
+use serde_json::Value;
+
+use super::copies::{Comparison, still_writes};
+use super::member::Member;
+use super::report::Outcome;
+use crate::archive::block_on;
+use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump, now_ms};
+use crate::partial::remove;
+use crate::recover::{archived, general};
+use crate::snapshot::restore::{begin_log, write_origin};
+
+/// The actor of the recovery in the audit trail.
+const ACTOR: &str = "meridian recover";
+
+/// Replaces the member by the first one of a new cluster. Returns the report.
+pub(super) fn replace_member(
+    args: &InPlace,
+    member: &mut Member,
+    comparison: Comparison,
+    file: Option<&RecoveryFile>,
+) -> Result<Value, Failure> {
+    let settings = member.settings.clone();
+    let before = member.identity.as_ref().and_then(Identity::ids).map(|ids| ids.cluster);
+    let directory = member.directory()?;
+    let encrypts = settings.encrypts_files() || directory.keyring().exists();
+    if encrypts {
+        provide_key_file(&settings, file)?;
+    }
+    let copies = comparison.all().into_iter().chain(&comparison.ignored);
+    let copies: Vec<&Path> = copies.map(|copy| copy.path.as_path()).collect();
+    let named = (&settings, &args.config, &args.recovery_file, &args.identity, copies);
+    let exchange = Exchange::plan(directory, &named, &settings.wal_dir);
+    let exchange = exchange.map_err(|error| general(&error))?;
+    let kept = exchange.kept(directory.path());
+    let mut stage = exchange.stage(directory).map_err(|error| general(&error))?;
+    let (ids, address) = identity::recover(&settings, &stage).map_err(|error| general(&error))?;
+    exchange.place_log(directory, &stage).map_err(|error| general(&error))?;
+    let task =
+        Task { args, settings: &settings, ids, address, encrypts, before, kept: kept.as_deref() };
+    let spinner = spinner("recovering");
+    let created = task.create(&mut stage, comparison);
+    spinner.finish_and_clear();
+    match created {
+        Ok(report) => {
+            exchange.perform(directory, Some(stage)).map_err(|error| general(&error))?;
+            Ok(report)
+        }
+        Err(failure) => {
+            exchange.clear_stage(directory).map_err(|error| general(&error))?;
+            Err(failure)
+        }
+    }
+}
+
+/// What the new member is made of, besides the copies.
+struct Task<'a> {
+    args: &'a InPlace,
+    settings: &'a Settings,
+    ids: Ids,
+    address: MemberAddress,
+    encrypts: bool,
+    /// The cluster of the old member.
+    before: Option<u64>,
+    /// Where the old files will be.
+    kept: Option<&'a Path>,
+}
+
+impl Task<'_> {
+    /// Writes all files of the new member, and ends the archive. Returns the report.
+    fn create(&self, stage: &mut Directory, mut comparison: Comparison) -> Result<Value, Failure> {
+        let ids = self.ids;
+        if self.encrypts {
+            create_keys(self.settings, stage, ids)?;
+        }
+        let (loss, may_lose) = (comparison.loss(), comparison.may_lose_writes());
+        let epoch = next_epoch(&comparison, ids);
+        let best = &mut comparison.best;
+        let scratch = stage.path().join("scratch");
+        let (mut machine, history) = best.load(&scratch, &stage.seal())?;
+        best.last = machine.applied();
+        let lost: BTreeSet<u64> = self.before.into_iter().chain([best.cluster]).collect();
+        for cluster in lost {
+            record_replacement(&mut machine, cluster, best.epoch)?;
+        }
+        let membership =
+            initial_membership(FIRST_LOG_POSITION, std::slice::from_ref(&self.address));
+        let new = NewCluster {
+            id: ids.cluster,
+            membership: membership.map_err(|error| general(&error))?,
+            epoch: Epoch { number: epoch, begins_muted: self.args.muted },
+            raise: Raise { by: bump(best.epoch, epoch), is_compacted: false },
+        };
+        new.write_machine(&machine, &history, stage).map_err(|fault| general(&fault))?;
+        let secrets = self.locked_secrets(&machine);
+        drop((machine, history));
+        remove(&scratch)?;
+        write_origin(stage, Origin { cluster: best.cluster, epoch: best.epoch, last: best.last })?;
+        begin_log(stage, ids.member).map_err(|fault| general(&fault))?;
+        let (args, settings, kept) = (self.args, self.settings, self.kept);
+        let outcome = Outcome { args, settings, ids, epoch, best, kept, loss, may_lose, secrets };
+        let report = outcome.write(stage.path())?;
+        if !self.args.leave_archive_open {
+            end_archive(comparison, ids, epoch)?;
+        }
+        Ok(report)
+    }
+
+    /// The secrets of which one is needed for the secrets of the cluster, unless the member has one.
+    fn locked_secrets(&self, machine: &Machine) -> Option<String> {
+        let secrets = StoredSecrets::of(&machine.store())?;
+        let key_file = key_file(self.settings);
+        let opens = key_file.is_none_or(|key_file| secrets.open(&key_file.path).is_ok());
+        (!opens).then(|| secrets.needed())
+    }
+}
+
+/// Higher than all known epochs, so that clients never go back; after an interruption, the one that the archive names.
+fn next_epoch(comparison: &Comparison, ids: Ids) -> u64 {
+    let mut epoch = 0;
+    for copy in comparison.all().into_iter().chain(&comparison.ignored) {
+        match archived::successor(copy) {
+            Some(successor) if successor.cluster == ids.cluster => return successor.epoch,
+            _ => epoch = archived::epoch_after(copy, copy.epoch.saturating_add(1).max(epoch)),
+        }
+    }
+    epoch
+}
+
+/// Ends the archive. Fails if it has got entries meanwhile that the new member lacks.
+fn end_archive(mut comparison: Comparison, ids: Ids, epoch: u64) -> Result<(), Failure> {
+    let restored = comparison.best.last;
+    archived::end_archive(&mut comparison.best, ids, epoch)?;
+    let mut is_complete = comparison.best.last == restored;
+    for copy in comparison.others.iter_mut().filter(|copy| copy.is_archive()) {
+        archived::end_archive(copy, ids, epoch)?;
+        is_complete &= !comparison.best.lacks(copy.last);
+    }
+    if is_complete { Ok(()) } else { Err(still_writes()) }
+}
+
+/// Writes the row of `meridian recover activate --replaces`. Its activation is that of the lost epoch, so it has no effect on a new
+/// cluster that begins muted.
+fn record_replacement(machine: &mut Machine, lost: u64, lost_epoch: u64) -> Result<(), Failure> {
+    let epoch = Epoch { number: lost_epoch, ..Epoch::default() };
+    let proposal = Proposal {
+        tenant: TenantId::DEFAULT,
+        request_id: None,
+        actor: ACTOR.into(),
+        stamp: Stamp { unix_ms: now_ms() },
+        guards: Guards::default(),
+        command: Command::Txn(epoch.replacement(lost)),
+    };
+    let operation = format!("replace the lost cluster {lost:x}");
+    offline::append(machine, &proposal, &operation).map_err(|fault| general(&fault))
+}
+
+/// The key file of the member; `None` if it uses only a key service.
+fn key_file(settings: &Settings) -> Option<KeyFile> {
+    let encryption = &settings.encryption;
+    let has_file = encryption.kms_socket.is_empty() || !encryption.key_file.is_empty();
+    has_file.then(|| KeyFile::of(&encryption.key_file, &settings.data_dir()))
+}
+
+/// Restores a missing key file from the recovery file. None is generated: if the right one were copied over it later, the member
+/// could not read its files.
+fn provide_key_file(settings: &Settings, file: Option<&RecoveryFile>) -> Result<(), Failure> {
+    let Some(path) = key_file(settings).map(|key_file| key_file.path).filter(|path| !path.exists())
+    else {
+        return Ok(());
+    };
+    let shown = path.display();
+    let Some(file) = file else {
+        return Err(Failure::general(format!("the key file {shown} does not exist")).hint(format!(
+            "copy it from another member or a safe, or add --recovery-file\nif it is lost, create one with `(umask 077; openssl rand \
+             -hex 32 > {shown})` that the member can read, and run `meridian keys unseal` after the start"
+        )));
+    };
+    let write = || {
+        private_file::create(&path, format!("{}\n", file.encryption.key).as_bytes())?;
+        // The service user reads its settings as a member of the group of their folder.
+        let group = fs::metadata(private_file::folder_of(&path))?.gid();
+        if rustix::process::geteuid().is_root() && group != 0 {
+            chown(&path, None, Some(group))?;
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o640))
+        } else {
+            hand_over(&settings.data_dir(), &path)
+        }
+    };
+    write().map_err(|error| Failure::io(&format!("cannot write {shown}"), &error))
+}
+
+/// Creates the keyring of the new member, as its first start would.
+fn create_keys(settings: &Settings, stage: &mut Directory, ids: Ids) -> Result<(), Failure> {
+    let handle = KeyringHandle::new(stage, ids);
+    let owner = handle.owner();
+    let keyring = block_on(|| async {
+        open::create(settings, owner).await.map_err(|error| general(&error))
+    })?;
+    handle.activate(keyring, true).map_err(|error| general(&error))?;
+    stage.use_seal(handle.seal());
+    Ok(())
+}

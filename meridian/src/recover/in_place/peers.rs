@@ -1,0 +1,143 @@
+//! Asks the other members at their peer URLs. That needs no login, which is impossible without a majority.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use meridian_cli::failure::Failure;
+use meridian_cli::out::member_id;
+use meridian_node::directory::Identity;
+use meridian_node::settings::{Settings, check};
+use meridian_node::tls::{HandshakeOptions, peer_port};
+use meridian_raft::join::{ExistingCluster, PeerAnswer, ask_all};
+use meridian_raft::offline;
+
+use crate::archive::block_on;
+use crate::recover::copy::ClusterCopy;
+use crate::recover::general;
+
+/// How often the members are asked that the answers name.
+const ROUNDS: usize = 3;
+/// How often the command asks members that do not answer whether they are empty, and the pause after that.
+const WAITS_MAX: usize = 600;
+const PAUSE: Duration = Duration::from_secs(1);
+
+type Answers = BTreeMap<String, PeerAnswer>;
+
+/// What is left of the cluster.
+pub(super) struct Survey {
+    /// The refusal, if a cluster has a majority.
+    pub majority: Option<Failure>,
+    /// What was found at each peer URL, for people.
+    pub findings: Vec<String>,
+}
+
+/// Asks the members of the settings and those in the data of this member, `own`.
+pub(super) fn survey(settings: &Settings, own: Option<&ClusterCopy>) -> Result<Survey, Failure> {
+    let voters = own.and_then(|own| offline::voters(&own.membership).ok()).unwrap_or_default();
+    let answers = ask(settings, voters.into_iter().flat_map(|voter| voter.peer_urls).collect())?;
+    let majority = answers.iter().find_map(|(url, answer)| match answer {
+        PeerAnswer::Member { id, cluster } => has_majority(*id, cluster, &answers, own)
+            .then(|| refusal(url, cluster.cluster_id, own.map(|own| own.cluster))),
+        _ => None,
+    });
+    let findings = answers.iter().map(|(url, answer)| match answer {
+        PeerAnswer::Member { .. } => format!(
+            "{url} still runs, and may have later writes. To compare, stop it and run this command there with --dry-run."
+        ),
+        PeerAnswer::WithoutList { reason, .. } => format!("{url} still runs: {reason}"),
+        PeerAnswer::Empty(_) => format!("{url} has no data, and waits to join."),
+        PeerAnswer::Silent(error) => format!("{url} does not answer: {error}"),
+    });
+    Ok(Survey { majority, findings: findings.collect() })
+}
+
+/// Whether all other members are empty. Waits until each one says so, or one has data: a silent member may have the only copy.
+pub(super) fn are_all_empty(settings: &Settings) -> Result<bool, Failure> {
+    let mut reported = String::new();
+    for _ in 0..WAITS_MAX {
+        let mut silent = vec![];
+        for answer in ask(settings, BTreeSet::new())?.into_values() {
+            match answer {
+                PeerAnswer::Member { .. } | PeerAnswer::WithoutList { .. } => return Ok(false),
+                PeerAnswer::Silent(error) => silent.push(error.to_string()),
+                PeerAnswer::Empty(_) => {}
+            }
+        }
+        let silent = silent.join("; ");
+        if silent.is_empty() {
+            return Ok(true);
+        }
+        if silent != reported {
+            eprintln!(
+                "meridian: waiting until all other members say whether they have data: {silent}"
+            );
+            reported = silent;
+        }
+        std::thread::sleep(PAUSE);
+    }
+    Err(Failure::general(format!("other members may have data: {reported}"))
+        .hint("start all members of `join`, and repeat the command"))
+}
+
+/// Asks `urls`, the peers of the settings, and those that they name.
+fn ask(settings: &Settings, mut urls: BTreeSet<String>) -> Result<Answers, Failure> {
+    urls.extend(check::listed_peer_urls(settings).map_err(|error| general(&error))?);
+    let options = HandshakeOptions::of(&settings.tls).map_err(|error| general(&error))?;
+    let certificates = peer_port(&settings.peer.tls, &options).map_err(|error| general(&error))?;
+    let tls = certificates.map(|certificates| certificates.current());
+    let own = settings.advertised_peer_urls();
+    block_on(|| async move {
+        let mut answers = Answers::new();
+        for _ in 0..ROUNDS {
+            let is_new = |url: &&String| !own.contains(url) && !answers.contains_key(*url);
+            let new: Vec<String> = urls.iter().filter(is_new).cloned().collect();
+            for (url, answer) in ask_all(&new, tls.as_ref()).await {
+                match &answer {
+                    PeerAnswer::Member { cluster, .. } => {
+                        urls.extend(cluster.members.iter().flat_map(|it| it.peer_urls.clone()));
+                    }
+                    PeerAnswer::Empty(member) => urls.extend(member.listed_urls.clone()),
+                    PeerAnswer::WithoutList { .. } | PeerAnswer::Silent(_) => {}
+                }
+                answers.insert(url, answer);
+            }
+        }
+        Ok(answers)
+    })
+}
+
+/// Whether the cluster that the member `id` describes has a majority, or will have one when this member starts.
+fn has_majority(
+    id: u64,
+    cluster: &ExistingCluster,
+    answers: &Answers,
+    own: Option<&ClusterCopy>,
+) -> bool {
+    let others = answers.values().filter_map(|answer| match answer {
+        PeerAnswer::Member { id, cluster: its } if its.cluster_id == cluster.cluster_id => {
+            Some(*id)
+        }
+        _ => None,
+    });
+    let own = own.filter(|own| own.cluster == cluster.cluster_id && own.problem.is_none());
+    let own = own.and_then(|own| own.member.as_ref()).and_then(Identity::ids);
+    let available: BTreeSet<u64> = others.chain(own.map(|ids| ids.member)).collect();
+    let votes = cluster.voters.intersection(&available).count();
+    // The leader may reach members that this host does not.
+    cluster.leader == Some(id) || 2 * votes > cluster.voters.len()
+}
+
+fn refusal(url: &str, cluster: u64, own: Option<u64>) -> Failure {
+    let shown = member_id(cluster);
+    if own == Some(cluster) {
+        return Failure::general(format!(
+            "cluster {shown} has a majority, at least with this member: {url} answers"
+        ))
+        .hint("nothing is lost: start this member again, and the lost ones with empty data directories\nif the members that \
+         answer still elect no leader, stop them, and repeat the command");
+    }
+    Failure::general(format!("cluster {shown} has a majority: {url} answers")).hint(
+        "to join it, start this member with its peer URLs in `join`; if its own data is damaged, empty its data directory first\nif \
+         it is the wrong cluster, stop its members, and repeat the command",
+    )
+}
