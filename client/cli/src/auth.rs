@@ -19,7 +19,7 @@ use serde_json::json;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
 use super::out::Out;
-use meridian_domain::access::token::BOOTSTRAP_FILE;
+use meridian_domain::access::token::{BOOTSTRAP_FILE, BOOTSTRAP_TTL_MS};
 
 /// The name of the required user and of the required role, as in etcd.
 const ROOT: &str = "root";
@@ -47,7 +47,7 @@ enum Verb {
     Status,
     /// Print the token for the first administrator, which a member in production mode writes to its data directory
     ///
-    /// Reads a file on this host and sends nothing. Only the first leader of the cluster has this file.
+    /// Reads a file on this host and sends nothing. Only the first leader of the cluster has this file, for one day.
     BootstrapToken {
         /// The data directory of the member
         #[arg(long, env = "MERIDIAN_DATA_DIR", value_name = "DIR")]
@@ -132,15 +132,21 @@ fn report(out: &mut Out, enabled: bool, text: &str) -> Result<(), Failure> {
 }
 
 fn bootstrap_token(out: &mut Out, data_dir: &std::path::Path) -> Result<(), Failure> {
-    let path = data_dir.join(BOOTSTRAP_FILE);
+    const NEW_TOKEN: &str = "without an administrator, get a new token: `meridian break-glass open --data-dir DIR --reason TEXT`";
+    let (path, shown) = (data_dir.join(BOOTSTRAP_FILE), data_dir.display());
+    // A running member deletes the file when the token ends.
+    let written = path.metadata().and_then(|metadata| metadata.modified()).ok();
+    let age = written.and_then(|written| written.elapsed().ok());
+    if age.is_some_and(|age| age.as_millis() >= u128::from(BOOTSTRAP_TTL_MS)) {
+        let message = format!("the bootstrap token in {shown} has expired");
+        return Err(Failure::not_found(message).hint(NEW_TOKEN));
+    }
     match std::fs::read_to_string(&path) {
         Ok(token) => Ok(out.line(token.trim())?),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            let message = format!("there is no bootstrap token in {}", data_dir.display());
-            Err(Failure::not_found(message).hint(
-                 "only the first leader of the cluster has it, unless --initial-admin names an administrator or \
-                 the file was deleted",
-            ))
+            let failure = Failure::not_found(format!("there is no bootstrap token in {shown}"));
+            let hint = "only the first leader of the cluster has it, for one day, unless --initial-admin names an administrator";
+            Err(failure.hint(hint).add_hint(NEW_TOKEN))
         }
         Err(error) => Err(Failure::io(&format!("cannot read {}", path.display()), &error)),
     }

@@ -16,7 +16,7 @@ use super::password::{self, Secret};
 /// The id of `--token-file`. Not its name, because an import has an option of the same name for another server.
 const TOKEN_FILE: &str = "api_token_file";
 
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub(super) struct Credentials {
     /// Log in as this user. The password comes from --password-file, --password or the terminal; NAME:PASSWORD works as
     /// in etcdctl

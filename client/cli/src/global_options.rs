@@ -106,6 +106,12 @@ impl GlobalOptions {
         own.client()
     }
 
+    /// A client without password and token, for requests that must work when no login does.
+    pub(super) fn client_without_login(&self) -> Result<Client, Failure> {
+        let own = Self { credentials: Credentials::default(), ..self.clone() };
+        own.client()
+    }
+
     /// Like [`Self::client`]. If `filtered`, ranges and watches contain only the keys that the caller may read, instead
     /// of being rejected.
     pub(super) fn client_with_filter(&self, filtered: bool) -> Result<Client, Failure> {

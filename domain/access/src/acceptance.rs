@@ -11,7 +11,7 @@ use crate::identity::{Identity, IdentityKind};
 use crate::trust::{Issuer, Trust};
 
 /// Checks that the tenant still trusts an identity. Returns the generation of the issuer or of the break-glass shares,
-/// for identities that depend on one. Returns [`Rejection::InvalidToken`] if the issuer or the shares no longer exist,
+/// for identities that depend on one. Returns [`Rejection::InvalidToken`] if the issuer no longer exists,
 /// and [`Rejection::PermissionDenied`] if the tenant does not accept the name.
 pub fn check_identity(view: &dyn View, identity: &Identity) -> Result<Option<u64>, Rejection> {
     match (identity.kind, identity.auth_method) {
@@ -36,9 +36,8 @@ pub fn check_identity(view: &dyn View, identity: &Identity) -> Result<Option<u64
             if trusted { Ok(None) } else { Err(Rejection::PermissionDenied) }
         }
         (IdentityKind::BreakGlass, _) => {
-            let shares = document::shares(view)?;
-            let shares = shares.ok_or(Rejection::InvalidToken)?;
-            Ok(Some(shares.generation))
+            // Whoever controls the data directory of a member needs no shares. The first ones have the generation 1.
+            Ok(Some(document::shares(view)?.map_or(0, |shares| shares.generation)))
         }
         _ => Ok(None),
     }

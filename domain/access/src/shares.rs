@@ -11,6 +11,10 @@
 pub const SHARES_MIN: u8 = 2;
 /// The maximum number of shares.
 pub const SHARES_MAX: u8 = 10;
+/// The file in a member's data directory with which its owner asks for a session without shares.
+pub const REQUEST_FILE: &str = "break-glass-request";
+/// The file with the member's answer.
+pub const ANSWER_FILE: &str = "break-glass-answer";
 
 /// Why shares were rejected. Safe to return, because it only describes the given shares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

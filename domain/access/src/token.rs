@@ -8,6 +8,8 @@ use crate::role::Assignment;
 
 /// The file in a member's data directory that holds the token of the first administrator.
 pub const BOOTSTRAP_FILE: &str = "bootstrap-token";
+/// The lifetime of that token, in milliseconds.
+pub const BOOTSTRAP_TTL_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// A token as it is stored.
 #[derive(Clone, PartialEq, Eq)]

@@ -330,8 +330,7 @@ fn break_glass_grants_full_access_regardless_of_the_policy() {
         ..Policy::default()
     };
     let holder = identity(IdentityKind::BreakGlass, "incident-1", AuthMethod::Shares);
-    let rejected = compile(&tenant, &holder, &now());
-    assert_eq!(rejected, Err(Rejection::InvalidToken));
+    assert!(compile(&tenant, &holder, &now()).is_ok(), "a member opens sessions without shares");
     let shares = |threshold, total| {
         AccessChange::SharesSet(BreakGlassShares {
             threshold,

@@ -1,4 +1,4 @@
-//! Creates the first administrator of a cluster.
+//! Administrators by way of the data directory: the first one of a cluster, and access after the loss of all credentials.
 //!
 //! ```text
 //!   the tenant `default` has no access rules, and this member leads
@@ -9,6 +9,9 @@
 //! This happens at the first start, so that nobody else can become administrator first. Members become ready afterwards, so a
 //! script that waits for them finds the token. The token is in a file and not in the log, because logs are often sent elsewhere.
 //! It is valid for one day and can be revoked earlier. If the cluster has access rules, nothing happens, regardless of the settings.
+//!
+//! Later, `meridian break-glass open --data-dir` puts a request into the directory, and the member answers with a break-glass session
+//! in a file that only its own user can read. That user has the data and the keys of the member anyway.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,20 +20,29 @@ use std::time::Duration;
 
 use meridian_domain::access::change::AccessChange;
 use meridian_domain::access::role::{Assignment, ROOT};
-use meridian_domain::access::token::{BOOTSTRAP_FILE, Token};
+use meridian_domain::access::shares::{ANSWER_FILE, REQUEST_FILE};
+use meridian_domain::access::token::{BOOTSTRAP_FILE, BOOTSTRAP_TTL_MS, Token};
 use meridian_domain::access::{document, key};
+use meridian_domain::audit::record::{TEXT_BYTES_MAX, truncate};
 use meridian_domain::intent::Intent;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_private_file as private_file;
+use meridian_proto::api::v1::OpenResponse;
+use serde::Deserialize;
+use serde_json::json;
+use tokio::io::AsyncReadExt as _;
 use tokio::time::Instant;
 
 use crate::authn::{token, unix_ms};
 use crate::pipeline::Pipeline;
+use crate::service::break_glass::open_session;
 use crate::settings::mode::Administrator;
-use crate::status::RequestError;
+use crate::status::{EtcdError, RequestError};
 
-/// The lifetime of the token, in milliseconds.
-const TTL_MS: u64 = 24 * 60 * 60 * 1000;
+/// Interval of the checks of the files in the data directory.
+const FILE_INTERVAL: Duration = Duration::from_secs(1);
+/// How much of such a file is read.
+const FILE_BYTES_MAX: u64 = 64 << 10;
 /// Interval of the checks whether the cluster needs an administrator.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Pause after an attempt that failed.
@@ -52,34 +64,118 @@ pub async fn wait_until_created(pipeline: &Pipeline) {
     }
 }
 
+/// Creates the first administrator if the settings name one, and then watches the data directory.
+pub async fn run(pipeline: Arc<Pipeline>, directory: PathBuf) {
+    let first = async {
+        if let Some(administrator) = pipeline.settings.parse_administrator() {
+            create_when_needed(&pipeline, &administrator, &directory).await;
+        }
+        remove_token_when_invalid(&pipeline, &directory.join(BOOTSTRAP_FILE)).await;
+    };
+    tokio::join!(first, answer_requests(&pipeline, &directory));
+}
+
+async fn answer_requests(pipeline: &Pipeline, directory: &Path) {
+    loop {
+        tokio::time::sleep(FILE_INTERVAL).await;
+        if let Err(error) = answer_request(pipeline, directory).await {
+            tracing::warn!(%error, "could not answer the break-glass request in the data directory");
+            tokio::time::sleep(WAIT_MAX).await;
+        }
+    }
+}
+
 /// Creates the administrator if this member leads. Returns when the cluster has access rules.
-pub async fn create_when_needed(
-    pipeline: Arc<Pipeline>,
-    administrator: Administrator,
-    directory: PathBuf,
-) {
+async fn create_when_needed(pipeline: &Pipeline, administrator: &Administrator, directory: &Path) {
     let path = directory.join(BOOTSTRAP_FILE);
     let mut written: Option<Box<str>> = None;
-    while !has_rules(&pipeline) {
+    while !has_rules(pipeline) {
         let leads = pipeline.leadership.borrow().is_leader;
-        if leads && let Err(error) = create(&pipeline, &administrator, &path, &mut written).await {
+        if leads && let Err(error) = create(pipeline, administrator, &path, &mut written).await {
             tracing::warn!(%error, "could not create the first administrator; retrying");
             tokio::time::sleep(RETRY_PAUSE).await;
         }
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
-    let (Some(id), Some(tenant)) = (written, pipeline.store.tenant(TenantId::DEFAULT)) else {
+    // If another leader has created the administrator first, this token is not valid.
+    if written.is_some_and(|id| is_valid(pipeline, &id)) {
+        tracing::warn!(
+            file = %path.display(),
+            "created a token for the first administrator of this cluster; use it within a day to create a lasting administrator"
+        );
+    }
+}
+
+/// Whether a token is stored and has not expired. If that cannot be read, it counts as valid.
+fn is_valid(pipeline: &Pipeline, id: &str) -> bool {
+    let Some(tenant) = pipeline.store.tenant(TenantId::DEFAULT) else {
+        return true;
+    };
+    match document::token(&tenant.view(), id) {
+        Ok(stored) => stored.is_some_and(|stored| stored.is_alive(unix_ms())),
+        Err(_) => true,
+    }
+}
+
+/// Deletes the file with the bootstrap token when that has expired or was revoked, so that no command prints it any more.
+async fn remove_token_when_invalid(pipeline: &Pipeline, path: &Path) {
+    let Ok(text) = read(path).await else {
         return;
     };
-    if matches!(document::token(&tenant.view(), &id), Ok(None)) {
-        // Another leader created the administrator first, so this token is not valid.
-        let _ = std::fs::remove_file(&path);
+    let Some(parts) = token::read(text.trim_ascii()) else {
         return;
+    };
+    while !has_rules(pipeline) || is_valid(pipeline, parts.id) {
+        tokio::time::sleep(FILE_INTERVAL).await;
     }
-    tracing::warn!(
-        file = %path.display(),
-        "created a token for the first administrator of this cluster; use it within a day, then delete the file"
-    );
+    let _ = tokio::fs::remove_file(path).await;
+}
+
+/// What `meridian break-glass open --data-dir` writes.
+#[derive(Deserialize)]
+struct Request {
+    tenant: Option<String>,
+    reason: String,
+}
+
+/// Answers the request in the data directory, if there is one.
+async fn answer_request(pipeline: &Pipeline, directory: &Path) -> io::Result<()> {
+    let path = directory.join(REQUEST_FILE);
+    // Other tasks report a data directory that cannot be used.
+    if tokio::fs::metadata(&path).await.is_err() {
+        return Ok(());
+    }
+    let text = read(&path).await;
+    // A request opens at most one session.
+    tokio::fs::remove_file(&path).await?;
+    let answer = match open(pipeline, serde_json::from_slice(&text?)?).await {
+        Ok(opened) => json!({"token": opened.token, "expires_unix_ms": opened.expires_unix_ms}),
+        Err(error) => json!({"error": error.to_string()}),
+    };
+    let path = directory.join(ANSWER_FILE);
+    tokio::task::spawn_blocking(move || write_secret(&path, &answer.to_string())).await?
+}
+
+async fn open(pipeline: &Pipeline, request: Request) -> Result<OpenResponse, RequestError> {
+    let Request { tenant, reason } = request;
+    if reason.trim().is_empty() {
+        return Err(EtcdError::ReasonMissing.into());
+    }
+    let name = TenantName::new(tenant.as_deref().unwrap_or(TenantName::DEFAULT))?;
+    let mut ctx = pipeline.system_context(name);
+    ctx.reason =
+        format!("through the data directory of {}: {reason}", pipeline.settings.name).into();
+    truncate(&mut ctx.reason, TEXT_BYTES_MAX);
+    pipeline.barrier(&ctx).await?;
+    let tenant = pipeline.known_tenant(&ctx)?;
+    let generation = document::shares(&tenant.view())?.map_or(0, |shares| shares.generation);
+    open_session(pipeline, &tenant, &ctx, generation, None).await
+}
+
+async fn read(path: &Path) -> io::Result<Vec<u8>> {
+    let mut text = vec![];
+    tokio::fs::File::open(path).await?.take(FILE_BYTES_MAX).read_to_end(&mut text).await?;
+    Ok(text)
 }
 
 /// Why the administrator was not created.
@@ -130,7 +226,7 @@ async fn create(
         holder: "first administrator".into(),
         roles: vec![Assignment::of(ROOT)],
         issued_ms: now_ms,
-        expires_ms: now_ms.saturating_add(TTL_MS),
+        expires_ms: now_ms.saturating_add(BOOTSTRAP_TTL_MS),
         networks: vec![],
         bound_to: None,
         origin: None,
@@ -142,6 +238,5 @@ async fn create(
 
 /// Writes a secret durably to a file with mode 0600.
 fn write_secret(path: &Path, secret: &str) -> io::Result<()> {
-    // A file of an earlier attempt has no valid token.
     private_file::replace(path, format!("{secret}\n").as_bytes())
 }

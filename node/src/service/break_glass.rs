@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use meridian_data_plane::service::Answer;
 use meridian_domain::access::change::AccessChange;
+use meridian_domain::access::grant::Address;
 use meridian_domain::access::shares::BreakGlassShares;
 use meridian_domain::access::{Action, document, key, query};
 use meridian_domain::audit::record::Outcome;
@@ -20,6 +21,7 @@ use meridian_proto::api::v1::{
     MakeSharesRequest, MakeSharesResponse, OpenRequest, OpenResponse, ShowSharesRequest,
     ShowSharesResponse,
 };
+use meridian_storage::store::Tenant;
 use tonic::{Request, Response};
 
 use crate::authn::credentials::source;
@@ -28,6 +30,7 @@ use crate::authn::session::{self, Holder, Session};
 use crate::authn::{shares, unix_ms};
 use crate::metrics;
 use crate::pipeline::Pipeline;
+use crate::request::RequestContext;
 use crate::status::{EtcdError, RequestError};
 
 /// After ten wrong attempts, further ones from the same address are not audited for this time.
@@ -114,27 +117,37 @@ impl BreakGlass {
             return Err(Rejection::AuthFailed.into());
         };
         failures.reset(attempt);
-        let expires_ms = unix_ms().saturating_add(session::BREAK_GLASS_MS);
-        let name = format!("{:016x}", rand::random::<u64>());
-        let recorded = self.pipeline.audit_break_glass(tenant, &ctx, &name, from, Outcome::Done);
-        recorded.await?;
-        metrics::BREAK_GLASS.with_label_values(&["opened"]).inc();
-        tracing::error!(
-            tenant = %tenant.record().name,
-            session = name,
-            ?from,
-            "break-glass session opened: its owner has all permissions for one hour"
-        );
-        let session = Session {
-            tenant: tenant.id(),
-            holder: Holder::BreakGlass(name),
-            generation: stored.generation,
-            expires_ms,
-            sign_in: None,
-        };
-        let key = self.pipeline.cluster_key(key::SESSION).await?;
-        Ok(OpenResponse { token: session::write(&key, &session), expires_unix_ms: expires_ms })
+        open_session(&self.pipeline, tenant, &ctx, stored.generation, from).await
     }
+}
+
+/// Records and opens a session with all permissions. It ends when the tenant gets shares of another `generation`.
+pub(crate) async fn open_session(
+    pipeline: &Pipeline,
+    tenant: &Arc<Tenant>,
+    ctx: &RequestContext,
+    generation: u64,
+    from: Option<Address>,
+) -> Result<OpenResponse, RequestError> {
+    let expires_ms = unix_ms().saturating_add(session::BREAK_GLASS_MS);
+    let name = format!("{:016x}", rand::random::<u64>());
+    pipeline.audit_break_glass(tenant, ctx, &name, from, Outcome::Done).await?;
+    metrics::BREAK_GLASS.with_label_values(&["opened"]).inc();
+    tracing::error!(
+        tenant = %tenant.record().name,
+        session = name,
+        ?from,
+        "break-glass session opened: its owner has all permissions for one hour"
+    );
+    let session = Session {
+        tenant: tenant.id(),
+        holder: Holder::BreakGlass(name),
+        generation,
+        expires_ms,
+        sign_in: None,
+    };
+    let key = pipeline.cluster_key(key::SESSION).await?;
+    Ok(OpenResponse { token: session::write(&key, &session), expires_unix_ms: expires_ms })
 }
 
 #[meridian_macros::async_service]
