@@ -9,7 +9,8 @@ use crate::connect::{Call, Client, call, change};
 use crate::error::Result;
 use crate::time::time;
 
-/// Deriving a key from a passphrase takes a second or more, and a key service may be slow.
+/// Deriving a key from a passphrase takes a second or more, and a key service may be slow. Such calls count as planned, so that
+/// their attempts become longer.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A way to open the keys of the cluster.
@@ -188,7 +189,7 @@ impl Client {
             NewKeySlot::Service => Secret::Service(api::KeyServiceSlot {}),
         };
         let request = api::AddKeySlotRequest { secret: Some(secret) };
-        let call = Call::write("keys slot add").within(CHANGE_TIMEOUT);
+        let call = Call::planned_write("keys slot add").within(CHANGE_TIMEOUT);
         let answer = change!(self, call, request, EncryptionServiceClient.add_slot)?;
         Ok((slot(answer.slot.unwrap_or_default()), answer.shares))
     }
@@ -211,7 +212,7 @@ impl Client {
     pub async fn rotate_root_key(&self, secrets: Vec<KeySecret>) -> Result<()> {
         let secrets = secrets.into_iter().map(unseal_request).collect();
         let request = api::RotateRootKeyRequest { secrets };
-        let call = Call::write("keys rotate --root").within(CHANGE_TIMEOUT);
+        let call = Call::planned_write("keys rotate --root").within(CHANGE_TIMEOUT);
         change!(self, call, request, EncryptionServiceClient.rotate_root).map(drop)
     }
 

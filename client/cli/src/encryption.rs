@@ -16,6 +16,7 @@ use meridian_private_file as private_file;
 use serde_json::{Value, json};
 
 use super::failure::Failure;
+use super::global_options::GlobalOptions;
 use super::out::Out;
 use super::password::{prompt, prompt_new};
 use super::status::client_for_members;
@@ -122,7 +123,15 @@ enum Add {
 }
 
 impl Keys {
-    pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
+    pub(super) async fn run(
+        &self,
+        global: &GlobalOptions,
+        out: &mut Out,
+    ) -> Result<ExitCode, Failure> {
+        let client = &match self.verb {
+            Verb::Unseal { .. } => client_to_unseal(global).await?,
+            _ => global.client()?,
+        };
         match &self.verb {
             Verb::Status { cluster } => return status(client, *cluster, out).await,
             Verb::Slot(Slot::Add(add)) => {
@@ -144,10 +153,7 @@ impl Keys {
                     "the members replace their keys; `meridian keys status --cluster` shows them";
                 show(out, &json!({"requested": true}), text)?;
             }
-            Verb::Unseal { key_file } => {
-                check_endpoint(client)?;
-                return unseal(client, key_file.as_deref(), out).await;
-            }
+            Verb::Unseal { key_file } => return unseal(client, key_file.as_deref(), out).await,
             Verb::Reset { yes } => {
                 check_endpoint(client)?;
                 reset::run(client, *yes, out).await?;
@@ -169,6 +175,17 @@ impl Add {
             Self::Service => NewKeySlot::Service,
         })
     }
+}
+
+/// A member that waits for its key cannot check a login, because the users are encrypted. Only one that serves needs a login.
+async fn client_to_unseal(global: &GlobalOptions) -> Result<Client, Failure> {
+    let anonymous = global.client_without_login()?;
+    check_endpoint(&anonymous)?;
+    let serves = match anonymous.encryption_status().await {
+        Ok(status) => !status.member.is_empty(),
+        Err(error) => error.connection_problem().is_none(),
+    };
+    if serves { global.client() } else { Ok(anonymous) }
 }
 
 /// Fails if the command does not name one member.

@@ -65,13 +65,13 @@ pub(super) fn slot_message(slot: &Slot) -> KeySlot {
 
 /// The slots with the names of the members that use them.
 fn used_slots(slots: &[Slot], users: &[SlotUser], members: &[MemberRecord]) -> Vec<KeySlot> {
-    let name = |user: &SlotUser| match members.iter().find(|member| member.id == user.member) {
-        Some(member) => member.name.clone(),
-        None => format!("{:x} (removed)", user.member),
+    // The record of a removed member stays until the next change of the slots.
+    let name = |user: &SlotUser| {
+        members.iter().find(|member| member.id == user.member).map(|member| member.name.clone())
     };
     let with_users = |slot: &Slot| {
         let users = users.iter().filter(|user| user.key == slot.key.to_bytes());
-        let mut members: Vec<String> = users.map(name).collect();
+        let mut members: Vec<String> = users.filter_map(name).collect();
         members.sort();
         KeySlot { members, ..slot_message(slot) }
     };

@@ -42,6 +42,12 @@ async fn a_member_without_encryption_serves_everything_but_secrets() {
     }
     let (done, output) = run(&cluster, 2, "secret get shop/db");
     assert!(!done && output.contains("has no keys"), "{output}");
+    // With all endpoints, a command begins with any of them.
+    let all: Vec<&str> = cluster.members.iter().map(|member| member.client.as_str()).collect();
+    for _ in 0..8 {
+        let words = format!("secret get shop/db --endpoints {}", all.join(","));
+        assert_eq!(run(&cluster, 2, &words).1.trim(), "secret canary");
+    }
     let (is_complete, output) = run(&cluster, 0, "keys status --cluster");
     assert!(!is_complete && output.contains("has no keys"), "{output}");
     // The value of the secret is encrypted everywhere, but other data only by members with keys.
