@@ -9,6 +9,7 @@
 //! The names are those of cfssl and mkcert. `HOST.key` could be the file with the encryption key of a data directory.
 //!
 //! A certificate that exists is renewed for the same key, so that its two files always belong together while a member reads them.
+//! No certificate is valid for longer than its authority, so its own end is the date to watch.
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::io::{self, Write as _};
@@ -22,6 +23,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, SanType,
 };
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use time::{Duration, OffsetDateTime};
 use x509_parser::extensions::GeneralName;
@@ -36,6 +38,10 @@ const CLOCK_DIFFERENCE: Duration = Duration::minutes(5);
 const COMMON_NAME_BYTES_MAX: usize = 64;
 /// The file name of the authority, without extension.
 const AUTHORITY: &str = "ca";
+/// How long an authority is valid by default.
+pub(crate) const AUTHORITY_DAYS: u32 = 3_650;
+/// How long other certificates are valid by default.
+const CERTIFICATE_DAYS: u32 = 365;
 
 #[derive(Debug, Args)]
 pub(super) struct Certificate {
@@ -53,7 +59,7 @@ enum Verb {
         #[arg(long, default_value = "Meridian")]
         name: String,
         /// How long it is valid
-        #[arg(long, value_name = "DAYS", default_value_t = 3_650, value_parser = clap::value_parser!(u32).range(1..=36_500))]
+        #[arg(long, value_name = "DAYS", default_value_t = AUTHORITY_DAYS, value_parser = clap::value_parser!(u32).range(1..=36_500))]
         days: u32,
         #[command(flatten)]
         directory: Directory,
@@ -85,8 +91,8 @@ enum Verb {
 
 #[derive(Debug, Args)]
 struct Validity {
-    /// How long it is valid
-    #[arg(long, value_name = "DAYS", default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=36_500))]
+    /// How long it is valid; at most as long as the authority
+    #[arg(long, value_name = "DAYS", default_value_t = CERTIFICATE_DAYS, value_parser = clap::value_parser!(u32).range(1..=36_500))]
     days: u32,
 }
 
@@ -104,10 +110,7 @@ impl Certificate {
                 create_authority(&directory.directory, name, *days)?
             }
             Verb::Member { hosts, validity, directory } => {
-                let mut request = CertificateParams::new(hosts.clone())
-                    .map_err(|error| Failure::usage(format!("invalid host: {error}")))?;
-                request.extended_key_usages =
-                    vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+                let request = member_request(hosts)?;
                 let name = hosts.first().map(String::as_str).unwrap_or_default();
                 issue(&directory.directory, name, name, request, validity.days)?
             }
@@ -119,6 +122,108 @@ impl Certificate {
         out.done(&json!({"certificate": files.0, "key": files.1}), text)?;
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// A certificate and its private key, in PEM.
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct KeyedCertificate {
+    pub(crate) certificate: String,
+    pub(crate) key: String,
+}
+
+impl KeyedCertificate {
+    /// Creates an authority.
+    pub(crate) fn authority(name: &str, days: u32) -> Result<Self, Failure> {
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        describe(&mut params, name, days)?;
+        let key = KeyPair::generate().map_err(|error| failed(&error))?;
+        let created = params.self_signed(&key).map_err(|error| failed(&error))?;
+        Ok(Self { certificate: created.pem(), key: key.serialize_pem() })
+    }
+
+    /// Issues the certificate of a member, for a new key unless one is given.
+    pub(crate) fn issue_for_member(
+        &self,
+        hosts: &[String],
+        key: Option<&str>,
+    ) -> Result<Self, Failure> {
+        let subject = hosts.first().map(String::as_str).unwrap_or_default();
+        self.issue(subject, member_request(hosts)?, CERTIFICATE_DAYS, key)
+    }
+
+    /// Issues the certificate of a client that needs it only for a moment.
+    pub(crate) fn issue_for_a_day(&self, name: &str) -> Result<Self, Failure> {
+        self.issue(name, client_request(name)?, 1, None)
+    }
+
+    fn issue(
+        &self,
+        subject: &str,
+        mut request: CertificateParams,
+        days: u32,
+        key: Option<&str>,
+    ) -> Result<Self, Failure> {
+        let invalid = |what: &str| Failure::general(format!("{what} is not valid PEM"));
+        let own_key =
+            KeyPair::from_pem(&self.key).map_err(|_| invalid("the key of the authority"))?;
+        let issuer = Issuer::from_ca_cert_pem(&self.certificate, own_key).ok();
+        let issuer = issuer.zip(end_of(&self.certificate));
+        let (issuer, end) = issuer.ok_or_else(|| invalid("the certificate of the authority"))?;
+        let key = match key {
+            Some(key) => {
+                KeyPair::from_pem(key).map_err(|_| invalid(&format!("the key of {subject}")))?
+            }
+            None => KeyPair::generate().map_err(|error| failed(&error))?,
+        };
+        request.is_ca = IsCa::ExplicitNoCa;
+        request.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        request.use_authority_key_identifier_extension = true;
+        describe(&mut request, subject, days)?;
+        if end <= OffsetDateTime::now_utc() {
+            let text = format!("the authority expired on {}", end.date());
+            return Err(Failure::general(text).hint(NEW_AUTHORITY));
+        }
+        if end < request.not_after {
+            request.not_after = end;
+            let date = end.date();
+            eprintln!(
+                "meridian: the authority expires on {date}, and this certificate with it: {NEW_AUTHORITY}"
+            );
+        }
+        let signed = request.signed_by(&key, &issuer).map_err(|error| failed(&error))?;
+        Ok(Self { certificate: signed.pem(), key: key.serialize_pem() })
+    }
+}
+
+const NEW_AUTHORITY: &str = "see \"Changing the authority\" in docs/authentication.md";
+
+/// The end of the first certificate in a text.
+fn end_of(text: &str) -> Option<OffsetDateTime> {
+    let (_, pem) = parse_x509_pem(text.as_bytes()).ok()?;
+    let end = pem.parse_x509().ok()?.validity().not_after;
+    Some(end.to_datetime())
+}
+
+fn member_request(hosts: &[String]) -> Result<CertificateParams, Failure> {
+    let mut request = CertificateParams::new(hosts.to_vec())
+        .map_err(|error| Failure::usage(format!("invalid host: {error}")))?;
+    request.extended_key_usages =
+        vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    Ok(request)
+}
+
+fn client_request(name: &str) -> Result<CertificateParams, Failure> {
+    let mut request = CertificateParams::default();
+    if name.contains("://") {
+        let id = name.try_into();
+        let id = id.map_err(|error| Failure::usage(format!("{name}: {error}")))?;
+        request.subject_alt_names = vec![SanType::URI(id)];
+    }
+    request.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    Ok(request)
 }
 
 /// The certificate file and the key file.
@@ -140,28 +245,17 @@ fn create_authority(directory: &Path, name: &str, days: u32) -> Result<Files, Fa
             "the certificates that it issued would not be valid any more: use another --directory";
         return Err(Failure::usage(text).hint(hint));
     }
-    let mut params = CertificateParams::default();
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    describe(&mut params, name, days)?;
-    let key = KeyPair::generate().map_err(|error| failed(&error))?;
-    let created = params.self_signed(&key).map_err(|error| failed(&error))?;
+    let created = KeyedCertificate::authority(name, days)?;
     let made = DirBuilder::new().recursive(true).mode(0o700).create(directory);
     made.map_err(|error| Failure::io(&format!("cannot create {}", directory.display()), &error))?;
-    write(&key_file, &key.serialize_pem(), 0o600)?;
-    write(&certificate, &created.pem(), 0o644)?;
+    write(&key_file, &created.key, 0o600)?;
+    write(&certificate, &created.certificate, 0o644)?;
     Ok((certificate, key_file))
 }
 
 /// Issues the certificate of a client. Its files have the path of a SPIFFE ID as their name.
 fn issue_for_client(directory: &Path, name: &str, days: u32) -> Result<Files, Failure> {
-    let mut request = CertificateParams::default();
-    if name.contains("://") {
-        let id = name.try_into();
-        let id = id.map_err(|error| Failure::usage(format!("{name}: {error}")))?;
-        request.subject_alt_names = vec![SanType::URI(id)];
-    }
-    request.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    let request = client_request(name)?;
     let short = name.split_once("://").and_then(|(_, id)| id.split_once('/'));
     let short = short.map_or(name, |(_, path)| path);
     issue(directory, short, name, request, days)
@@ -172,7 +266,7 @@ fn issue(
     directory: &Path,
     name: &str,
     subject: &str,
-    mut request: CertificateParams,
+    request: CertificateParams,
     days: u32,
 ) -> Result<Files, Failure> {
     let (certificate, key_file) = files(directory, name);
@@ -182,27 +276,17 @@ fn issue(
     if stem.starts_with('.') || stem == AUTHORITY || stem.ends_with("-key") {
         return Err(Failure::usage(format!("{name:?} cannot be the name of a file")));
     }
-    let issuer_key = read_key(&authority_key)?;
-    let chain = read(&authority)?;
-    let issuer = Issuer::from_ca_cert_pem(&chain, issuer_key)
-        .map_err(|error| Failure::general(format!("{}: {error}", authority.display())))?;
+    let authority = KeyedCertificate { key: read(&authority_key)?, certificate: read(&authority)? };
     if certificate.exists() {
         check_holder(&certificate, subject, &request)?;
     }
-    let (key, is_new) = if key_file.exists() {
-        (read_key(&key_file)?, false)
-    } else {
-        (KeyPair::generate().map_err(|error| failed(&error))?, true)
-    };
-    request.is_ca = IsCa::ExplicitNoCa;
-    request.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    request.use_authority_key_identifier_extension = true;
-    describe(&mut request, subject, days)?;
-    let issued = request.signed_by(&key, &issuer).map_err(|error| failed(&error))?;
-    if is_new {
-        write(&key_file, &key.serialize_pem(), 0o600)?;
+    let key = key_file.exists().then(|| read(&key_file)).transpose()?;
+    let issued = authority.issue(subject, request, days, key.as_deref());
+    let issued = issued.map_err(|failure| failure.within(&directory.display().to_string()))?;
+    if key.is_none() {
+        write(&key_file, &issued.key, 0o600)?;
     }
-    write(&certificate, &issued.pem(), 0o644)?;
+    write(&certificate, &issued.certificate, 0o644)?;
     Ok((certificate, key_file))
 }
 
@@ -271,11 +355,6 @@ fn read(path: &Path) -> Result<String, Failure> {
     })
 }
 
-fn read_key(path: &Path) -> Result<KeyPair, Failure> {
-    let key = KeyPair::from_pem(&read(path)?);
-    key.map_err(|_| Failure::general(format!("{} contains no private key", path.display())))
-}
-
 /// Writes a file completely before it gets its name.
 fn write(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
     let written = || -> io::Result<()> {
@@ -339,6 +418,19 @@ mod tests {
         member(&directory, &["n0.example", "10.0.0.2"]).unwrap();
         let second = [&certificate, &key].map(|path| fs::read(path).unwrap());
         assert!(first[0] != second[0] && first[1] == second[1]);
+    }
+
+    #[test]
+    fn a_certificate_ends_with_its_authority_at_the_latest() {
+        let authority = KeyedCertificate::authority("Meridian", 2).unwrap();
+        let end = end_of(&authority.certificate).unwrap();
+        let long = authority.issue_for_member(&["n0.example".into()], None).unwrap();
+        assert_eq!(end_of(&long.certificate), Some(end));
+        let short = authority.issue_for_a_day("ann").unwrap();
+        assert!(end_of(&short.certificate).unwrap() < end);
+        let expired = KeyedCertificate::authority("Meridian", 0).unwrap();
+        let error = expired.issue_for_a_day("ann").err().unwrap();
+        assert!(error.message().contains("expired"), "{error:?}");
     }
 
     #[test]

@@ -101,7 +101,7 @@ const SYNONYMS: &[(&str, &[&str], &str)] = &[
         &["exec"],
         "use `meridian run` for a command with configuration, `meridian lock` for a command that holds a lock",
     ),
-    ("", &["start", "serve", "init"], "use `meridian server`, or `meridian dev` for development"),
+    ("", &["start", "serve"], "use `meridian server`, or `meridian dev` for development"),
     ("", &["version"], "use `meridian --version`"),
     ("kv", &["set", "create"], "use `meridian kv put KEY VALUE`"),
     ("kv", &["patch"], "use `meridian kv put KEY VALUE`, which replaces the whole value"),

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use meridian_client::Client;
-use meridian_client::access::{Assignment, Subject};
+use meridian_client::access::{Assignment, AuthMethod, Issuer, Policy, Subject};
 use serde_json::{Value, json};
 
 use super::rules_file::{self, ParsedRules, Rules};
@@ -25,7 +25,46 @@ impl Apply {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         // The whole file is validated before anything is sent.
         let wanted = rules_file::read::<Rules>(&self.file)?.read()?;
-        let ParsedRules { roles, bindings, policy, trust } = wanted;
+        let applied = RulesFile(wanted).apply(client).await?;
+        out.show(&json!({"applied": applied}), |out| {
+            for one in applied {
+                out.line(format!("{one}: applied"))?;
+            }
+            Ok(())
+        })
+    }
+}
+
+/// A valid file of rules.
+pub(crate) struct RulesFile(ParsedRules);
+
+impl RulesFile {
+    /// Parses rules that a user with a password will apply.
+    pub(crate) fn parse(text: &str) -> Result<Self, Failure> {
+        let rules = rules_file::parse::<Rules>(text).and_then(Rules::read);
+        let rules = rules.map_err(|failure| failure.within("rules"))?;
+        if let Some(form) = &rules.policy
+            && !form.applied_to(Policy::default())?.proofs.accepts(AuthMethod::Password)
+        {
+            let failure = Failure::usage("rules: the policy must accept passwords");
+            return Err(failure.hint("exclude them later, as a user of the identity provider"));
+        }
+        Ok(Self(rules))
+    }
+
+    /// The hosts from which members fetch the keys of the trusted issuers.
+    pub(crate) fn jwt_key_hosts(&self) -> Vec<String> {
+        let issuers = self.0.trust.iter().flat_map(|trust| &trust.issuers);
+        let host = |issuer: &Issuer| {
+            let url = if issuer.keys_url.is_empty() { &issuer.issuer } else { &issuer.keys_url };
+            Some(url.parse::<http::Uri>().ok()?.host()?.to_owned())
+        };
+        issuers.filter(|issuer| issuer.keys.is_empty()).filter_map(host).collect()
+    }
+
+    /// Applies the rules. Returns the names of the objects.
+    pub(crate) async fn apply(self, client: &Client) -> Result<Vec<String>, Failure> {
+        let ParsedRules { roles, bindings, policy, trust } = self.0;
         let mut applied = vec![];
         for (role, grants) in &roles {
             client.access_role_put(&role.name, &role.parents, grants).await?;
@@ -46,12 +85,7 @@ impl Apply {
             client.access_policy_set(&policy).await?;
             applied.push("policy".into());
         }
-        out.show(&json!({"applied": applied}), |out| {
-            for one in applied {
-                out.line(format!("{one}: applied"))?;
-            }
-            Ok(())
-        })
+        Ok(applied)
     }
 }
 

@@ -29,6 +29,7 @@ use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::access::{AccessChange, Subject};
 
+pub(crate) use self::file::RulesFile;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
 use super::out::Out;

@@ -181,7 +181,7 @@ pub(super) fn read<T: for<'de> Deserialize<'de>>(file: &Path) -> Result<T, Failu
 }
 
 /// Parses JSON if the text begins with `{`, or else TOML.
-fn parse<T: for<'de> Deserialize<'de>>(text: &str) -> Result<T, Failure> {
+pub(super) fn parse<T: for<'de> Deserialize<'de>>(text: &str) -> Result<T, Failure> {
     let invalid_file = |what: String| Failure::usage(format!("the file is invalid: {what}"));
     if text.trim_start().starts_with('{') {
         serde_json::from_str(text).map_err(|error| invalid_file(error.to_string()))

@@ -1,0 +1,111 @@
+//! The folder of a member on a host: the content of `/etc/meridian`, and a script that installs it.
+//!
+//! The script contains the files, so that one `ssh` installs a member. It is written again in each run, from the files as they are
+//! then. So changes of `node.toml` in the folder reach the host.
+
+use std::path::Path;
+
+use serde_json::json;
+
+use super::member::Member;
+use super::{AUDIT_RETENTION, HISTORY_RETENTION, RecoveryFile, SETUP_ID, files};
+use crate::failure::Failure;
+
+const SETTINGS: &str = "node.toml";
+const KEY: &str = "tls.key";
+const CERTIFICATE: &str = "tls.crt";
+const ENCRYPTION_KEY: &str = "encryption.key";
+const BACKUP_CREDENTIALS: &str = "backup-credentials";
+const BACKUP_CA: &str = "backup-ca.pem";
+
+/// Writes the missing files of a member. Returns the command that installs them.
+pub(super) fn write(
+    directory: &Path,
+    file: &RecoveryFile,
+    member: &Member,
+) -> Result<String, Failure> {
+    let folder = directory.join(&member.name);
+    files::create_folder(&folder)?;
+    let mut contents = vec![
+        (SETTINGS, settings(file, member)?),
+        (ENCRYPTION_KEY, format!("{}\n", file.encryption.key)),
+        (files::AUTHORITY, file.authority.certificate.clone()),
+    ];
+    contents.extend(file.backups.credentials.clone().map(|text| (BACKUP_CREDENTIALS, text)));
+    contents.extend(file.backups.ca.clone().map(|text| (BACKUP_CA, text)));
+    for (name, text) in &contents {
+        files::add(&folder.join(name), text)?;
+    }
+    if !files::read(&folder.join(SETTINGS))?.contains(&member.peer_url()) {
+        let text = format!("{} is the folder of a member at another address", folder.display());
+        return Err(Failure::usage(text).hint("delete it, or choose another name: NAME=HOST"));
+    }
+    write_certificate(&folder, file, member)?;
+    let names = contents.iter().map(|(name, _)| *name).chain([KEY, CERTIFICATE]);
+    let path = folder.join("install.sh");
+    files::replace(&path, &script(&folder, names, file, member)?)?;
+    Ok(format!("ssh {} sudo sh < {}", member.host, files::word(&path)))
+}
+
+/// Issues the certificate if it is missing, for the key in the folder if there is one.
+fn write_certificate(folder: &Path, file: &RecoveryFile, member: &Member) -> Result<(), Failure> {
+    let (key_file, certificate) = (folder.join(KEY), folder.join(CERTIFICATE));
+    let hosts = std::slice::from_ref(&member.host);
+    if !key_file.exists() {
+        // A certificate is useless without its key.
+        let _ = std::fs::remove_file(&certificate);
+        files::add(&key_file, &file.authority.issue_for_member(hosts, None)?.key)?;
+    }
+    if certificate.exists() {
+        return Ok(());
+    }
+    let key = files::read(&key_file)?;
+    let issued = file.authority.issue_for_member(hosts, Some(&key))?;
+    files::add(&certificate, &issued.certificate)
+}
+
+fn settings(file: &RecoveryFile, member: &Member) -> Result<String, Failure> {
+    let mut peers: Vec<String> = file.members.iter().map(Member::peer_url).collect();
+    if !peers.contains(&member.peer_url()) {
+        peers.push(member.peer_url());
+    }
+    let [listen_client, listen_peer] = member.listen_urls();
+    let path = |content: &Option<String>, name: &str| {
+        if content.is_some() { format!("/etc/meridian/{name}") } else { String::new() }
+    };
+    // Lists of texts are the same in JSON and TOML.
+    Ok(format!(
+        include_str!("templates/node.toml"),
+        name = member.name,
+        listen_client = listen_client,
+        client = member.client_url(),
+        listen_peer = listen_peer,
+        peer = member.peer_url(),
+        join = json!(peers),
+        administrator = SETUP_ID,
+        jwt_key_hosts = json!(file.jwt_key_hosts()?),
+        history = HISTORY_RETENTION,
+        audit = AUDIT_RETENTION,
+        backup_credentials = path(&file.backups.credentials, BACKUP_CREDENTIALS),
+        backup_ca = path(&file.backups.ca, BACKUP_CA),
+    ))
+}
+
+fn script<'a>(
+    folder: &Path,
+    names: impl Iterator<Item = &'a str>,
+    file: &RecoveryFile,
+    member: &Member,
+) -> Result<String, Failure> {
+    let mut contents = String::new();
+    for name in names {
+        let text = files::read(&folder.join(name))?;
+        let text = text.trim_end();
+        contents.push_str(&format!("    stage {name} << 'END_OF_FILE'\n{text}\nEND_OF_FILE\n"));
+    }
+    let location = &file.backups.location;
+    Ok(include_str!("templates/install.sh")
+        .replace("@NAME@", &member.name)
+        .replace("@BACKUP_FOLDER@", if location.starts_with('/') { location } else { "" })
+        .replace("    # The files.\n", &contents))
+}

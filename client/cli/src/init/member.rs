@@ -1,0 +1,154 @@
+//! A member on a host: its name and its addresses, written as `[NAME=]HOST[:PORT]`.
+
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+const CLIENT_PORT: u16 = 2379;
+
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+pub(super) struct Member {
+    /// Also the name of its folder.
+    pub(super) name: String,
+    /// A DNS name or an IP address, without brackets.
+    pub(super) host: String,
+    /// The client port. The peer port is the next one.
+    port: u16,
+}
+
+impl Member {
+    pub(super) fn client_url(&self) -> String {
+        url(&self.host, self.port)
+    }
+
+    pub(super) fn peer_url(&self) -> String {
+        url(&self.host, self.port + 1)
+    }
+
+    /// The URLs to listen on, for clients and for peers. Other addresses than local ones may belong to a router.
+    pub(super) fn listen_urls(&self) -> [String; 2] {
+        let host = match self.host.parse::<IpAddr>() {
+            Ok(address) if address.is_loopback() => self.host.as_str(),
+            Ok(IpAddr::V6(_)) => "::",
+            _ if self.host == "localhost" => "127.0.0.1",
+            _ => "0.0.0.0",
+        };
+        [url(host, self.port), url(host, self.port + 1)]
+    }
+
+    /// Whether both have the same name, or would use the same port of a host.
+    pub(super) fn collides_with(&self, other: &Self) -> bool {
+        self.name == other.name || (self.host == other.host && self.port.abs_diff(other.port) < 2)
+    }
+}
+
+fn address(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+fn url(host: &str, port: u16) -> String {
+    format!("https://{}", address(host, port))
+}
+
+/// Whether a text is one part of a DNS name.
+pub(super) fn is_label(text: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    let has_ends = !text.starts_with('-') && !text.ends_with('-');
+    (1..=63).contains(&text.len()) && has_ends && text.chars().all(is_allowed)
+}
+
+/// Splits `HOST[:PORT]`.
+fn host_and_port(text: &str) -> Option<(String, u16)> {
+    if let Ok(address) = text.parse::<SocketAddr>() {
+        return Some((address.ip().to_string(), address.port()));
+    }
+    if let Ok(address) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
+        return Some((address.to_string(), CLIENT_PORT));
+    }
+    let (host, port) = match text.split_once(':') {
+        Some((host, port)) => (host, port.parse().ok()?),
+        None => (text, CLIENT_PORT),
+    };
+    let host = host.to_ascii_lowercase();
+    // Digits alone are a mistyped IP address.
+    let is_name = host.split('.').all(is_label) && host.chars().any(|c| c.is_ascii_lowercase());
+    is_name.then_some((host, port))
+}
+
+impl FromStr for Member {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (name, rest) = text.split_once('=').map_or((None, text), |(a, b)| (Some(a), b));
+        let parts = host_and_port(rest).filter(|(_, port)| (1..u16::MAX).contains(port));
+        let Some((host, port)) = parts else {
+            return Err(format!(
+                "{text:?} is not a host such as m1.example, 10.0.0.1 or m1=m1.example:2379"
+            ));
+        };
+        let name = match name {
+            Some(name) => name.to_owned(),
+            None if host.parse::<IpAddr>().is_ok() => {
+                host.replace(['.', ':'], "-").trim_matches('-').to_owned()
+            }
+            None => host.split('.').next().unwrap_or_default().to_owned(),
+        };
+        if !is_label(&name) || [super::files::ENV, super::files::PASSWORD].contains(&&*name) {
+            return Err(format!(
+                "{name:?} cannot be the name of a member: write NAME=HOST, with lower-case letters, digits and -"
+            ));
+        }
+        Ok(Self { name, host, port })
+    }
+}
+
+impl fmt::Display for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.name, address(&self.host, self.port))
+    }
+}
+
+impl TryFrom<String> for Member {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
+    }
+}
+
+impl From<Member> for String {
+    fn from(member: Member) -> Self {
+        member.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn name_and_port_have_defaults() {
+        for (text, whole, listens) in [
+            ("M1.example", "m1=m1.example:2379", "https://0.0.0.0:2380"),
+            ("10.0.0.1", "10-0-0-1=10.0.0.1:2379", "https://0.0.0.0:2380"),
+            ("a=127.0.0.2:100", "a=127.0.0.2:100", "https://127.0.0.2:101"),
+            ("b=fd00::1", "b=[fd00::1]:2379", "https://[::]:2380"),
+        ] {
+            let member: Member = text.parse().unwrap();
+            assert_eq!(member.to_string(), whole);
+            assert_eq!(member.listen_urls()[1], listens);
+            assert_eq!(whole.parse::<Member>(), Ok(member));
+        }
+    }
+
+    #[test]
+    fn other_texts_are_rejected() {
+        for text in ["", "https://a", "a b", "a:0", "a:65535", "10.0.0.256", "../a=b", "=a", "env"]
+        {
+            assert!(text.parse::<Member>().is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! The recovery file: the choices of the operator and all secrets of a cluster, in TOML.
+//!
+//! With the archive of backups, it is enough to restore the cluster. It is plain text, so that it can be printed, corrected, and
+//! read without Meridian. Nothing here implements `Debug`, and no error repeats a secret.
+
+use std::io;
+use std::path::Path;
+
+use meridian_domain::hex::hex;
+use meridian_private_file as private_file;
+use serde::{Deserialize, Serialize};
+
+use super::files;
+use super::member::{Member, is_label};
+use crate::access::RulesFile;
+use crate::certificate::{AUTHORITY_DAYS, KeyedCertificate};
+use crate::failure::Failure;
+use crate::out::Out;
+use crate::snapshot::{Offline, RunOffline};
+
+const FORMAT: u32 = 1;
+/// The chart shortens longer names, so that they would not be those of the certificate.
+const RELEASE_BYTES_MAX: usize = 40;
+const HEADER: &str = "\
+# The recovery file of a Meridian cluster. With the backups, it restores everything: see `meridian recover --help`.
+# Whoever has it controls the cluster and can read its backups. Keep two copies offline.
+
+";
+
+/// The content of a recovery file.
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecoveryFile {
+    format: u32,
+    /// The first members, if they run on hosts.
+    #[serde(default)]
+    pub(super) members: Vec<Member>,
+    /// The text of a file for `meridian access apply`.
+    pub(super) rules: Option<String>,
+    pub(super) chart: Option<Release>,
+    pub administrator: Administrator,
+    pub encryption: Encryption,
+    pub backups: Backups,
+    pub(super) authority: KeyedCertificate,
+}
+
+/// A release of the Helm chart.
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Release {
+    pub(super) release: String,
+    pub(super) namespace: String,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Administrator {
+    pub user: String,
+    pub password: String,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Encryption {
+    /// The content of the key file of all members: 64 hexadecimal digits.
+    pub key: String,
+    /// Opens the keys without the key file.
+    pub passphrase: String,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Backups {
+    pub location: String,
+    /// The public key.
+    pub recipient: String,
+    /// The private key, as the text of a file of `age-keygen`.
+    pub identity: String,
+    /// For a bucket: the text of a file like `~/.aws/credentials`.
+    pub credentials: Option<String>,
+    /// The certificate authority of the bucket's server, in PEM.
+    pub ca: Option<String>,
+}
+
+/// The parts of a recovery file that are not generated.
+pub(super) struct Choices {
+    pub(super) members: Vec<Member>,
+    pub(super) chart: Option<Release>,
+    pub(super) location: String,
+    pub(super) credentials: Option<String>,
+    pub(super) ca: Option<String>,
+    pub(super) rules: Option<String>,
+}
+
+impl Choices {
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        check_members(&self.members, self.chart.as_ref())?;
+        check_location(&self.location)?;
+        // The chart can also use the identity of the pod.
+        if self.location.starts_with("s3://") && self.credentials.is_none() && self.chart.is_none()
+        {
+            return Err(Failure::usage("a bucket needs --backup-credentials"));
+        }
+        self.rules.as_deref().map(RulesFile::parse).transpose().map(drop)
+    }
+}
+
+impl RecoveryFile {
+    /// Reads and checks a recovery file; `-` is standard input.
+    pub fn read(path: &Path) -> Result<Self, Failure> {
+        let file: Self = files::read_toml(path)?;
+        file.check().map_err(|failure| failure.within(&path.display().to_string()))?;
+        Ok(file)
+    }
+
+    fn check(&self) -> Result<(), Failure> {
+        if self.format != FORMAT {
+            let text = format!("the format {} needs another version of Meridian", self.format);
+            return Err(Failure::usage(text));
+        }
+        let key = &self.encryption.key;
+        if key.len() != 64 || !key.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+            return Err(Failure::usage("`key` in [encryption] must have 64 hexadecimal digits"));
+        }
+        check_members(&self.members, self.chart.as_ref())?;
+        check_location(&self.backups.location)
+    }
+
+    /// Generates all secrets, and writes them to a file that must not exist.
+    pub(super) fn create(
+        path: &Path,
+        choices: Choices,
+        offline: RunOffline,
+    ) -> Result<Self, Failure> {
+        let Choices { members, chart, location, credentials, ca, rules } = choices;
+        let (recipient, identity) = backup_key(&path.with_file_name(".backup-key"), offline)?;
+        let secret = || hex(rand::random::<[u8; 16]>());
+        let file = Self {
+            format: FORMAT,
+            members,
+            rules,
+            chart,
+            administrator: Administrator { user: "root".into(), password: secret() },
+            encryption: Encryption { key: hex(rand::random::<[u8; 32]>()), passphrase: secret() },
+            backups: Backups { location, recipient, identity, credentials, ca },
+            authority: KeyedCertificate::authority("Meridian", AUTHORITY_DAYS)?,
+        };
+        let text = toml::to_string(&file).map_err(|error| {
+            Failure::general(format!("cannot write the recovery file: {error}"))
+        })?;
+        private_file::create(path, format!("{HEADER}{text}").as_bytes())
+            .map_err(|error| Failure::io(&format!("cannot create {}", path.display()), &error))?;
+        Ok(file)
+    }
+
+    /// The client URLs of the members. For the chart, that of `kubectl port-forward`.
+    pub(super) fn endpoints(&self) -> Vec<String> {
+        if self.chart.is_some() {
+            return vec!["https://localhost:2379".into()];
+        }
+        self.members.iter().map(Member::client_url).collect()
+    }
+
+    pub(super) fn parse_rules(&self) -> Result<Option<RulesFile>, Failure> {
+        self.rules.as_deref().map(RulesFile::parse).transpose()
+    }
+
+    /// The hosts from which members fetch the keys of the identity providers in the rules.
+    pub(super) fn jwt_key_hosts(&self) -> Result<Vec<String>, Failure> {
+        Ok(self.parse_rules()?.map(|rules| rules.jwt_key_hosts()).unwrap_or_default())
+    }
+}
+
+/// Creates the public and the private key of the backups, with `backup keygen` and a temporary file.
+fn backup_key(temporary: &Path, offline: RunOffline) -> Result<(String, String), Failure> {
+    // The key of an interrupted run was never used.
+    let _ = std::fs::remove_file(temporary);
+    let mut silent = Out::with_writer(Box::new(io::sink()), None, false);
+    offline(Offline::BackupKey(temporary), &mut silent)?;
+    let identity = files::read(temporary);
+    let _ = std::fs::remove_file(temporary);
+    let identity = identity?;
+    let recipient = identity.lines().find_map(|line| line.strip_prefix("# public key: "));
+    let recipient =
+        recipient.ok_or_else(|| Failure::general("the backup key has no public key"))?;
+    Ok((recipient.to_owned(), identity))
+}
+
+fn check_members(members: &[Member], chart: Option<&Release>) -> Result<(), Failure> {
+    if members.is_empty() == chart.is_none() {
+        let failure = Failure::usage("name either the hosts of the members or a Helm release");
+        return Err(failure.hint("use --member HOST,HOST,HOST or --release NAME"));
+    }
+    if let Some(Release { release, namespace }) = chart
+        && !(is_label(release) && release.len() <= RELEASE_BYTES_MAX && is_label(namespace))
+    {
+        return Err(Failure::usage(format!(
+            "release and namespace consist of lower-case letters, digits and -, and the release has at most {RELEASE_BYTES_MAX}"
+        )));
+    }
+    for (at, member) in members.iter().enumerate() {
+        if let Some(other) = members.iter().take(at).find(|other| other.collides_with(member)) {
+            let text = format!("the members {other} and {member} have the same name or port");
+            return Err(Failure::usage(text).hint("name each of them: NAME=HOST"));
+        }
+    }
+    Ok(())
+}
+
+/// Members check the rest when backups are turned on. The path of a folder is also written into a unit of systemd.
+fn check_location(location: &str) -> Result<(), Failure> {
+    let is_folder = location.starts_with('/') && location.chars().all(files::is_plain);
+    if is_folder || location.strip_prefix("s3://").is_some_and(|bucket| !bucket.is_empty()) {
+        return Ok(());
+    }
+    let problem = if location.is_empty() { "is missing" } else { "is not valid" };
+    Err(Failure::usage(format!("the location of the backups {problem}")).hint(
+        "--backups takes s3://BUCKET/PREFIX?region=REGION, or an absolute path of letters, digits and ._-/",
+    ))
+}

@@ -1,0 +1,336 @@
+//! Runs the commands of `docs/first-day.md` with three members, and what must work on the days after.
+//!
+//! A host is a folder and a loopback address. Only its tools are replaced: `ssh` runs a script with the paths of that folder,
+//! `systemctl` starts the member as the unit does, and the tools for users and groups do nothing.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+
+use crate::live::member::MERIDIAN;
+
+const SSH: &str = r#"export HOST="$SITE/${1%%.*}"
+shift 2
+mkdir -p "$HOST/var/lib/meridian/lost+found"
+sed "s|/etc/meridian|$HOST&|g; s|/etc/systemd|$HOST&|g; s|/var/lib/meridian|$HOST&|g" | "$@"
+"#;
+
+const SYSTEMCTL: &str = r#"cd "$HOST"
+case $1 in
+stop)
+    [ -e pid ] || exit 0
+    kill -9 "$(cat pid)"
+    while kill -0 "$(cat pid)" 2> /dev/null; do sleep 0.02; done
+    rm pid ;;
+enable | start)
+    [ ! -e pid ] || exit 0
+    unset MERIDIAN_ENDPOINTS MERIDIAN_CACERT MERIDIAN_USER MERIDIAN_PASSWORD_FILE
+    meridian server --config etc/meridian/node.toml >> log 2>&1 < /dev/null &
+    echo $! > pid ;;
+esac
+"#;
+
+/// `on HOST... VERB` runs `systemctl` on hosts.
+const ON: &str = r#"for verb; do :; done
+for host; do [ "$host" = "$verb" ] || HOST="$SITE/$host" systemctl "$verb"; done
+"#;
+
+/// The computer of an operator, and the hosts.
+struct Site {
+    dir: tempfile::TempDir,
+    /// The first three numbers of the hosts' addresses.
+    network: String,
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        self.try_run("for pid in m*/pid; do on ${pid%/pid} stop || true; done");
+    }
+}
+
+impl Site {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        for folder in ["bin", "backups"] {
+            fs::create_dir(dir.path().join(folder)).unwrap();
+        }
+        let tools =
+            [("ssh", SSH), ("systemctl", SYSTEMCTL), ("on", ON), ("chgrp", ""), ("getent", "")];
+        for (name, content) in tools {
+            let path = dir.path().join("bin").join(name);
+            fs::write(&path, format!("#!/bin/sh\n{content}")).unwrap();
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+        }
+        let network = format!("127.{}.{}", rand::random_range(100..200), rand::random::<u8>());
+        Self { dir, network }
+    }
+
+    /// Replaces the hosts and paths of the document.
+    fn map(&self, text: &str) -> String {
+        let mut text =
+            text.replace("/mnt/backups", &format!("{}/backups", self.dir.path().display()));
+        for number in 1..=4 {
+            let (host, address) =
+                (format!("m{number}.example"), format!("{}.{number}", self.network));
+            text = text
+                .replace(&format!("ssh {host}"), &format!("ssh m{number}"))
+                .replace(&format!("{host}:2379"), &format!("{address}:24379"))
+                .replace(&format!("{host}:2380"), &format!("{address}:24380"))
+                .replace(&host, &format!("m{number}={address}:24379"));
+        }
+        text
+    }
+
+    fn try_run(&self, commands: &str) -> Output {
+        let (tools, binaries) =
+            (self.dir.path().join("bin"), Path::new(MERIDIAN).parent().unwrap());
+        let path = std::env::var("PATH").unwrap();
+        // Members must stay when the commands have ended.
+        Command::new("timeout")
+            .args(["--foreground", "240", "sh", "-exc", &self.map(commands)])
+            .current_dir(self.dir.path())
+            .env("PATH", format!("{}:{}:{path}", tools.display(), binaries.display()))
+            .env("SITE", self.dir.path())
+            .envs([crate::SMALL_LOG])
+            .stdin(Stdio::null())
+            .output()
+            .unwrap()
+    }
+
+    /// Runs commands that must succeed. Returns their output.
+    fn run(&self, commands: &str) -> String {
+        let done = self.try_run(commands);
+        let [output, errors] =
+            [&done.stdout, &done.stderr].map(|text| String::from_utf8_lossy(text));
+        let log =
+            |host| fs::read_to_string(self.dir.path().join(host).join("log")).unwrap_or_default();
+        assert!(
+            done.status.success(),
+            "{output}\n{errors}\n{}",
+            ["m1", "m2", "m3"].map(log).join("\n")
+        );
+        output.into_owned()
+    }
+
+    /// The same as the administrator.
+    fn run_as_root(&self, commands: &str) -> String {
+        self.run(&format!(". meridian-setup/env\n{commands}"))
+    }
+
+    fn expect_error(&self, commands: &str, code: i32, part: &str) {
+        let done = self.try_run(commands);
+        let errors = String::from_utf8_lossy(&done.stderr);
+        assert!(
+            done.status.code() == Some(code) && errors.contains(part),
+            "{}: {errors}",
+            done.status
+        );
+    }
+
+    /// The files that `meridian init` has written.
+    fn files(&self) -> BTreeMap<PathBuf, Vec<u8>> {
+        let names = self.run("find meridian-setup -type f");
+        let paths = names.lines().map(|name| self.dir.path().join(name));
+        paths.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+    }
+}
+
+/// The blocks of a language in a section of the document.
+fn blocks(section: &str, language: &str) -> Vec<String> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/first-day.md");
+    let text = fs::read_to_string(path).unwrap();
+    let body = text.split("\n## ").find(|body| body.starts_with(section)).unwrap();
+    let begin = format!("```{language}\n");
+    body.split(&begin).skip(1).map(|block| block.split_once("```").unwrap().0.to_owned()).collect()
+}
+
+/// The variables for a clock that is 25 hours ahead.
+fn second_day() -> String {
+    let folders = fs::read_dir("/usr/lib").unwrap().flatten();
+    let mut libraries = folders.map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"));
+    let library = libraries.find(|library| library.exists()).expect("libfaketime is installed");
+    format!("export LD_PRELOAD={} FAKETIME=+25h FAKETIME_DONT_FAKE_MONOTONIC=1", library.display())
+}
+
+const SECRET_IS_READ: &str = "until meridian secret get shop/db | grep s3cret; do sleep 0.2; done";
+
+#[test]
+#[ignore = "with tools: libfaketime"]
+fn the_commands_of_the_first_day_make_a_cluster_that_lasts() {
+    let site = Site::new();
+    let commands = blocks("On hosts", "sh").concat();
+    assert_eq!(commands.lines().count(), 5);
+    assert!(site.run(&commands).contains("The cluster is set up"));
+    site.run(&blocks("Using the cluster", "sh").concat());
+    assert!(!site.run_as_root("meridian access bind list").contains("spiffe://"));
+    site.expect_error(
+        "meridian --cacert meridian-setup/ca.pem --endpoints https://m2.example:2379 kv get k",
+        1,
+        "log in",
+    );
+    let files = site.files();
+    assert!(site.run(&commands).contains("The cluster was set up already"));
+    assert!(site.files() == files);
+    site.expect_error(
+        "ssh m1.example sudo sh < meridian-setup/m2/install.sh",
+        1,
+        "not for the member m2",
+    );
+
+    site.run_as_root(&blocks("A further host", "sh").concat());
+    site.run_as_root(
+        "until meridian keys status | grep 'm3, m4'; do sleep 0.2; done
+        meridian member remove m4; on m4 stop
+        until meridian keys status -o json | grep -F '[\"m1\",\"m2\",\"m3\"]'; do sleep 0.2; done",
+    );
+    the_passphrase_replaces_a_key_file(&site);
+    the_recovery_file_and_the_backups_restore_everything(&site);
+
+    site.run_as_root(&format!(
+        "on m1 m2 m3 stop; {}; on m1 m2 m3 start; {SECRET_IS_READ}",
+        second_day()
+    ));
+    the_data_directory_replaces_all_credentials(&site);
+}
+
+/// The environment has a password, which the waiting member cannot check.
+fn the_passphrase_replaces_a_key_file(site: &Site) {
+    site.run_as_root(
+        "on m3 stop; rm m3/etc/meridian/encryption.key; on m3 start
+        sed -n 's/^passphrase = \"\\(.*\\)\"/\\1/p' meridian-setup/recovery.toml > passphrase
+        until tail m3/log | grep 'has no key'; do sleep 0.2; done
+        meridian keys unseal --endpoints https://m3.example:2379 < passphrase",
+    );
+}
+
+fn the_recovery_file_and_the_backups_restore_everything(site: &Site) {
+    site.run_as_root("meridian backup now");
+    site.run(
+        "on m1 m2 m3 stop; mv meridian-setup/recovery.toml safe.toml; rm -r meridian-setup m1 m2 m3 m4
+        meridian init --recovery-file safe.toml
+        ssh m1.example sudo sh -s -- --no-start < meridian-setup/m1/install.sh
+        meridian recover --config m1/etc/meridian/node.toml --recovery-file safe.toml --yes
+        for host in m1 m2 m3; do ssh $host sudo sh < meridian-setup/$host/install.sh; done",
+    );
+    site.run_as_root(&format!(
+        "{SECRET_IS_READ}
+        for host in m1 m2 m3; do until grep 'ready to serve' $host/log; do sleep 0.2; done; done"
+    ));
+}
+
+fn the_data_directory_replaces_all_credentials(site: &Site) {
+    let trail = site.run_as_root(&format!(
+        "{}
+        echo '[policy]
+        methods = [\"password\"]' | meridian access apply -f -
+        rm meridian-setup/root-password; unset MERIDIAN_USER MERIDIAN_PASSWORD_FILE
+        MERIDIAN_TOKEN=$(meridian break-glass open --data-dir m2/var/lib/meridian --reason 'all is lost')
+        export MERIDIAN_TOKEN
+        echo a-new-password | meridian access user create ann
+        meridian access bind add ann root
+        until meridian audit tail -n 50 -o json | grep 'all is lost'; do sleep 0.2; done
+        meridian --user ann:a-new-password secret get shop/db",
+        second_day()
+    ));
+    assert!(
+        trail.contains("through the data directory of m2") && trail.contains("s3cret"),
+        "{trail}"
+    );
+}
+
+#[test]
+#[ignore = "with tools: libfaketime"]
+fn an_expired_bootstrap_token_is_not_printed() {
+    let site = Site::new();
+    site.run(
+        "meridian init --member m1.example --backups /mnt/backups
+        sed -i /^initial-admin/d meridian-setup/m1/node.toml; meridian init
+        ssh m1.example sudo sh < meridian-setup/m1/install.sh
+        until grep 'ready to serve' m1/log; do sleep 0.1; done
+        meridian auth bootstrap-token --data-dir m1/var/lib/meridian | grep mrd_t_",
+    );
+    site.expect_error("meridian init finish", 1, "without initial-admin");
+    site.run(&format!(
+        "on m1 stop; {}; on m1 start
+        while [ -e m1/var/lib/meridian/bootstrap-token ]; do sleep 0.1; done",
+        second_day()
+    ));
+    site.expect_error(
+        "meridian auth bootstrap-token --data-dir m1/var/lib/meridian",
+        3,
+        "break-glass open",
+    );
+}
+
+#[test]
+fn a_setup_that_failed_is_continued() {
+    let site = Site::new();
+    let rules = blocks("Answers in a file", "toml").remove(1).replace("\"root\"", "\"rot\"");
+    fs::write(site.dir.path().join("rules.toml"), rules).unwrap();
+    site.run("meridian init --member m1.example --backups /mnt/backups --rules rules.toml");
+    site.expect_error("meridian init finish --wait 0s", 4, "all members must run");
+    site.run("ssh m1.example sudo sh < meridian-setup/m1/install.sh; rmdir backups");
+    site.expect_error("meridian init finish", 1, "correct `location`");
+    site.expect_error("mkdir backups; meridian init finish", 1, "correct `rules`");
+    site.run("sed -i 's/\"rot\"/\"root\"/' meridian-setup/recovery.toml; meridian init finish");
+    let bindings = site.run_as_root("meridian access bind list; meridian keys status");
+    assert!(bindings.contains("idp|platform") && !bindings.contains("spiffe://"), "{bindings}");
+    assert_eq!(bindings.matches("passphrase").count(), 1, "{bindings}");
+}
+
+#[test]
+fn missing_files_are_written_again_and_keys_are_never_replaced() {
+    let site = Site::new();
+    for (name, text) in
+        ["answers.toml", "rules.toml"].iter().zip(blocks("Answers in a file", "toml"))
+    {
+        fs::write(site.dir.path().join(name), site.map(&text)).unwrap();
+    }
+    site.run("meridian init --file answers.toml");
+    let complete = site.files();
+    for path in complete.keys() {
+        assert_eq!(
+            fs::metadata(path).unwrap().permissions().mode() & 0o077,
+            0,
+            "{}",
+            path.display()
+        );
+        let name = path.file_name().unwrap().to_str().unwrap();
+        // Only these cannot be derived.
+        if ["recovery.toml", "tls.key", "tls.crt"].contains(&name) {
+            continue;
+        }
+        fs::remove_file(path).unwrap();
+    }
+    site.run("meridian init --file answers.toml");
+    assert!(site.files() == complete);
+
+    site.expect_error("meridian init --backups /elsewhere", 2, "another answer for --backups");
+    site.expect_error("meridian init member m1=elsewhere.example", 2, "at another address");
+    site.run("meridian init --release shop --backups 's3://b?region=r' --directory other");
+    site.expect_error("meridian init --recovery-file other/recovery.toml", 2, "not the authority");
+    site.run("mv meridian-setup/recovery.toml safe.toml");
+    site.expect_error("meridian init --file answers.toml", 2, "--recovery-file");
+    site.run("mv safe.toml meridian-setup/recovery.toml");
+    assert!(site.files() == complete);
+}
+
+#[test]
+fn invalid_answers_write_nothing() {
+    let site = Site::new();
+    for (options, part) in [
+        ("", "hosts of the members"),
+        ("--member a", "backups is missing"),
+        ("--member a --backups backups", "backups is not valid"),
+        ("--member a --backups s3://bucket", "needs --backup-credentials"),
+        ("--member a.eu,a.us --backups /b", "same name"),
+        ("--member a --release r --backups /b", "either"),
+        ("--release R --backups /b", "lower-case"),
+        ("--member a --backups /b --rules bin/ssh", "rules: the file is invalid"),
+    ] {
+        site.expect_error(&format!("meridian init {options}"), 2, part);
+        assert!(!site.dir.path().join("meridian-setup").exists(), "{options}");
+    }
+}
