@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use meridian_domain::level;
 use meridian_domain::revision::LogId;
 use meridian_domain::view::ClusterView;
 use meridian_proto::peer::{Hello, HelloRefusal, Lane, Replacement};
@@ -214,6 +215,20 @@ impl Roster {
         })
     }
 
+    /// Checks that the version in a handshake can read the records of this cluster.
+    pub fn admits_version(&self, version: &str) -> Result<(), (HelloRefusal, String)> {
+        let needed = self.level();
+        if can_read(version, needed) {
+            return Ok(());
+        }
+        let text = format!(
+            "this cluster has finished its upgrade to level {needed} of the record formats, which an earlier version cannot read. \
+             Start the member with version {}",
+            env!("CARGO_PKG_VERSION")
+        );
+        Err((HelloRefusal::Protocol, text))
+    }
+
     /// Checks that a member still has the data directory that it published.
     pub fn admits_instance(
         &self,
@@ -239,6 +254,11 @@ impl Roster {
     }
 }
 
+/// Whether a version supports a level. Versions before 0.2.0 name none in a handshake, so lower levels cannot be checked.
+fn can_read(version: &str, needed: u32) -> bool {
+    needed < level::VERSION_0_2_0 || level::of(version) >= needed
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -249,6 +269,15 @@ mod tests {
     use super::*;
     use crate::encoding::{decode_stored_membership, initial_membership};
     use crate::settings::MemberAddress;
+
+    #[test]
+    fn an_earlier_version_is_admitted_until_the_upgrade_is_finished() {
+        assert!(can_read("0.1.1", level::VERSION_0_1_1));
+        assert!(!can_read("0.1.1", level::VERSION_0_2_0));
+        let own = level::with_level("0.2.0");
+        assert!(can_read(&own, level::NEWEST));
+        assert!(!can_read(&own, level::NEWEST + 1));
+    }
 
     #[test]
     fn a_member_is_removed_only_when_its_removal_is_committed() {

@@ -75,7 +75,7 @@ async fn answer(stream: TcpStream, tls: Option<&SharedTls>, own: &EmptyMember) -
     let mut reply = peer::HelloReply {
         ok: hello.lane() == Lane::Join,
         protocol: PROTOCOL.min(hello.protocol),
-        version: env!("CARGO_PKG_VERSION").into(),
+        version: dial::version(),
         process: own.process,
         ..peer::HelloReply::default()
     };

@@ -279,6 +279,11 @@ fn check_reply(hello: &peer::Hello, reply: &peer::HelloReply) -> Result<(), Dial
     Err(DialError::WrongPeer { refusal, reason })
 }
 
+/// The version in a handshake, with the highest level of the record formats that it supports.
+pub fn version() -> String {
+    meridian_domain::level::with_level(env!("CARGO_PKG_VERSION"))
+}
+
 /// Creates the first message of a connection.
 pub fn hello(
     identity: &crate::roster::Identity,
@@ -290,7 +295,7 @@ pub fn hello(
         cluster_id: identity.cluster_id,
         member_id: identity.member_id,
         instance: identity.instance,
-        version: env!("CARGO_PKG_VERSION").into(),
+        version: version(),
         protocol: PROTOCOL,
         to_member_id: to,
         lane: lane.into(),

@@ -459,6 +459,7 @@ impl Peers {
         reply: &peer::HelloReply,
     ) -> Result<(), (HelloRefusal, String)> {
         self.roster.admits_instance(link.id, reply.instance)?;
+        self.roster.admits_version(&reply.version)?;
         self.roster.admits_location(link.id, &reply.region, &reply.zone)?;
         if matches!(lane, Lane::Entries | Lane::Snapshot) {
             self.roster.admits_region(link.id, &reply.region)?;
@@ -655,6 +656,8 @@ impl Peers {
             );
         } else if *refusal == HelloRefusal::Residency {
             tracing::error!(member, %error, "data residency does not allow a member");
+        } else if *refusal == HelloRefusal::Protocol {
+            tracing::error!(member, %error, "the versions of two members do not fit");
         } else if matches!(error, DialError::WrongPeer { .. }) {
             tracing::error!(member, %error, "another member answers at this peer URL");
         } else if self.expelled.borrow().is_some() {
