@@ -28,6 +28,8 @@ use crate::settings::MemberAddress;
 /// The method of [`peer::JoinRequest`]: the only query to a [`crate::Delegate`] that the join lane allows.
 pub const ASK_ADMISSION: u16 = 80;
 
+/// The cluster in the handshake of a process that has none.
+const NO_CLUSTER: u64 = 0;
 /// The timeout for one request to a member.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time that the leader has for an admission, which may include the removal of a lost member.
@@ -68,7 +70,7 @@ pub struct ExistingCluster {
     pub locations: BTreeMap<u64, Location>,
     /// The ids of the voters.
     pub voters: BTreeSet<u64>,
-    /// The leader that the answering member follows; that leader may be unreachable.
+    /// The leader, if it has recently had a quorum. In the answer to [`discover`], and from earlier versions, it may be unreachable.
     pub leader: Option<u64>,
 }
 
@@ -151,7 +153,7 @@ pub async fn discover(
 ) -> Result<ExistingCluster, JoinError> {
     let mut last = "no peer URLs were given".to_owned();
     for url in peer_urls {
-        match ask_member(url, tls).await {
+        match ask_member(cluster, url, tls).await {
             Ok(existing) if existing.cluster_id == cluster => return Ok(existing),
             Ok(existing) => {
                 let other = existing.cluster_id;
@@ -173,7 +175,7 @@ pub async fn find_own(
     let mut last = "no peer URLs were given".to_owned();
     let mut answers = vec![];
     for url in peer_urls {
-        match ask_member(url, tls).await {
+        match ask_member(NO_CLUSTER, url, tls).await {
             Ok(existing) => {
                 let leads = existing.leader.is_some();
                 if let (true, Ok(member)) = (leads, existing.member_with_urls(own)) {
@@ -236,8 +238,12 @@ fn choose(answers: &[ExistingCluster], own: &[String]) -> Result<AddedMember, Jo
     found.ok_or(missing)
 }
 
-async fn ask_member(url: &str, tls: Option<&SharedTls>) -> Result<ExistingCluster, String> {
-    match ask(url, tls).await {
+async fn ask_member(
+    own_cluster: u64,
+    url: &str,
+    tls: Option<&SharedTls>,
+) -> Result<ExistingCluster, String> {
+    match ask_as(own_cluster, url, tls).await {
         PeerAnswer::Member { cluster, .. } => Ok(cluster),
         PeerAnswer::WithoutList { reason, .. } => Err(reason),
         PeerAnswer::Empty(_) => Err("its data directory is empty".into()),
@@ -247,8 +253,12 @@ async fn ask_member(url: &str, tls: Option<&SharedTls>) -> Result<ExistingCluste
 
 /// Asks what is at a peer URL.
 pub async fn ask(url: &str, tls: Option<&SharedTls>) -> PeerAnswer {
+    ask_as(NO_CLUSTER, url, tls).await
+}
+
+async fn ask_as(own_cluster: u64, url: &str, tls: Option<&SharedTls>) -> PeerAnswer {
     let request = Body::MemberList(peer::MemberListRequest {});
-    match call(url, tls, request, REQUEST_TIMEOUT).await {
+    match call(own_cluster, url, tls, request, REQUEST_TIMEOUT).await {
         Ok((_, Body::MemberListReply(peer::MemberList { empty: Some(empty), .. }))) => {
             PeerAnswer::Empty(empty)
         }
@@ -281,7 +291,8 @@ pub async fn request_admission(
         timeout_ms: ADMISSION_TIMEOUT.as_millis() as u64,
         leader_only: true,
     });
-    let (_, answer) = call(url, tls, request, ADMISSION_TIMEOUT + REQUEST_TIMEOUT).await?;
+    let (_, answer) =
+        call(NO_CLUSTER, url, tls, request, ADMISSION_TIMEOUT + REQUEST_TIMEOUT).await?;
     match answer {
         Body::AskReply(reply) => peer::JoinReply::decode(reply.body)
             .map_err(|error| AdmissionError::Undecided(error.to_string())),
@@ -295,13 +306,14 @@ pub async fn request_admission(
 
 /// Sends one request on a connection of its own, and waits up to `time` for the response.
 async fn call(
+    own_cluster: u64,
     url: &str,
     tls: Option<&SharedTls>,
     request: Body,
     time: Duration,
 ) -> Result<(peer::HelloReply, Body), DialError> {
-    let no_identity = Identity { cluster_id: 0, member_id: 0, instance: 0 };
-    let hello = dial::hello(&no_identity, 0, Lane::Join, 0);
+    let identity = Identity { cluster_id: own_cluster, member_id: 0, instance: 0 };
+    let hello = dial::hello(&identity, 0, Lane::Join, 0);
     let Dialled { mut frames, mut writer, reply } =
         dial::dial(url, tls, &hello, Instant::now() + REQUEST_TIMEOUT).await?;
     let exchange = async {

@@ -604,11 +604,13 @@ async fn publish(
     }
 }
 
-/// Waits until a member that has joined as a voter has its vote. Whoever waits for its readiness may stop another member next.
+/// Waits until a member that has joined as a voter has its vote. Whoever waits for its readiness may stop another member next, so
+/// the change must be complete: until then, the voters from before it need a majority of their own.
 async fn wait_for_vote(pipeline: &Pipeline) {
     let awaits_vote = || {
         let members = pipeline.replica.status().members;
         members.iter().any(|peer| peer.id == pipeline.ids.member && !peer.voter && !peer.learner)
+            || pipeline.replica.is_changing_votes()
     };
     while pipeline.joining.phase() == Phase::Joining && awaits_vote() {
         tokio::time::sleep(VOTE_CHECK_INTERVAL).await;

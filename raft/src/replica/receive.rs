@@ -223,6 +223,7 @@ async fn handshake(
             _ => roster.admits(&hello).err(),
         }
     };
+    let rejection = rejection.or_else(|| roster.admits_version(&hello.version).err());
     // This comes last, because a member that was removed or replaced must learn that.
     let rejection = rejection.or_else(|| check_certificate(core, &hello, certificate.as_ref()));
     let is_member = hello.lane() != Lane::Join;
@@ -246,7 +247,7 @@ async fn handshake(
         reason,
         member_id: identity.member_id,
         protocol: PROTOCOL.min(hello.protocol),
-        version: env!("CARGO_PKG_VERSION").into(),
+        version: dial::version(),
         cluster_id: identity.cluster_id,
         instance: identity.instance,
         refusal: refusal.into(),
@@ -347,7 +348,8 @@ async fn serve_requests(
                     }
                     Some(body) => {
                         let (core, lane, id) = (core.clone(), hello.lane(), envelope.id);
-                        working.push(async move { (id, serve::answer(&core, lane, body).await) });
+                        let cluster = hello.cluster_id;
+                        working.push(async move { (id, serve::answer(&core, lane, cluster, body).await) });
                     }
                     None => {
                         let body = refusal(RefusalCode::UnknownQuestion, "unknown request");

@@ -38,11 +38,11 @@ use crate::unavailable::Unavailable;
 /// The maximum time for a request of another member.
 const REQUEST_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
-/// Handles one request and returns the response.
-pub async fn answer(core: &Arc<Core>, lane: Lane, body: Body) -> Body {
+/// Handles one request and returns the response. `cluster` is the one that the other side has named in its handshake.
+pub async fn answer(core: &Arc<Core>, lane: Lane, cluster: u64, body: Body) -> Body {
     if lane == Lane::Join {
         return match body {
-            Body::MemberList(_) => member_list(core),
+            Body::MemberList(_) => member_list(core, cluster),
             Body::Ask(request) if request.method == u32::from(join::ASK_ADMISSION) => {
                 let answer = ask(core, request).await;
                 answer.unwrap_or_else(|Failed(code, reason)| refusal(code, &reason))
@@ -61,7 +61,7 @@ pub async fn answer(core: &Arc<Core>, lane: Lane, body: Body) -> Body {
         Body::ReadIndex(request) => read_index(core, &request).await,
         Body::Ask(request) => ask(core, request).await,
         Body::Digest(request) => Ok(digests(core, request.from_index)),
-        Body::MemberList(_) => Ok(member_list(core)),
+        Body::MemberList(_) => Ok(member_list(core, cluster)),
         Body::Change(request) => change(core, request).await,
         Body::Obituary(question) => Ok(leader_loss(core, question).await),
         Body::Entry(request) => entry(core, &request).await,
@@ -311,14 +311,20 @@ fn digests(core: &Core, from_index: u64) -> Body {
     Body::DigestReply(peer::DigestReply { digests, unix_ms: core.clocks.own_ms() })
 }
 
-fn member_list(core: &Core) -> Body {
+fn member_list(core: &Core, asking_cluster: u64) -> Body {
     let roster = core.peers.roster();
+    // A member that recovers its log can use a leader that waits for a quorum. For all others, such a cluster has no leader.
+    let leader = if asking_cluster == roster.identity().cluster_id {
+        core.leadership.borrow().leader
+    } else {
+        core.member_state.borrow().leader
+    };
     let membership = roster.membership();
     let log_id = membership.log_id().as_ref().map(type_config::to_domain);
     Body::MemberListReply(peer::MemberList {
         cluster_id: roster.identity().cluster_id,
         membership: Some(encoding::membership(log_id, membership.membership())),
-        leader_id: core.leadership.borrow().leader.unwrap_or_default(),
+        leader_id: leader.unwrap_or_default(),
         empty: None,
     })
 }

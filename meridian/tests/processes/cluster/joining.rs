@@ -179,7 +179,9 @@ async fn a_member_is_alive_but_not_ready_until_all_peers_answer() {
 async fn members_that_lost_their_disks_wait_for_the_recovery_of_the_last_one() {
     let mut cluster = three().await;
     cluster.kv(2).await.put(put("k", "v")).await.unwrap();
-    for lost in [0, 1] {
+    // The leader is lost last, so that the survivor has seen no election.
+    let leader = cluster.leader().await;
+    for lost in if leader == 0 { [1, 0] } else { [0, 1] } {
         lose_disk(&mut cluster, lost);
     }
     for lost in [0, 1] {
