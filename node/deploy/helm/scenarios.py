@@ -116,7 +116,7 @@ def volumes(release: Release) -> None:
         lose_volumes(release, "meridian-0")
         release.settle()
     expect(release.cluster_id(voters=3), cluster, "the cluster")
-    # The survivor must have the last write.
+    # A member that answers as ready has all acknowledged writes, so the survivor has them.
     release.pod("meridian-1").execute("quorum", "check", "--metrics-url=http://{name}.meridian-peers:2381", "--members=meridian-0,meridian-1,meridian-2")
     logs = {name: release.pod(name).log for name in ("meridian-0", "meridian-2")}
     for log in logs.values():

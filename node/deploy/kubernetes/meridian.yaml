@@ -257,6 +257,7 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
+      serviceAccount: meridian
       serviceAccountName: meridian
       terminationGracePeriodSeconds: 330
       topologySpreadConstraints:

@@ -5,6 +5,8 @@
 # After the delay, leadership is handed over on SIGTERM; then open streams end.
 terminationGracePeriodSeconds: {{ add $delay 30 }}
 serviceAccountName: {{ include "meridian.serviceAccount" . }}
+# Kubernetes would fill in this alias itself and keep it, so after a rollback to version 0.1 pods would need the deleted account.
+serviceAccount: {{ .Values.podPatch.serviceAccountName | default (include "meridian.serviceAccount" .) }}
 automountServiceAccountToken: false
 # Kubernetes would set variables such as MERIDIAN_PORT for the service.
 enableServiceLinks: false

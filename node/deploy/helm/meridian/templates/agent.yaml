@@ -46,6 +46,8 @@ spec:
     spec:
       enableServiceLinks: false
       serviceAccountName: {{ $name }}
+      # For a rollback, as in the pods of members.
+      serviceAccount: {{ $name }}
       securityContext: {{- include "meridian.podSecurity" . | nindent 8 }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
