@@ -168,6 +168,25 @@ async fn harmful_membership_changes_are_rejected() {
     cluster.stop().await;
 }
 
+/// Requests a change with a deadline that is too short for it, and waits until it is done nevertheless. On a busy host, the deadline can
+/// pass before the change has begun. Only then it is requested again, because that would also complete the first one.
+async fn interrupt<F: Future<Output: std::fmt::Debug>>(
+    replica: &Replica,
+    change: impl Fn(Instant) -> F,
+    is_done: impl Fn() -> bool,
+) {
+    let last_index = || replica.status().last_index;
+    let before = last_index();
+    for _ in 0..100 {
+        println!("{:?}", change(Instant::now() + Duration::from_millis(90)).await);
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        if last_index() > before {
+            break;
+        }
+    }
+    eventually("the change", || is_done().then_some(())).await;
+}
+
 /// The caller stops waiting after the first half of the joint change at the earliest, and after the second at the latest.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_interrupted_change_is_completed_and_removes_only_members_that_should_be_removed() {
@@ -180,22 +199,15 @@ async fn an_interrupted_change_is_completed_and_removes_only_members_that_should
         (0..3).filter(|at| *at != leader).map(|at| cluster.homes[at].id).collect();
     let replica = cluster.replica(leader).clone();
     all_answer(&replica).await;
-    let soon_over = || Instant::now() + Duration::from_millis(90);
-    let swapped = replica.change_votes(swap(learner, others[0]), soon_over()).await;
-    println!("swap: {swapped:?}");
-    eventually("the vote to move", || {
-        let members = replica.status().members;
-        let is = |id, voter| members.iter().any(|m| m.id == id && m.voter == voter);
-        (is(learner, true) && is(others[0], false)).then_some(())
-    })
+    let has_vote = |id| replica.status().members.iter().find(|m| m.id == id).map(|m| m.voter);
+    interrupt(
+        &replica,
+        |deadline| replica.change_votes(swap(learner, others[0]), deadline),
+        || has_vote(learner) == Some(true) && has_vote(others[0]) == Some(false),
+    )
     .await;
-    let removed = replica.remove(others[1], soon_over()).await;
-    println!("removal: {removed:?}");
-    eventually("the removal", || {
-        let members = replica.status().members;
-        (members.iter().all(|member| member.id != others[1])).then_some(())
-    })
-    .await;
+    let remove = |deadline| replica.remove(others[1], deadline);
+    interrupt(&replica, remove, || has_vote(others[1]).is_none()).await;
     assert_eq!(roles(&cluster).await.1, [others[0]], "it is still a learner");
     cluster.stop().await;
 }

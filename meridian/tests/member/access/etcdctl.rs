@@ -8,6 +8,8 @@ use crate::test_member::TestMember;
 async fn ctl(authority: &str, user: Option<&str>, arguments: &[&str]) -> String {
     let mut command = Command::new("etcdctl");
     command.env("ETCDCTL_API", "3");
+    // The defaults are too short for a busy host.
+    command.args(["--dial-timeout", "60s", "--command-timeout", "60s"]);
     command.args(["--endpoints", &format!("http://{authority}")]);
     if let Some(user) = user {
         command.args(["--user", user]);

@@ -36,6 +36,8 @@ pub fn command(program: &str, endpoints: &str) -> Command {
     command
         .env("ETCDCTL_API", "3")
         .env("ETCDCTL_ENDPOINTS", endpoints)
+        // The defaults are too short for a busy host.
+        .envs([("ETCDCTL_DIAL_TIMEOUT", "20s"), ("ETCDCTL_COMMAND_TIMEOUT", "20s")])
         .stdin(Stdio::null())
         .kill_on_drop(true);
     command

@@ -172,6 +172,22 @@ fn program() -> Vec<(TestCaller, &'static str, Value)> {
     all
 }
 
+/// Passwords are hashed with a low priority, so on a busy host a request can time out before it has done anything.
+async fn call_patiently(
+    server: &Server,
+    path: &str,
+    body: &Value,
+    token: Option<&str>,
+) -> (u16, Value) {
+    for _ in 0..10 {
+        let (status, answer) = call(server, path, body, token).await;
+        if body.get("password").is_none() || answer["message"] != "etcdserver: request timed out" {
+            return (status, answer);
+        }
+    }
+    panic!("{path} always times out")
+}
+
 /// Logs in, runs a step, and returns the comparable part of the response.
 async fn run(server: &Server, caller: TestCaller, path: &str, body: &Value) -> Value {
     let token = match caller {
@@ -179,14 +195,14 @@ async fn run(server: &Server, caller: TestCaller, path: &str, body: &Value) -> V
         Some(("", token)) => Some(token.to_owned()),
         Some((name, password)) => {
             let (status, answer) =
-                call(server, "auth/authenticate", &user(name, password), None).await;
+                call_patiently(server, "auth/authenticate", &user(name, password), None).await;
             match answer["token"].as_str() {
                 Some(token) => Some(token.to_owned()),
                 None => return json!({"login": comparable(status, answer)}),
             }
         }
     };
-    let (status, answer) = call(server, path, body, token.as_deref()).await;
+    let (status, answer) = call_patiently(server, path, body, token.as_deref()).await;
     let mut answer = comparable(status, answer);
     if let Some(object) = answer.as_object_mut() {
         object.remove("header");

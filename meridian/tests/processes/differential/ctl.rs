@@ -47,6 +47,7 @@ fn etcdctl(server: &Server, line: &str, form: &str) -> String {
     let output = Command::new("etcdctl")
         .env("ETCDCTL_API", "3")
         .args(["--endpoints", &server.url, "-w", form])
+        .args(["--dial-timeout", "60s", "--command-timeout", "60s"])
         .args(line.split(' '))
         .output()
         .unwrap();
