@@ -74,7 +74,12 @@ impl Observer {
             ));
         }
         let level = serving.store.cluster().level();
-        if level > serving.level {
+        // The level may rise as soon as the last old member is removed, and the leader may still send it that entry.
+        let is_member = || {
+            let status = serving.pipeline.replica.status();
+            status.members.iter().any(|member| member.id == status.id)
+        };
+        if level > serving.level && is_member() {
             let supported = serving.level;
             record.violation(format!(
                 "m{member} supports records up to level {supported}, but received records of level {level}"
