@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::Collector;
 use crate::pipeline::Pipeline;
-use crate::tls::certificate;
+use crate::tls::expiry;
 
 /// The peer method that returns the state of a member: an empty request to [`MemberState`].
 pub const ASK_MEMBER_STATE: u16 = 66;
@@ -47,8 +47,7 @@ fn state(pipeline: &Pipeline) -> MemberState {
     let listeners = listeners.chain(&settings.client.listen_http_urls);
     let listeners = listeners.chain(&settings.peer.listen_urls).chain(&settings.flags.listen_urls);
     let plain = listeners.filter(|url| url.starts_with("http://"));
-    let files = [&settings.client.tls.cert_file, &settings.peer.tls.cert_file].map(String::as_str);
-    let expires_ms = certificate::first_expiry_ms(&files);
+    let expires_ms = expiry::first_ms(settings);
     let created = keyring.with_own(|keyring| keyring.storage_keys().last().map(|(_, at)| at));
     let is_encrypting = keyring.seal().is_encrypting();
     MemberState {

@@ -10,26 +10,12 @@
 //! valid for client authentication have no name, except a CA certificate with `cn`, as in etcd. TLS has already
 //! verified the certificate chain.
 
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer;
 use x509_parser::x509::X509Version;
 
 use crate::settings::naming::NameSource;
-
-/// When the first certificate in the files expires, in milliseconds since the Unix epoch; zero if there is none.
-pub fn first_expiry_ms(files: &[&str]) -> u64 {
-    let files = files.iter().filter(|file| !file.is_empty());
-    let certificates = files.filter_map(|file| CertificateDer::pem_file_iter(file).ok());
-    let expiries = certificates.flatten().filter_map(|certificate| {
-        let certificate = certificate.ok()?;
-        let (_, certificate) = X509Certificate::from_der(&certificate).ok()?;
-        u64::try_from(certificate.validity().not_after.timestamp()).ok()
-    });
-    expiries.min().unwrap_or(0).saturating_mul(1_000)
-}
 
 /// A certificate and its name.
 #[derive(Clone, Debug)]
