@@ -109,6 +109,13 @@ impl ClusterService for Server {
         Err(Status::unimplemented("not in the script"))
     }
 
+    async fn finish_upgrade(
+        &self,
+        _: Request<api::FinishUpgradeRequest>,
+    ) -> Result<Response<api::FinishUpgradeResponse>, Status> {
+        Err(Status::unimplemented("not in the script"))
+    }
+
     async fn add_member(
         &self,
         _: Request<api::AddMemberRequest>,

@@ -65,11 +65,13 @@ const READS: [&str; 51] = [
 ];
 
 /// Methods that change something outside of the tenants' data, which therefore has no revision.
-const WITHOUT_REVISION: [&str; 6] = [
+const WITHOUT_REVISION: [&str; 7] = [
     // An audit record.
     "BreakGlassService.Open",
     // The membership.
     "ClusterService.AddMember",
+    // The level of the record formats.
+    "ClusterService.FinishUpgrade",
     // The memory of a member.
     "ExperimentService.Track",
     "FlagUsageService.Report",

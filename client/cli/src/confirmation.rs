@@ -7,10 +7,7 @@ use super::failure::Failure;
 /// Asks the user to enter a name again, before something is deleted that cannot be restored. `what` is a sentence without its end.
 /// Fails if standard input is not a terminal.
 pub(super) fn confirm(what: &str, name: &str) -> Result<(), Failure> {
-    if !std::io::stdin().is_terminal() {
-        let hint = "add --yes to confirm";
-        return Err(Failure::usage(format!("{what}, which cannot be undone")).hint(hint));
-    }
+    require_terminal(what)?;
     eprint!("{what}, which cannot be undone. Enter its name to continue: ");
     if answer()? == name { Ok(()) } else { Err(not_confirmed()) }
 }
@@ -22,8 +19,25 @@ pub(super) fn confirm_undoable(what: &str) -> Result<(), Failure> {
         return Ok(());
     }
     eprint!("{what}. Continue? [y/N] ");
-    let is_yes = matches!(answer()?.to_ascii_lowercase().as_str(), "y" | "yes");
-    if is_yes { Ok(()) } else { Err(not_confirmed()) }
+    if is_yes()? { Ok(()) } else { Err(not_confirmed()) }
+}
+
+/// As [`confirm`], for a step that cannot be undone and has no name.
+pub(super) fn confirm_final(what: &str) -> Result<(), Failure> {
+    require_terminal(what)?;
+    eprint!("{what}, which cannot be undone. Continue? [y/N] ");
+    if is_yes()? { Ok(()) } else { Err(Failure::general("not confirmed; nothing was changed")) }
+}
+
+fn require_terminal(what: &str) -> Result<(), Failure> {
+    if std::io::stdin().is_terminal() {
+        return Ok(());
+    }
+    Err(Failure::usage(format!("{what}, which cannot be undone")).hint("add --yes to confirm"))
+}
+
+fn is_yes() -> Result<bool, Failure> {
+    Ok(matches!(answer()?.to_ascii_lowercase().as_str(), "y" | "yes"))
 }
 
 fn answer() -> Result<String, Failure> {

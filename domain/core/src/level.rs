@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   each member publishes   version "0.1.0+level.1"     the highest level it supports
-//!   the leader sees         every member at 1 or above  -->  LevelRaise { level: 1 }
+//!   the upgrade ends        every member at 1 or above  -->  LevelRaise { level: 1 }
 //!   from this entry on      proposals of level 1 are written and applied
 //! ```
 //!

@@ -1,4 +1,7 @@
-//! Raises the level of the record formats when every member supports the next one.
+//! Raises the level of the record formats.
+//!
+//! A new cluster has the first level, and gets the highest one that all its members support as soon as they have started. Every later
+//! rise ends an upgrade: see `upgrade.rs`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,42 +16,45 @@ use meridian_storage::random;
 use meridian_storage::store::new_secret;
 
 use crate::pipeline::Pipeline;
+use crate::status::RequestError;
 
 /// Interval of the checks whether the level can be raised.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Runs until the cluster is at the newest level that this version knows: the level never decreases. Raises the level
-/// only while this member is the leader.
+/// Runs until a new cluster has its level.
 pub async fn raise(pipeline: Arc<Pipeline>) {
-    while pipeline.store.cluster().level() < level::NEWEST {
+    while pipeline.store.cluster().level() == level::FIRST {
         tokio::time::sleep(CHECK_INTERVAL).await;
         raise_once(&pipeline).await;
     }
 }
 
-/// Raises the level if this member is the leader and every member supports a higher one.
+/// Raises the level of a new cluster if this member is the leader and every member has started.
 pub async fn raise_once(pipeline: &Pipeline) {
-    if !pipeline.leadership.borrow().is_leader {
+    if !pipeline.leadership.borrow().is_leader || pipeline.store.cluster().level() != level::FIRST {
         return;
     }
-    let cluster = pipeline.store.cluster();
+    let reached = supported(pipeline);
+    if reached > level::FIRST
+        && let Err(refusal) = raise_to(pipeline, reached).await
+    {
+        tracing::debug!(code = refusal.code(), "could not raise the level yet");
+    }
+}
+
+/// The highest level that all members support.
+pub fn supported(pipeline: &Pipeline) -> u32 {
     let members = pipeline.replica.status().members;
-    let reached = common_level(&members, &cluster.members()).min(level::NEWEST);
-    if reached <= cluster.level() {
-        return;
-    }
-    let Ok(tenant) = TenantName::new(TenantName::DEFAULT) else {
-        return;
-    };
-    let ctx = pipeline.system_context(tenant);
-    let raise = Intent::Admin(AdminCommand::LevelRaise {
-        level: reached,
-        salt: new_secret(random_bytes(), cluster.epoch().number),
-    });
-    match pipeline.write(&ctx, raise).await {
-        Ok(_) => tracing::info!(level = reached, "raised the level of the record formats"),
-        Err(refusal) => tracing::debug!(code = refusal.code(), "could not raise the level yet"),
-    }
+    common_level(&members, &pipeline.store.cluster().members()).min(level::NEWEST)
+}
+
+/// Raises the level. It never decreases.
+pub async fn raise_to(pipeline: &Pipeline, level: u32) -> Result<(), RequestError> {
+    let ctx = pipeline.system_context(TenantName::new(TenantName::DEFAULT)?);
+    let salt = new_secret(random_bytes(), pipeline.store.cluster().epoch().number);
+    pipeline.write(&ctx, Intent::Admin(AdminCommand::LevelRaise { level, salt })).await?;
+    tracing::info!(level, "raised the level of the record formats");
+    Ok(())
 }
 
 /// Random bytes. In the simulator they come from the seed, so that a run can be repeated.

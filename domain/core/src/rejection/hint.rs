@@ -87,7 +87,7 @@ impl Rejection {
                 "account for lost journals; `meridian audit gaps` lists them".into()
             }
             Self::LevelTooLow { .. } => {
-                "start every member, and upgrade those with an older version; the level is then raised automatically"
+                "start every member, upgrade those with an older version, and then run `meridian upgrade finish`"
                     .into()
             }
             Self::TxnTooDeep => {

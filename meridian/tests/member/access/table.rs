@@ -184,6 +184,7 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
     ("meridian.v1.BackupService/List", AllowedCallers::Permitted, r"{}"),
     ("meridian.v1.BackupService/Create", AllowedCallers::Permitted, r"{}"),
     ("meridian.v1.BackupService/Verify", AllowedCallers::Permitted, r"{}"),
+    ("meridian.v1.ClusterService/FinishUpgrade", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.ClusterService/Activate", AllowedCallers::Permitted, "{}"),
     (
         "meridian.v1.ClusterService/AddMember",

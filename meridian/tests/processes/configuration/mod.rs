@@ -10,6 +10,7 @@ mod rest;
 mod schemas;
 mod spring;
 mod suite;
+mod upgrade;
 mod watches;
 
 use std::io::{BufRead, BufReader};

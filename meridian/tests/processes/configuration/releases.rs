@@ -43,7 +43,7 @@ fn member_of_0_1_0() -> Member {
 }
 
 /// A member with the encrypted data directory of the second release, not running yet.
-fn member_of_the_second_release() -> Member {
+pub(super) fn member_of_the_second_release() -> Member {
     let mut member = member();
     member.flags = &["--encryption"];
     let archive = sample("0.1.0-second.tar.gz");
@@ -87,6 +87,7 @@ fn the_data_directory_of_0_1_0_is_encrypted() {
     assert!(is_readable());
     member.flags = &["--encryption"];
     member.spawn();
+    member.run_ok("ann", "upgrade finish --yes");
     wait_until("everything is encrypted", || member.run("ann", &["keys", "status"]).0);
     wait_until("old files are deleted", || !is_readable());
     member.kill();
@@ -116,7 +117,7 @@ fn the_data_directory_of_the_second_release_opens() {
 }
 
 /// A member with the files of 0.1.1, not running yet.
-fn member_of_0_1_1() -> Member {
+pub(super) fn member_of_0_1_1() -> Member {
     let mut member = Member::planned();
     member.peer = "http://127.0.0.1:24211".into();
     member.flags = &["--encryption"];
@@ -127,7 +128,7 @@ fn member_of_0_1_1() -> Member {
 }
 
 /// Runs a command as a user of 0.1.1, or with one of its files of tokens. Checks whether it succeeds, and a part of its output.
-fn expect(member: &Member, who: &str, line: &str, succeeds: bool, expected: &str) {
+pub(super) fn expect(member: &Member, who: &str, line: &str, succeeds: bool, expected: &str) {
     let mut command = Command::new(MERIDIAN);
     command.current_dir(member.dir.path()).env("MERIDIAN_ENDPOINTS", &member.client);
     match who.strip_prefix("token ") {

@@ -20,8 +20,8 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(10);
 
 impl Pipeline {
-    /// Waits until the cluster has reached a level, and returns whether it has. Does not wait if a member has published that
-    /// it does not support it.
+    /// Waits until the cluster has reached a level, and returns whether it has. Only waits in a new cluster, and not if a
+    /// member has published that it does not support it.
     pub async fn wait_for_level(&self, ctx: &RequestContext, needed: u32) -> bool {
         let end = ctx.deadline.min(Instant::now() + WAIT_MAX);
         let is_older = |member: &MemberRecord| level::of(&member.version) < needed;
@@ -30,7 +30,8 @@ impl Pipeline {
             if cluster.level() >= needed {
                 return true;
             }
-            if Instant::now() >= end || cluster.members().iter().any(is_older) {
+            let is_new = cluster.level() == level::FIRST;
+            if !is_new || Instant::now() >= end || cluster.members().iter().any(is_older) {
                 return false;
             }
             tokio::time::sleep(POLL).await;

@@ -1,0 +1,84 @@
+//! An upgrade keeps the record formats of the earlier version until it is finished.
+
+use serde_json::Value;
+
+use super::Member;
+use super::releases::{expect, member_of_0_1_1, member_of_the_second_release};
+use crate::live::member::wait_until;
+
+fn status(member: &Member) -> Value {
+    serde_json::from_str(&member.run_ok("ann", "upgrade status -o json")).unwrap()
+}
+
+/// Earlier versions read only the format 1.
+fn identity_format(member: &Member) -> Value {
+    let text = std::fs::read(member.dir.path().join("m/identity")).unwrap();
+    serde_json::from_slice::<Value>(&text).unwrap()["format"].take()
+}
+
+#[test]
+fn an_upgrade_waits_for_the_operator() {
+    let mut member = member_of_0_1_1();
+    member.spawn();
+    let needs_level = "env change prod --refuse secret-replacement --propose";
+    for (who, line, succeeds, expected) in [
+        ("root", "status", true, "from level 3 to 4 is not finished"),
+        ("root", "upgrade status", true, "people behind tokens"),
+        ("root", needs_level, false, "meridian upgrade finish"),
+        ("ann", "upgrade finish --yes", false, "permission"),
+        ("root", "upgrade finish", false, "--yes"),
+        ("root", "upgrade status -o json", true, r#""finished":false"#),
+        ("root", "upgrade finish --yes", true, "finished the upgrade"),
+        ("root", "upgrade finish", true, "nothing to finish"),
+        ("root", "upgrade status", true, "No upgrade is in progress"),
+        ("root", needs_level, true, ""),
+        ("root", "access bind add aud meridian:cluster-auditor", true, ""),
+        ("aud", "audit search --cluster", true, "finish the upgrade"),
+    ] {
+        expect(&member, who, line, succeeds, expected);
+    }
+}
+
+#[test]
+fn an_upgrade_finishes_by_itself_and_a_restart_does_not_delay_that() {
+    let mut member = member_of_the_second_release();
+    member.spawn();
+    wait_until("the end has a time", || status(&member)["finishes"].is_string());
+    let before = status(&member);
+    assert_eq!(before["level"], 2);
+    member.kill();
+    member.spawn();
+    assert_eq!(status(&member), before);
+    assert_eq!(identity_format(&member), 1);
+
+    member.kill();
+    member.flags = &["--encryption", "--finish-upgrade-after", "never"];
+    member.spawn();
+    assert!(status(&member)["finishes"].is_null());
+
+    member.kill();
+    member.flags = &["--encryption", "--finish-upgrade-after", "1ms"];
+    member.spawn();
+    wait_until("the upgrade is finished", || status(&member)["finished"] == true);
+    wait_until("earlier versions are excluded", || identity_format(&member) == 2);
+    assert!(!member.dir.path().join("m/upgraded").exists());
+    member.kill();
+    member.spawn();
+}
+
+#[test]
+fn the_time_begins_again_after_the_earlier_version_has_run() {
+    let mut member = member_of_the_second_release();
+    // As if this version had run long ago, before the earlier one wrote the directory.
+    std::fs::write(member.dir.path().join("m/upgraded"), "4 1000\n").unwrap();
+    member.spawn();
+    wait_until("the end has a time", || status(&member)["finishes"].is_string());
+    let status = status(&member);
+    assert!(status["finishes"].as_str().unwrap() > "2020", "{status}");
+    assert_eq!(status["level"], 2);
+}
+
+#[test]
+fn a_new_cluster_has_nothing_to_finish() {
+    assert_eq!(status(&Member::start())["finished"], true);
+}
