@@ -12,13 +12,16 @@ const FAMILIES: [&str; 4] = ["etcd_", "meridian_", "grpc_server_", "process_"];
 /// Metrics of sinks only exist if a sink is configured.
 const OF_SINKS: &str = "meridian_audit_sink_";
 
+/// Exists only while the data grows.
+const OF_GROWTH: &str = "meridian_quota_full_in_seconds";
+
 /// The names of metrics in a text.
 fn named_in(text: &str) -> BTreeSet<&str> {
     let is_part = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let words = text.split(|c| !is_part(c));
     words
         .filter(|word| FAMILIES.iter().any(|family| word.starts_with(family)))
-        .filter(|word| !word.starts_with(OF_SINKS))
+        .filter(|word| !word.starts_with(OF_SINKS) && *word != OF_GROWTH)
         .collect()
 }
 

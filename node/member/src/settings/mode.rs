@@ -194,8 +194,8 @@ mod tests {
             let Some(name) = name.strip_prefix("- name: MERIDIAN_") else {
                 continue;
             };
-            // Variables for client commands in the container, not for the server.
-            if ["ENDPOINTS", "CACERT"].contains(&name) {
+            // Variables for client commands in the container, and two that refer to ConfigMaps.
+            if ["ENDPOINTS", "CACERT", "CONFIG", "JOIN"].contains(&name) {
                 continue;
             }
             let flag = name.to_lowercase().replace('_', "-");
