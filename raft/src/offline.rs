@@ -6,6 +6,8 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use meridian_domain::audit::record::Origin;
+use meridian_domain::command::{Proposal, Verdict};
 use meridian_domain::revision::LogId;
 use meridian_proto::record::proposal;
 use meridian_storage::fault::Fault;
@@ -49,6 +51,31 @@ pub fn summarize(log: &OfflineLog, after: LogId) -> Result<Summary, Fault> {
         Ok(())
     })?;
     Ok(summary)
+}
+
+/// Passes all proposals of a log that this version can read to `each`.
+pub fn for_each_proposal(log: &OfflineLog, each: &mut dyn FnMut(Proposal)) -> Result<(), Fault> {
+    for_each_batch(log, log.state(), &mut |batch| {
+        for entry in batch.iter().filter(|entry| matches!(entry.kind, Kind::Normal)) {
+            if let Ok(proposal) = proposal::decode(&envelope(entry)?.record()) {
+                each(proposal);
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Applies and publishes one more proposal, in a state from which a new cluster begins. `operation` describes it in the audit trail.
+pub fn append(machine: &mut Machine, proposal: &Proposal, operation: &str) -> Result<(), Fault> {
+    let origin = Origin { operation: operation.into(), ..Origin::default() };
+    let last = machine.applied();
+    let at = LogId { index: last.index.saturating_add(1), ..last };
+    let receipt = machine.apply(at, &proposal::encode_with_origin(proposal, &origin));
+    machine.publish();
+    match receipt.verdict {
+        Verdict::Applied(_) => Ok(()),
+        verdict => Err(Fault::Inconsistent { what: format!("cannot {operation}: {verdict:?}") }),
+    }
 }
 
 /// Applies all entries after the position of the machine.

@@ -160,7 +160,7 @@ impl RecoveryPeers<'_> {
                     "the damaged log of {} may have contained a later vote of this member, so every other voter must \
                      report its term before this member can participate again, and some do not answer: {why}. Start \
                      them. If they are lost for good and the others have a leader, remove them (`meridian member remove`). \
-                     Without a majority, make a new cluster of what is left: `meridian recover plan --data-dir DIR`",
+                     Without a majority, make a new cluster of what is left: `meridian recover --config FILE`",
                     directory.path().display(),
                 )));
             }

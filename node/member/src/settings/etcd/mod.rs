@@ -324,10 +324,7 @@ pub const FLAGS: &[Flag] = &[
     // Unsafe
     switch(
         "force-new-cluster",
-        OnlyValues(
-            OFF,
-            "create a new cluster from the data directory with `meridian recover apply`",
-        ),
+        OnlyValues(OFF, "create a new cluster from the data directory with `meridian recover`"),
     ),
     switch("unsafe-no-fsync", NoEffect("every write is flushed before it is acknowledged")),
 ];
