@@ -107,7 +107,10 @@ pub use kv::{
 pub use lease::{Grant, KeepAlive, Lease, LeaseStatus};
 pub use locality::Locality;
 pub use lock::{Lock, LockBuilder};
-pub use maintenance::{Alarm, AlarmKind, HashKv, MemberStatus, MeridianStatus};
+pub use maintenance::{
+    Alarm, AlarmKind, ClusterStatusResponse, FinishUpgradeResponse, GrowthForecast, HashKv,
+    MemberStatus, MeridianStatus, MissingForProduction, UpgradeStatus,
+};
 pub use member::{Member, Membership};
 pub use meridian_core::kv::KeyValue;
 pub use meridian_core::tenant::{Quota, Retention, Usage};
@@ -119,5 +122,5 @@ pub use placement::{
 pub use renamed::*;
 pub use retry::Policy;
 pub use snapshot::{Chunk, Snapshot};
-pub use tenant::{Tenant, TenantPart};
+pub use tenant::{Tenant, TenantPart, TenantSizes};
 pub use watch::{Changes, Event, Watch, WatchBuilder};

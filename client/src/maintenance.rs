@@ -11,7 +11,12 @@ use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use meridian_api::v1 as api;
 use meridian_api::v1::cluster_service_client::ClusterServiceClient;
 
-use crate::connect::{Call, Client, Destination};
+pub use meridian_api::v1::{
+    ClusterStatusResponse, FinishUpgradeResponse, GrowthForecast, MissingForProduction,
+    UpgradeStatus,
+};
+
+use crate::connect::{Call, Client, Destination, call};
 use crate::error::{Kind, Result};
 
 /// The status of a member, as reported by itself.
@@ -69,6 +74,22 @@ pub struct MeridianStatus {
     pub uptime: Duration,
     /// Applied index, and hash of the state at this index. Members with the same index must have the same hash.
     pub digest: Option<(u64, u64)>,
+}
+
+impl From<&ClusterStatusResponse> for MeridianStatus {
+    fn from(answer: &ClusterStatusResponse) -> Self {
+        let member = answer.member.clone().unwrap_or_default();
+        Self {
+            version: member.version,
+            name: member.name,
+            region: member.region,
+            zone: member.zone,
+            disk_bytes: answer.disk_bytes,
+            memory_bytes: answer.memory_bytes,
+            uptime: Duration::from_secs(answer.uptime_seconds),
+            digest: answer.digest.map(|digest| (digest.applied_index, digest.digest)),
+        }
+    }
 }
 
 /// A hash of a tenant's keys. It is the same on all members at the same revision.
@@ -154,29 +175,29 @@ impl Client {
         &self,
         endpoint: &str,
     ) -> Result<Option<(MeridianStatus, Option<Duration>)>> {
-        let to = Destination::Member(self.member_at("status", endpoint)?);
-        let send = |channel, request| async move {
-            ClusterServiceClient::new(channel).status(request).await
-        };
-        let call = Call::read("status").to(to);
-        let answer = match self.call(call, api::ClusterStatusRequest {}, send).await {
-            Ok(answer) => answer,
-            Err(error) if *error.kind() == Kind::Unsupported => return Ok(None),
-            Err(error) => return Err(error),
-        };
-        let staleness = answer.staleness_ms.map(Duration::from_millis);
-        let member = answer.member.unwrap_or_default();
-        let status = MeridianStatus {
-            version: member.version,
-            name: member.name,
-            region: member.region,
-            zone: member.zone,
-            disk_bytes: answer.disk_bytes,
-            memory_bytes: answer.memory_bytes,
-            uptime: Duration::from_secs(answer.uptime_seconds),
-            digest: answer.digest.map(|digest| (digest.applied_index, digest.digest)),
-        };
-        Ok(Some((status, staleness)))
+        let answer = self.cluster_status(endpoint).await?;
+        Ok(answer.map(|answer| {
+            (MeridianStatus::from(&answer), answer.staleness_ms.map(Duration::from_millis))
+        }))
+    }
+
+    /// Like [`Client::meridian_status`], with all that the member reports: also what is missing for production, the state of an
+    /// upgrade, and when it will be full.
+    pub async fn cluster_status(&self, endpoint: &str) -> Result<Option<ClusterStatusResponse>> {
+        let read =
+            Call::read("status").to(Destination::Member(self.member_at("status", endpoint)?));
+        match call!(self, read, api::ClusterStatusRequest {}, ClusterServiceClient.status) {
+            Ok(answer) => Ok(Some(answer)),
+            Err(error) if *error.kind() == Kind::Unsupported => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Finishes an upgrade: the features of the new version become available, and the earlier version cannot be started again. Has
+    /// no effect if it is finished.
+    pub async fn finish_upgrade(&self) -> Result<FinishUpgradeResponse> {
+        let request = api::FinishUpgradeRequest {};
+        call!(self, Call::change("upgrade finish"), request, ClusterServiceClient.finish_upgrade)
     }
 
     /// Activates a cluster that is muted after a restore or a recovery: from then on it delivers audit records to sinks,

@@ -50,6 +50,16 @@ pub struct TenantPart {
     pub key_end: Bytes,
 }
 
+/// What a tenant stores beside its live keys.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TenantSizes {
+    /// Deleted keys and earlier versions that are not compacted.
+    pub history_bytes: u64,
+    /// An estimate for the audit trail. Zero from members before version 0.2.0.
+    pub audit_bytes: u64,
+}
+
 impl Client {
     /// Creates a tenant.
     pub async fn tenant_create(
@@ -92,6 +102,12 @@ impl Client {
 
     /// Lists the tenants, each with the bytes of its deleted keys and earlier versions that are not compacted.
     pub async fn tenants_with_history(&self) -> Result<Vec<(Tenant, u64)>> {
+        let all = self.tenants_with_sizes().await?;
+        Ok(all.into_iter().map(|(tenant, sizes)| (tenant, sizes.history_bytes)).collect())
+    }
+
+    /// Lists the tenants, each with what it stores beside its live keys.
+    pub async fn tenants_with_sizes(&self) -> Result<Vec<(Tenant, TenantSizes)>> {
         let send = |channel, request| async move {
             TenantServiceClient::new(channel)
                 .max_decoding_message_size(usize::MAX)
@@ -99,7 +115,7 @@ impl Client {
                 .await
         };
         let answer = self.call(Call::read("tenant list"), api::ListTenantsRequest {}, send).await?;
-        answer.tenants.into_iter().map(|t| with_history("tenant list", Some(t))).collect()
+        answer.tenants.into_iter().map(|t| with_sizes("tenant list", Some(t))).collect()
     }
 
     /// Returns a tenant.
@@ -109,11 +125,17 @@ impl Client {
 
     /// Returns a tenant, and the bytes of its deleted keys and earlier versions that are not compacted.
     pub async fn tenant_with_history(&self, name: &str) -> Result<(Tenant, u64)> {
+        let (tenant, sizes) = self.tenant_with_sizes(name).await?;
+        Ok((tenant, sizes.history_bytes))
+    }
+
+    /// Returns a tenant, and what it stores beside its live keys.
+    pub async fn tenant_with_sizes(&self, name: &str) -> Result<(Tenant, TenantSizes)> {
         let request = api::GetTenantRequest { name: name.to_owned() };
         let send =
             |channel, request| async move { TenantServiceClient::new(channel).get(request).await };
         let answer = self.call(Call::read("tenant show"), request, send).await?;
-        with_history("tenant show", answer.tenant)
+        with_sizes("tenant show", answer.tenant)
     }
 
     /// Changes the quota and retention of a tenant. `None` keeps the current value.
@@ -215,10 +237,13 @@ fn retention_to_wire(retention: Retention) -> api::Retention {
     api::Retention { revisions: retention.revisions, seconds: retention.seconds }
 }
 
-fn with_history(operation: &'static str, message: Option<api::Tenant>) -> Result<(Tenant, u64)> {
-    let usage = message.as_ref().and_then(|message| message.usage.as_ref());
-    let history_bytes = usage.map_or(0, |usage| usage.history_bytes);
-    Ok((tenant(operation, message)?, history_bytes))
+fn with_sizes(
+    operation: &'static str,
+    message: Option<api::Tenant>,
+) -> Result<(Tenant, TenantSizes)> {
+    let usage = message.as_ref().and_then(|message| message.usage).unwrap_or_default();
+    let sizes = TenantSizes { history_bytes: usage.history_bytes, audit_bytes: usage.audit_bytes };
+    Ok((tenant(operation, message)?, sizes))
 }
 
 fn tenant(operation: &'static str, tenant: Option<api::Tenant>) -> Result<Tenant> {

@@ -11,6 +11,7 @@
 //!   compliance (evaluates the controls of standards)
 //!   cost (stores what tenants use, and compares it with budgets)
 //!   forecast (forecasts load, and changes the parameters that follow)
+//!   production (finds what a cluster still needs for production)
 //!   service_level (measures objectives, and restricts changes while budgets are used up)
 //! ```
 //!
@@ -28,6 +29,7 @@ pub mod cost;
 pub mod dev;
 mod forecast;
 pub mod leader;
+pub mod production;
 pub mod rollout;
 pub mod rotation;
 pub mod run;
@@ -35,7 +37,7 @@ pub mod service;
 mod service_level;
 
 pub use meridian_member::{
-    admission, audience, authn, context, directory, epoch, flag_usage, host, instances, journal,
-    keyring, metering, metrics, pipeline, request, request_counts, sealing, secrets, settings,
-    shares, status, telemetry, threads, tls, turns, version,
+    admission, audience, authn, context, directory, epoch, flag_usage, growth, host, instances,
+    journal, keyring, metering, metrics, pipeline, request, request_counts, sealing, secrets,
+    settings, shares, status, telemetry, threads, tls, turns, version,
 };

@@ -56,12 +56,16 @@ pub mod drill;
 mod encryption;
 mod halt;
 mod hashkv;
+pub mod init;
 mod member;
 mod placement;
+mod quorum;
+mod readiness;
 pub mod recover;
 pub mod snapshot;
 mod status;
 pub mod tenant;
+mod upgrade;
 
 mod agent;
 mod change;
@@ -236,6 +240,12 @@ enum Commands {
     /// Documents are compared by value, after adding the defaults of their schemas. Differences that are expected can be listed
     /// in the document `drift-exceptions` of the application; docs/instances.md describes it.
     Drift(WithGlobalOptions<drift::Drift>),
+    /// Set up a new cluster: certificates, keys, an administrator, retention and backups
+    ///
+    /// Writes a recovery file with all secrets, and from it the files for the hosts or for the Helm chart. Asks for what the options
+    /// do not say, and sends nothing. After the members have started, `meridian init finish` does the rest. A second run writes
+    /// missing files again, and replaces no key or certificate. docs/first-day.md has all steps.
+    Init(WithGlobalOptions<init::Init>),
     /// Enable and disable authentication
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Auth(WithGlobalOptions<auth::Auth>),
@@ -245,12 +255,17 @@ enum Commands {
     /// Create the certificates of members and clients
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Certificate(WithGlobalOptions<certificate::Certificate>),
-    /// Emergency access with shares, when no administrator is available
+    /// Emergency access with shares or on the host of a member, when no administrator is available
     #[command(subcommand_required = true, arg_required_else_help = true)]
     BreakGlass(WithGlobalOptions<break_glass::BreakGlass>),
     /// List, add, promote, update and remove members; move leadership
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Member(WithGlobalOptions<member::Member>),
+    /// Check whether members can be stopped without losing the quorum
+    ///
+    /// These commands ask the metrics ports of the members, and need no credentials. The Helm chart runs them in its hooks.
+    #[command(subcommand_required = true, arg_required_else_help = true)]
+    Quorum(WithGlobalOptions<quorum::Quorum>),
     /// Show and set in which regions members vote, and where the leader should be
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Placement(WithGlobalOptions<placement::Placement>),
@@ -279,8 +294,13 @@ enum Commands {
     /// Experiments are in documents with the catalogue's schema `chaos-experiments`. docs/incidents.md describes them.
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Chaos(WithGlobalOptions<runs::Chaos>),
-    /// Show the state of members
+    /// Show the state of members, and what is missing for production
     Status(WithGlobalOptions<status::Status>),
+    /// Show and finish an upgrade of the members
+    ///
+    /// Until an upgrade is finished, the earlier version can be started again, and features with new record formats wait.
+    #[command(subcommand_required = true, arg_required_else_help = true)]
+    Upgrade(WithGlobalOptions<upgrade::Upgrade>),
     /// List, acknowledge and silence alerts; show notifications that were not delivered
     ///
     /// Alerts come from the documents alert-thresholds of applications, from the cluster itself, and from Prometheus.
@@ -314,7 +334,13 @@ enum Commands {
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Snapshot(WithGlobalOptions<snapshot::Snapshot>),
     /// Start a new cluster from what is left after the loss of a majority
-    #[command(subcommand_required = true, arg_required_else_help = true)]
+    ///
+    /// Run it on one stopped member. It compares the data of the member with the backups, shows its plan, and makes the member the
+    /// first one of a new cluster with the most recent data. The old files are kept, and an interrupted command can be repeated.
+    /// The other members are asked at their peer URLs: while they have a majority, the command fails.
+    ///
+    /// The subcommands do the same in steps, and in another directory.
+    #[command(arg_required_else_help = true)]
     Recover(WithGlobalOptions<recover::Recover>),
     /// Test a restore from an archive of backups, and report how long it takes and what would be lost
     ///
@@ -378,8 +404,11 @@ pub const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Operate",
         &[
+            "init",
             "server",
             "member",
+            "quorum",
+            "upgrade",
             "certificate",
             "auth",
             "access",
@@ -506,10 +535,12 @@ impl Commands {
             Self::Agent(c) => &mut c.global,
             Self::Instances(c) => &mut c.global,
             Self::Drift(c) => &mut c.global,
+            Self::Init(c) => &mut c.global,
             Self::Auth(c) => &mut c.global,
             Self::Access(c) => &mut c.global,
             Self::BreakGlass(c) => &mut c.global,
             Self::Member(c) => &mut c.global,
+            Self::Quorum(c) => &mut c.global,
             Self::Placement(c) => &mut c.global,
             Self::Cost(c) => &mut c.global,
             Self::Halt(c) => &mut c.global,
@@ -518,6 +549,7 @@ impl Commands {
             Self::Runbook(c) => &mut c.global,
             Self::Chaos(c) => &mut c.global,
             Self::Status(c) => &mut c.global,
+            Self::Upgrade(c) => &mut c.global,
             Self::Alert(c) => &mut c.global,
             Self::Alarm(c) => &mut c.global,
             Self::Defrag(c) => &mut c.global,
@@ -597,10 +629,12 @@ impl Commands {
             }
             Self::Instances(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Drift(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
+            Self::Init(c) => c.own.run(&c.global, offline, &mut c.global.out()).await,
             Self::Auth(c) => c.own.run(&c.global, &mut c.global.out()).await,
             Self::Access(c) => c.own.run(&c.global, &mut c.global.out()).await,
-            Self::BreakGlass(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
+            Self::BreakGlass(c) => c.own.run(&c.global, &mut c.global.out()).await,
             Self::Member(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
+            Self::Quorum(c) => c.own.run(&mut c.global.out()).await,
             Self::Placement(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Cost(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Halt(c) => c.own.run(&c.global, &mut c.global.out()).await,
@@ -609,12 +643,13 @@ impl Commands {
             Self::Runbook(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Chaos(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Status(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
+            Self::Upgrade(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Alert(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Alarm(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Defrag(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Hashkv(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Backup(c) => c.own.run(&c.global, offline, &mut c.global.out()).await,
-            Self::Keys(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
+            Self::Keys(c) => c.own.run(&c.global, &mut c.global.out()).await,
             Self::Snapshot(c) => c.own.run(&c.global, offline, &mut c.global.out()).await,
             Self::Recover(c) => c.own.run(&c.global, offline, &mut c.global.out()).await,
             Self::Drill(c) => c.own.run(offline, &mut c.global.out()),

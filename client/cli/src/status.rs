@@ -5,11 +5,14 @@ use std::time::Duration;
 
 use clap::Args;
 use futures::future::join_all;
-use meridian_client::{Client, ConnectionProblem, Error, Member, MemberStatus, MeridianStatus};
+use meridian_client::{
+    Client, ClusterStatusResponse, ConnectionProblem, Error, Member, MemberStatus, MeridianStatus,
+};
 use serde_json::{Value, json};
 
 use super::failure::{Failure, NO_LOGIN};
 use super::out::{Out, member_id, size};
+use super::readiness::Readiness;
 
 /// Shows the status of each endpoint. Fails if one of them does not respond.
 #[derive(Debug, Args)]
@@ -28,6 +31,8 @@ struct Answer {
     status: Result<(MemberStatus, Option<OwnStatus>), Error>,
     /// Whether the endpoint runs Meridian, but does not show its additional status to this user.
     is_denied: bool,
+    /// All of the additional status.
+    whole: Option<ClusterStatusResponse>,
 }
 
 impl Status {
@@ -50,17 +55,21 @@ impl Status {
         let answers = join_all(client.endpoints().into_iter().map(|endpoint| {
             let client = &client;
             async move {
-                let mut is_denied = false;
+                let (mut is_denied, mut whole) = (false, None);
                 let status = async {
                     let status = client.status(&endpoint).await?;
                     // Without the additional fields of Meridian, the row is shown as well.
-                    let own = client.meridian_status_with_staleness(&endpoint).await;
+                    let own = client.cluster_status(&endpoint).await;
                     is_denied =
                         matches!(&own, Err(error) if error.code() == Some("PERMISSION_DENIED"));
-                    Ok((status, own.unwrap_or(None)))
+                    whole = own.unwrap_or(None);
+                    let own = whole.as_ref().map(|own| {
+                        (MeridianStatus::from(own), own.staleness_ms.map(Duration::from_millis))
+                    });
+                    Ok((status, own))
                 };
                 let status = status.await;
-                Answer { endpoint, status, is_denied }
+                Answer { endpoint, status, is_denied, whole }
             }
         }))
         .await;
@@ -105,10 +114,10 @@ fn next_step(
         return Some(NO_LOGIN);
     }
     Some(if has_leader? {
-        "other members answer: start this one again, or replace it with `meridian member remove` and `add`"
+        "other members answer: start this one again, or replace it by starting it with an empty data directory and --join"
     } else {
         "there is no leader, because a majority of the members does not answer: start them again. Only if they are lost for \
-         good, continue with `meridian recover plan`"
+         good, continue with `meridian recover`"
     })
 }
 
@@ -137,7 +146,8 @@ fn with_urls_of(client: &Client, members: Vec<Member>) -> Result<Client, Failure
 
 fn show(out: &mut Out, answers: &[Answer]) -> Result<(), Failure> {
     let endpoints: Vec<_> = answers.iter().map(to_json).collect();
-    let json = json!({"endpoints": endpoints});
+    let readiness = Readiness::of(answers.iter().filter_map(|answer| answer.whole.as_ref()));
+    let json = readiness.add_to(json!({"endpoints": endpoints}));
     let lines = answers.iter().map(|answer| cells(answer).join(", "));
     let row = |answer| {
         let mut row = cells(answer);
@@ -160,7 +170,10 @@ fn show(out: &mut Out, answers: &[Answer]) -> Result<(), Failure> {
         "STALENESS",
         "ERRORS",
     ];
-    out.list(&json, lines, &header, rows)
+    out.show_table(&json, lines, |out| {
+        out.table(&header, rows)?;
+        Ok(readiness.print(out)?)
+    })
 }
 
 /// Region and zone of a member, as far as they are set.
@@ -286,6 +299,7 @@ mod tests {
             endpoint: "http://a:2379".into(),
             status: Ok((status, None)),
             is_denied: false,
+            whole: None,
         }]
     }
 

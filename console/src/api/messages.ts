@@ -3267,7 +3267,7 @@ export interface components {
             certificate_expires?: string;
             /**
              * Format: int64
-             * @description When the first of its certificates expires, in milliseconds since 1970-01-01T00:00:00Z; zero: it has none.
+             * @description When the first of its certificates or their authorities expires, in milliseconds since 1970-01-01T00:00:00Z; zero: it has none.
              */
             certificate_expires_unix_ms: number;
             /** @description The URLs for clients. */
@@ -6045,6 +6045,11 @@ export interface components {
         };
         /** @description The current usage of a tenant. */
         Usage: {
+            /**
+             * Format: int64
+             * @description The estimated size of its audit trail, in bytes. It counts for no quota.
+             */
+            audit_bytes: number;
             /**
              * Format: int64
              * @description The size of live keys and values, in bytes, plus 256 bytes for each key.

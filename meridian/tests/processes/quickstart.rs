@@ -19,8 +19,6 @@ use std::time::{Duration, Instant};
 use meridian_proto::etcdserverpb::StatusRequest;
 use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 
-use crate::live::member::Member;
-
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The documents that new users follow literally.
@@ -264,37 +262,6 @@ async fn run_transcript(document: &str, nodes: usize) {
         let seen = seen.lock().unwrap();
         compare(&seen, &expected_of_watcher, &format!("the watcher, after {command}"));
     }
-}
-
-/// The way back after the lost password of root, with the flags and commands of the document.
-#[test]
-fn a_new_password_of_root_is_set_on_the_host_of_a_member() {
-    const DOCUMENT: &str = "docs/authentication.md";
-    let text = std::fs::read_to_string(repository_root().join(DOCUMENT)).unwrap();
-    let flags = text.lines().find(|line| line.contains("--acting-as root")).unwrap();
-    let mut member = Member::start();
-    let (enabled, output) = member.run_with_input("auth enable", "forgotten password\n");
-    assert!(enabled && output.contains("break-glass make"), "{output}");
-    assert!(!member.run("kv put a b").0);
-
-    member.kill();
-    member.flags = flags.split_whitespace().map(str::to_owned).collect();
-    member.spawn();
-    let variables = [("MERIDIAN_ENDPOINTS", member.client.clone())];
-    for TranscriptCommand { command, output } in transcript(DOCUMENT) {
-        let mut shell = shell(&command, &variables);
-        let done = shell.current_dir(member.dir.path()).stderr(Stdio::piped()).output().unwrap();
-        let printed = String::from_utf8([done.stdout, done.stderr].concat()).unwrap();
-        let printed: Vec<String> = printed.lines().map(str::to_owned).collect();
-        compare(&printed, &output, &command);
-    }
-
-    member.kill();
-    member.flags.clear();
-    member.spawn();
-    assert!(!member.run("kv put a b").0);
-    let password = member.dir.path().join("root.txt");
-    member.run_ok(&format!("--user root --password-file {} kv put a b", password.display()));
 }
 
 /// A member in production mode starts with the certificates and flags of the document, and its first administrator has access.

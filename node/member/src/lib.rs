@@ -26,6 +26,7 @@ pub mod status;
 
 pub mod audience;
 pub mod flag_usage;
+pub mod growth;
 pub mod instances;
 pub mod metering;
 pub mod request_counts;

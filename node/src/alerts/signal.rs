@@ -5,6 +5,7 @@
 //! | metrics of the leader ([`METRICS`]) | `default` | a value is above its limit |
 //! | members | `default` | a member does not answer, or reports an error |
 //! | certificates | `default` | one of a member expires soon |
+//! | growth | `default` | the quota or the disk of the leader is full within 30 days |
 //! | quotas | that of the quota | 90 % are used |
 //! | budgets ([`super::budget`]) | that of the budget, and `default` | a part of it is used |
 //! | service levels ([`super::service_level`]) | that of the objective | errors use up the budget, or nothing is measured |
@@ -32,6 +33,7 @@ use prometheus::proto::MetricFamily;
 use super::evaluation::UNANSWERED;
 use super::{Shared, budget, control, drift, rollout, service_level};
 use crate::authn::unix_ms;
+use crate::background::growth;
 use crate::pipeline::Pipeline;
 use crate::service::cluster::LocalStatus;
 use crate::service::overview;
@@ -51,6 +53,7 @@ const EXPIRES_NOW_MS: u64 = 3 * DAY;
 
 const MEMBERS: Id = Id(*b"members.........");
 const CERTIFICATES: Id = Id(*b"certificates....");
+const GROWTH: Id = Id(*b"growth..........");
 const QUOTAS: Id = Id(*b"quotas..........");
 const BUDGETS: Id = Id(*b"budgets.........");
 const CONTROLS: Id = Id(*b"controls........");
@@ -207,6 +210,7 @@ impl Signals {
         let others = [
             MEMBERS,
             CERTIFICATES,
+            GROWTH,
             QUOTAS,
             BUDGETS,
             CONTROLS,
@@ -305,6 +309,7 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
                 let members = survey.members.iter().flat_map(member_conditions);
                 observations.push(observation(MEMBERS, 3 * MINUTE, members.collect()));
                 observations.push(certificates(&survey.members, now_ms));
+                observations.push(filling(&shared.pipeline));
             }
             tenants.insert(name, Arc::new(observations));
         }
@@ -423,12 +428,24 @@ fn certificates(members: &[MemberOverview], now_ms: u64) -> Observation {
             return None;
         }
         let severity = if left_ms > EXPIRES_NOW_MS { "warning" } else { "critical" };
-        let summary = format!("A certificate of the member {} expires soon", member.name);
+        let summary =
+            format!("A certificate of the member {}, or its authority, expires soon", member.name);
         let label = Some(("member", member.name.as_str()));
         let hint = "Replace the file. Members load a new certificate without a restart.";
         Some(condition("CertificateExpires", severity, label, &summary, hint))
     });
     observation(CERTIFICATES, 0, expiring.collect())
+}
+
+fn filling(pipeline: &Pipeline) -> Observation {
+    let soon = pipeline.growth.full().filter(|full| full.after < growth::WARNING_TIME);
+    let conditions = soon.map(|full| {
+        // The figures are not in the texts, which are stored whenever they change.
+        let summary = "The cluster will be full within 30 days";
+        let hint = format!("`meridian status` has the day; {}.", growth::next_step(full.space));
+        condition("ClusterFillsUp", "warning", None, summary, &hint)
+    });
+    observation(GROWTH, 60 * MINUTE, conditions.into_iter().collect())
 }
 
 fn quota(
@@ -554,6 +571,6 @@ mod tests {
     #[test]
     fn ids_of_signals_are_unique() {
         let known = Signals::default().of(&TenantName::new("a").unwrap()).known;
-        assert_eq!(known.len(), METRICS.len() + 10);
+        assert_eq!(known.len(), METRICS.len() + 11);
     }
 }

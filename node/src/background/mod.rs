@@ -11,7 +11,9 @@
 //!   schedule    applies scheduled configuration changes
 //!   halt        copies the halt of the cluster to all tenants
 //!   runs        executes the steps of runbooks and chaos experiments
-//!   level       raises the level of the record formats when every member supports the next one
+//!   level       gives a new cluster its level of the record formats
+//!   upgrade     raises the level some days after an upgrade
+//!   growth      measures how fast data and audit trails grow (on every member; proposes nothing)
 //!   journal     replicates the audit journal of this member (on every member)
 //!   encryption  shares the keyring, and encrypts existing data (on every member)
 //!   placement   moves votes and leadership according to the placement policy
@@ -22,6 +24,7 @@
 pub mod checkpoint;
 pub mod compactor;
 pub mod encryption;
+pub mod growth;
 pub mod halt;
 pub mod journal;
 pub mod level;
@@ -31,6 +34,7 @@ pub mod retention;
 pub mod runs;
 pub mod schedule;
 pub mod space;
+pub mod upgrade;
 pub mod writers;
 
 use std::sync::Arc;
@@ -72,6 +76,8 @@ pub fn start(
     spawn(Box::pin(space::watch(Arc::clone(pipeline))));
     spawn(Box::pin(writers::count(Arc::clone(pipeline))));
     spawn(Box::pin(level::raise(Arc::clone(pipeline))));
+    spawn(Box::pin(upgrade::finish_when_due(Arc::clone(pipeline))));
+    spawn(Box::pin(growth::measure(Arc::clone(pipeline))));
     spawn(Box::pin(journal::send(Arc::clone(pipeline))));
     spawn(Box::pin(Arc::clone(controller).run()));
     spawn(Box::pin(muted::report(Arc::clone(pipeline))));

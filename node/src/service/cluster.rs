@@ -22,19 +22,22 @@ use meridian_proto::api::v1::cluster_service_server::ClusterService;
 use meridian_proto::api::v1::{
     ActivateClusterRequest, ActivateClusterResponse, AddMemberRequest, AddMemberResponse,
     ClusterMember, ClusterOverviewRequest, ClusterOverviewResponse, ClusterStatusRequest,
-    ClusterStatusResponse, Position, Role, StateDigest,
+    ClusterStatusResponse, FinishUpgradeRequest, FinishUpgradeResponse, GrowthForecast, Position,
+    Role, StateDigest,
 };
 use meridian_raft::{Location, NewMember, Peer, Unavailable, identity};
 use meridian_storage::store;
 use tonic::{Request, Response};
 
+use crate::authn::unix_ms;
+use crate::background::{growth, upgrade};
 use crate::context::staleness_ms;
 use crate::directory;
 use crate::pipeline::Pipeline;
-use crate::service::{overview, scrape};
+use crate::service::overview;
 use crate::status::RequestError;
-use crate::tls::certificate;
-use crate::version;
+use crate::tls::expiry;
+use crate::{metering, production, version};
 
 pub struct Cluster {
     pipeline: Arc<Pipeline>,
@@ -88,8 +91,8 @@ impl LocalStatus {
         let status = self.pipeline.replica.status();
         let members = self.members(&status);
         let recent: Vec<StateDigest> = self.pipeline.store.digests().iter().map(digest).collect();
-        let data = self.pipeline.settings.data_dir();
-        let disk_bytes = tokio::task::spawn_blocking(move || directory::total_size_bytes(&data))
+        let pipeline = Arc::clone(&self.pipeline);
+        let from_files = tokio::task::spawn_blocking(move || status_from_files(&pipeline))
             .await
             .map_err(|_| RequestError::from(Unavailable::Stopped))?;
         let mut errors = etcd::maintenance::errors(&self.pipeline, status.leader.is_some());
@@ -111,24 +114,39 @@ impl LocalStatus {
             applied: Some(applied),
             digest: recent.last().copied(),
             recent_digests: recent,
-            disk_bytes,
-            memory_bytes: scrape::resident_bytes(),
+            memory_bytes: metering::resident_bytes(),
             uptime_seconds: self.began.elapsed().as_secs(),
             errors,
             members,
             epoch: cluster.epoch().number,
             muted: cluster.is_muted(),
             staleness_ms: self.pipeline.replica.current_at().map(staleness_ms),
-            certificate_expires_unix_ms: certificate::first_expiry_ms(&[
-                &self.pipeline.settings.client.tls.cert_file,
-                &self.pipeline.settings.peer.tls.cert_file,
-            ]),
             disk_full: status.full_disks.contains(&status.id),
             clock_ahead_ms: status.clock.ahead_ms,
             clock_differs: status.clock.is_suspicious(),
             cluster_id_hex: format!("{:x}", status.cluster_id),
             leader_id_hex: status.leader.map(|leader| format!("{leader:x}")).unwrap_or_default(),
+            ..from_files
         })
+    }
+}
+
+/// The parts of the status that need the disk.
+fn status_from_files(pipeline: &Pipeline) -> ClusterStatusResponse {
+    let full = pipeline.growth.full().map(|full| GrowthForecast {
+        full_unix_ms: unix_ms() + full.after.as_millis() as u64,
+        bytes_per_day: full.bytes_per_day,
+        problem: growth::describe(full),
+        next_step: growth::next_step(full.space).into(),
+    });
+    ClusterStatusResponse {
+        disk_bytes: directory::total_size_bytes(&pipeline.settings.data_dir()),
+        certificate_expires_unix_ms: expiry::first_ms(&pipeline.settings),
+        missing: production::missing(pipeline),
+        upgrade: Some(upgrade::status(pipeline)),
+        audit_trail_bytes: growth::audit_bytes(pipeline),
+        full,
+        ..ClusterStatusResponse::default()
     }
 }
 
@@ -218,6 +236,23 @@ impl ClusterService for Cluster {
         let revision = self.pipeline.write(&ctx, activate).await?.revision;
         let epoch = self.pipeline.store.cluster().epoch().number;
         Ok(Response::new(ActivateClusterResponse { epoch, revision }))
+    }
+
+    async fn finish_upgrade(
+        &self,
+        request: Request<FinishUpgradeRequest>,
+    ) -> Answer<FinishUpgradeResponse> {
+        let ctx = self.pipeline.context(&request)?;
+        // The permission of etcd's downgrade, which decides the same question.
+        self.pipeline.permit_operation(&ctx, Operation::Downgrade).await?;
+        // This member may not know that another one was downgraded.
+        self.pipeline.barrier(&ctx).await?;
+        let raised = upgrade::check(&self.pipeline)?;
+        if raised {
+            let what = (AuditAction::Level, Verb::ClusterMaintain, "finish the upgrade".into());
+            self.pipeline.audited_operation(&ctx, what, upgrade::finish(&self.pipeline)).await?;
+        }
+        Ok(Response::new(FinishUpgradeResponse { level: level::NEWEST, raised }))
     }
 
     async fn add_member(&self, request: Request<AddMemberRequest>) -> Answer<AddMemberResponse> {

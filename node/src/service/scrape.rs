@@ -23,9 +23,8 @@ use prometheus::{
 use crate::audit::meter;
 use crate::metrics::metric;
 use crate::pipeline::Pipeline;
-use crate::settings::Settings;
 use crate::settings::etcd::gates::GATES;
-use crate::tls::certificate;
+use crate::tls::expiry;
 use crate::{directory, metrics, version};
 
 /// Maximum number of tenants with their own series. The largest tenants are shown.
@@ -114,7 +113,7 @@ metric!(START: prometheus::Gauge = register_gauge!(
 metric!(CPU: prometheus::Counter = register_counter!(
     "process_cpu_seconds_total", "Total user and system CPU time spent in seconds."));
 metric!(CERTIFICATE_EXPIRES: IntGauge = register_int_gauge!(
-    "meridian_node_certificate_expires_seconds", "When the first certificate of this member expires, in seconds since 1970-01-01; 0 without certificates."));
+    "meridian_node_certificate_expires_seconds", "When the first certificate of this member or one of their authorities expires, in seconds since 1970-01-01; 0 without certificates."));
 
 /// Counts the result of a named health check.
 pub(super) fn count_check(kind: &str, name: &str, well: bool) {
@@ -129,12 +128,12 @@ pub fn scrape(pipeline: &Pipeline, named: bool) -> String {
     update_cluster_metrics(pipeline);
     update_tenant_metrics(pipeline);
     update_disk_metrics(pipeline);
-    let expires_ms = certificates_expire_ms(&pipeline.settings);
+    let expires_ms = expiry::first_ms(&pipeline.settings);
     CERTIFICATE_EXPIRES.set((expires_ms / 1_000) as i64);
     update_process_metrics();
     let mut text = Vec::new();
     // An error in one metric must not hide the others.
-    let mut families = prometheus::gather();
+    let mut families = super::production_metrics::update(pipeline, prometheus::gather);
     if !named {
         families.retain(|family| !names_tenants(family));
     }
@@ -142,18 +141,10 @@ pub fn scrape(pipeline: &Pipeline, named: bool) -> String {
     String::from_utf8_lossy(&text).into_owned()
 }
 
-/// When the first certificate of this member expires; zero if it has none.
-fn certificates_expire_ms(settings: &Settings) -> u64 {
-    let Settings { client, peer, .. } = settings;
-    certificate::first_expiry_ms(&[&client.tls.cert_file, &peer.tls.cert_file])
-}
-
 fn names_tenants(family: &MetricFamily) -> bool {
     let first = family.get_metric().first();
     first.is_some_and(|metric| metric.get_label().iter().any(|label| label.name() == "tenant"))
 }
-
-pub use meridian_member::metering::resident_bytes;
 
 fn update_cluster_metrics(pipeline: &Pipeline) {
     let status = pipeline.replica.status();

@@ -210,6 +210,7 @@ impl Tenants {
         if let Some(usage) = &mut message.usage {
             usage.watchers = tenant.hub().watchers() as u64;
             usage.history_bytes = history_bytes(&tenant);
+            usage.audit_bytes = self.pipeline.growth.trail_bytes(&tenant.audit());
         }
         // A row of a newer version is not shown here, because that must not hide all tenants.
         let (scheduled, _) = scheduled::read(&view).unwrap_or_default();
@@ -301,7 +302,7 @@ impl TenantService for Tenants {
         let Usage { bytes, keys } = usage;
         // Nothing else is known about the tenant from now on.
         tracing::info!(tenant = request.name, keys, bytes, history_bytes, "deleted a tenant");
-        let last_usage = Some(v1::Usage { bytes, keys, watchers: 0, history_bytes });
+        let last_usage = Some(v1::Usage { bytes, keys, history_bytes, ..v1::Usage::default() });
         let revision = self.pipeline.applied_revision(&ctx);
         Ok(Response::new(DeleteTenantResponse { last_usage, revision }))
     }

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use std::time::{Duration, UNIX_EPOCH};
 
 use clap::{Args, Subcommand};
-use meridian_client::{Client, Quota, Retention, Tenant as Record};
+use meridian_client::{Client, Quota, Retention, Tenant as Record, TenantSizes};
 use serde_json::{Value, json};
 
 use super::config::{ChangeOptions, submit_edits};
@@ -228,13 +228,13 @@ impl Tenant {
                 );
                 out.done(&to_json(&tenant), text)?;
             }
-            Verb::List => list(out, &client.tenants_with_history().await?)?,
+            Verb::List => list(out, &client.tenants_with_sizes().await?)?,
             Verb::Show { name } => {
-                let (tenant, history_bytes) = client.tenant_with_history(name).await?;
-                show(out, &tenant, history_bytes)?;
+                let (tenant, sizes) = client.tenant_with_sizes(name).await?;
+                show(out, &tenant, sizes)?;
             }
             Verb::Quota { name, rules } => {
-                let (current, history_bytes) = client.tenant_with_history(name).await?;
+                let (current, sizes) = client.tenant_with_sizes(name).await?;
                 let quota = rules.quota(current.quota);
                 let retention = rules.retention(current.retention);
                 let quota = (quota != current.quota).then_some(quota);
@@ -243,7 +243,7 @@ impl Tenant {
                     (None, None) => current,
                     _ => client.tenant_change(name, quota, retention).await?,
                 };
-                show(out, &changed, history_bytes)?;
+                show(out, &changed, sizes)?;
             }
             Verb::Swap(swap) => swap.run(client, out).await?,
             Verb::Delete { name, yes } => {
@@ -300,18 +300,19 @@ fn to_json(tenant: &Record) -> Value {
     })
 }
 
-fn to_json_with_history(tenant: &Record, history_bytes: u64) -> Value {
+fn to_json_with_sizes(tenant: &Record, sizes: TenantSizes) -> Value {
     let mut shown = to_json(tenant);
     if let Some(usage) = shown.get_mut("usage").and_then(Value::as_object_mut) {
-        usage.insert("history_bytes".into(), json!(history_bytes));
+        usage.insert("history_bytes".into(), json!(sizes.history_bytes));
+        usage.insert("audit_bytes".into(), json!(sizes.audit_bytes));
     }
     shown
 }
 
-/// Prints tenants, each with the bytes of its history.
-fn list(out: &mut Out, tenants: &[(Record, u64)]) -> Result<(), Failure> {
+/// Prints tenants, each with the size of its history and its audit trail.
+fn list(out: &mut Out, tenants: &[(Record, TenantSizes)]) -> Result<(), Failure> {
     let json = {
-        let each = tenants.iter().map(|(tenant, bytes)| to_json_with_history(tenant, *bytes));
+        let each = tenants.iter().map(|(tenant, sizes)| to_json_with_sizes(tenant, *sizes));
         let tenants: Vec<_> = each.collect();
         json!({"tenants": tenants})
     };
@@ -320,18 +321,22 @@ fn list(out: &mut Out, tenants: &[(Record, u64)]) -> Result<(), Failure> {
         let used_of_limit = |used: String, limit: u64, limit_text: String| {
             if limit == 0 { used } else { format!("{used} of {limit_text}") }
         };
-        let row = |(t, history_bytes): &(Record, u64)| {
+        let row = |(t, sizes): &(Record, TenantSizes)| {
             vec![
                 t.name.clone(),
                 used_of_limit(t.usage.keys.to_string(), t.quota.keys, t.quota.keys.to_string()),
                 used_of_limit(size(t.usage.bytes), t.quota.bytes, size(t.quota.bytes)),
-                size(*history_bytes),
+                size(sizes.history_bytes),
                 t.revision.to_string(),
                 t.compacted_revision.to_string(),
+                size(sizes.audit_bytes),
             ]
         };
         let rows = tenants.iter().map(row).collect();
-        out.table(&["TENANT", "KEYS", "BYTES", "HISTORY", "REVISION", "COMPACTED"], rows)?;
+        out.table(
+            &["TENANT", "KEYS", "BYTES", "HISTORY", "REVISION", "COMPACTED", "AUDIT TRAIL"],
+            rows,
+        )?;
         for (tenant, _) in tenants {
             if let Some(shred) = &tenant.shred {
                 out.line(format!("{}: {}", tenant.name, shred::describe(shred)))?;
@@ -341,8 +346,8 @@ fn list(out: &mut Out, tenants: &[(Record, u64)]) -> Result<(), Failure> {
     })
 }
 
-fn show(out: &mut Out, tenant: &Record, history_bytes: u64) -> Result<(), Failure> {
-    out.show(&to_json_with_history(tenant, history_bytes), |out| {
+fn show(out: &mut Out, tenant: &Record, sizes: TenantSizes) -> Result<(), Failure> {
+    out.show(&to_json_with_sizes(tenant, sizes), |out| {
         let limit = |limit: u64, text: String| if limit == 0 { "no limit".into() } else { text };
         let keep = |amount: u64, text: String| if amount == 0 { "off".into() } else { text };
         let (quota, retention) = (tenant.quota, tenant.retention);
@@ -363,7 +368,8 @@ fn show(out: &mut Out, tenant: &Record, history_bytes: u64) -> Result<(), Failur
             ("compacted revision", tenant.compacted_revision.to_string()),
             ("keys", tenant.usage.keys.to_string()),
             ("bytes", size(tenant.usage.bytes)),
-            ("history", size(history_bytes)),
+            ("history", size(sizes.history_bytes)),
+            ("audit trail", size(sizes.audit_bytes)),
             ("quota: keys", limit(quota.keys, quota.keys.to_string())),
             ("quota: bytes", limit(quota.bytes, size(quota.bytes))),
             ("quota: watchers", limit(quota.watchers, quota.watchers.to_string())),

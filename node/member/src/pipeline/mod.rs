@@ -57,6 +57,7 @@ use crate::authn::issuers::fetch::Fetch;
 use crate::authn::{Authn, Requester};
 use crate::directory::Ids;
 use crate::flag_usage::FlagUsage;
+use crate::growth::Growth;
 use crate::instances::Registry;
 use crate::journal::Journal;
 use crate::keyring::KeyringHandle;
@@ -93,6 +94,8 @@ pub struct Pipeline {
     pub flag_usage: Arc<FlagUsage>,
     /// What tenants use on this member.
     pub metering: Arc<Metering>,
+    /// How fast data and audit trails grow.
+    pub growth: Growth,
     /// Requests for the service levels of the store.
     pub request_counts: Arc<RequestCounts>,
     /// Audit records of events without a log entry, such as denials.
@@ -131,6 +134,7 @@ impl Pipeline {
             instances: Arc::default(),
             flag_usage: Arc::default(),
             metering: Arc::default(),
+            growth: Growth::default(),
             request_counts: Arc::default(),
             journal: Arc::default(),
             policies: Policies::default(),

@@ -1,0 +1,102 @@
+//! The part of `meridian status` below the members: growth, an unfinished upgrade, and what is missing for production.
+
+use std::io;
+
+use meridian_client::{ClusterStatusResponse, GrowthForecast, MissingForProduction, UpgradeStatus};
+use serde_json::{Value, json};
+
+use super::out::{Out, size};
+use super::time::rfc3339_ms;
+use super::upgrade;
+
+/// What the members say about their cluster. Those of earlier versions say nothing.
+#[derive(Default)]
+pub(super) struct Readiness<'a> {
+    /// The number of members that have run the checks.
+    members: usize,
+    /// Each finding once, with the names of the members that have it.
+    missing: Vec<(&'a MissingForProduction, Vec<&'a str>)>,
+    upgrade: Option<&'a UpgradeStatus>,
+    audit_trail_bytes: u64,
+    full: Option<&'a GrowthForecast>,
+}
+
+impl<'a> Readiness<'a> {
+    pub(super) fn of(answers: impl Iterator<Item = &'a ClusterStatusResponse>) -> Self {
+        let mut all = Self::default();
+        for answer in answers.filter(|answer| answer.upgrade.is_some()) {
+            let member = answer.member.as_ref();
+            all.members += 1;
+            for found in &answer.missing {
+                let name = member.map_or("", |member| member.name.as_str());
+                match all.missing.iter_mut().find(|(known, _)| *known == found) {
+                    Some((_, names)) => names.push(name),
+                    None => all.missing.push((found, vec![name])),
+                }
+            }
+            // The leader finishes the upgrade.
+            if all.upgrade.is_none() || member.is_some_and(|member| member.id == answer.leader_id) {
+                all.upgrade = answer.upgrade.as_ref();
+            }
+            all.audit_trail_bytes = all.audit_trail_bytes.max(answer.audit_trail_bytes);
+            all.full =
+                all.full.into_iter().chain(&answer.full).min_by_key(|full| full.full_unix_ms);
+        }
+        all
+    }
+
+    /// Adds its fields to the JSON of the command.
+    pub(super) fn add_to(&self, mut json: Value) -> Value {
+        let Some(fields) = json.as_object_mut().filter(|_| self.members > 0) else {
+            return json;
+        };
+        let missing = self.missing.iter().map(|(it, members)| {
+            json!({"check": it.check, "problem": it.problem, "next_step": it.next_step, "members": members})
+        });
+        let full = self.full.map(|full| {
+            json!({
+                "time": rfc3339_ms(full.full_unix_ms),
+                "bytes_per_day": full.bytes_per_day,
+                "problem": full.problem,
+                "next_step": full.next_step,
+            })
+        });
+        fields.insert("missing_for_production".into(), missing.collect());
+        fields.insert("upgrade".into(), json!(self.upgrade.map(upgrade::to_json)));
+        fields.insert("audit_trail_bytes".into(), json!(self.audit_trail_bytes));
+        fields.insert("full".into(), json!(full));
+        json
+    }
+
+    pub(super) fn print(&self, out: &mut Out) -> io::Result<()> {
+        if self.audit_trail_bytes > 0 {
+            let size = size(self.audit_trail_bytes);
+            out.line("")?;
+            out.line(format!("Audit trails have about {size}, beside DB SIZE."))?;
+        }
+        if let Some(full) = self.full {
+            out.line("")?;
+            out.line(format!("At the present rate, {}.", full.problem))?;
+            out.line(format!("  Next: {}", full.next_step))?;
+        }
+        if let Some(status) = self.upgrade.filter(|status| !upgrade::is_finished(status)) {
+            out.line("")?;
+            upgrade::print(out, status)?;
+        }
+        if !self.missing.is_empty() {
+            out.line("")?;
+            out.line("Missing for production:")?;
+        }
+        for (found, names) in &self.missing {
+            let MissingForProduction { check, problem, next_step } = found;
+            let only = if names.len() < self.members {
+                format!(" ({})", names.join(", "))
+            } else {
+                String::new()
+            };
+            out.line(format!("  {check}{only}: {problem}"))?;
+            out.line(format!("    Next: {next_step}"))?;
+        }
+        Ok(())
+    }
+}

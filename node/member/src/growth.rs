@@ -1,0 +1,180 @@
+//! How fast the data and the audit trails of this member grow, and when that fills the quota or the disk.
+//!
+//! The rate is the average of the last day, or of the time since the start of the member. What a retention removes again does not grow
+//! for ever, so it only counts if the space ends before the retention begins to remove it.
+
+use std::collections::{HashMap, VecDeque};
+use std::time::Duration;
+
+use meridian_domain::name::TenantId;
+use meridian_storage::audit::Trail;
+use parking_lot::Mutex;
+
+const WINDOW: Duration = Duration::from_hours(24);
+/// The distance between the samples that are kept.
+const STEP: Duration = Duration::from_mins(15);
+/// A shorter time says nothing about the future.
+const MEASURED_MIN: Duration = Duration::from_secs(10);
+/// Nobody needs a warning about a later day.
+const HORIZON: Duration = Duration::from_hours(24 * 365);
+/// A forecast reaches at most so many times as far as was measured. Otherwise the few writes that set up a cluster would fill it.
+const EXTRAPOLATION_MAX: u32 = 20_000;
+/// The size of an audit record of a put, for trails that were not measured yet.
+const RECORD_BYTES: u64 = 200;
+/// The hash of a record, which stays when its body is pruned.
+const HASH_BYTES: u64 = 32;
+
+/// What becomes full.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Space {
+    /// `--quota-backend-bytes`, by keys and their old versions.
+    Quota,
+    /// The disk, by the audit trails.
+    Disk,
+}
+
+/// When a space is full at the present rate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Full {
+    pub space: Space,
+    pub after: Duration,
+    pub bytes_per_day: u64,
+}
+
+/// The use of a space at one moment.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Sample {
+    /// The time since the first sample.
+    pub at: Duration,
+    /// All bytes.
+    pub total: u64,
+    /// The part of them that no retention removes.
+    pub lasting: u64,
+}
+
+/// The samples of one space.
+#[derive(Debug, Default)]
+pub struct Series {
+    samples: VecDeque<Sample>,
+}
+
+impl Series {
+    /// Adds a sample, and returns when `free` more bytes are used. `retention` is the time for which the bytes stay that are not lasting.
+    pub fn add(
+        &mut self,
+        space: Space,
+        now: Sample,
+        free: u64,
+        retention: Duration,
+    ) -> Option<Full> {
+        if self.samples.back().is_none_or(|last| now.at >= last.at + STEP) {
+            self.samples.push_back(now);
+        }
+        while self.samples.front().is_some_and(|first| now.at > first.at + WINDOW) {
+            self.samples.pop_front();
+        }
+        let first = self.samples.front()?;
+        let measured = now.at.checked_sub(first.at).filter(|time| *time >= MEASURED_MIN)?;
+        let full = |before: u64, now: u64, within: Duration| {
+            let rate = now.saturating_sub(before) as f64 / measured.as_secs_f64();
+            // Without growth, the quotient is no duration.
+            let after = Duration::try_from_secs_f64(free as f64 / rate).ok()?;
+            let bytes_per_day = (rate * WINDOW.as_secs_f64()) as u64;
+            (after < within.min(measured * EXTRAPOLATION_MAX)).then_some(Full {
+                space,
+                after,
+                bytes_per_day,
+            })
+        };
+        full(first.total, now.total, retention)
+            .or_else(|| full(first.lasting, now.lasting, HORIZON))
+    }
+}
+
+/// The results of the last measurement.
+#[derive(Debug, Default)]
+pub struct Growth {
+    full: Mutex<Option<Full>>,
+    /// The average size of the newest records of each trail.
+    record_bytes: Mutex<HashMap<TenantId, u64>>,
+}
+
+impl Growth {
+    /// The space that is full first; `None` if nothing grows.
+    pub fn full(&self) -> Option<Full> {
+        *self.full.lock()
+    }
+
+    pub fn set_full(&self, full: Option<Full>) {
+        *self.full.lock() = full;
+    }
+
+    pub fn set_record_bytes(&self, averages: HashMap<TenantId, u64>) {
+        *self.record_bytes.lock() = averages;
+    }
+
+    /// An estimate of the size of a trail. The exact one would need all its records.
+    pub fn trail_bytes(&self, trail: &Trail) -> u64 {
+        let each = self.record_bytes.lock().get(&trail.tenant()).copied().unwrap_or(RECORD_BYTES);
+        let bodies = trail.size().saturating_sub(trail.oldest_body());
+        bodies.saturating_mul(each).saturating_add(hash_bytes(trail))
+    }
+}
+
+/// The part of a trail that stays when its records are pruned.
+pub fn hash_bytes(trail: &Trail) -> u64 {
+    trail.size().saturating_mul(HASH_BYTES)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOUR: Duration = Duration::from_hours(1);
+
+    /// The forecast after some hours. `bytes` gives the total and the lasting bytes in each of them.
+    fn after(hours: u32, retention: Duration, bytes: impl Fn(u64) -> (u64, u64)) -> Option<u64> {
+        let mut series = Series::default();
+        let mut last = None;
+        for hour in 0..=hours {
+            let (total, lasting) = bytes(hour.into());
+            let sample = Sample { at: HOUR * hour, total, lasting };
+            last = series.add(Space::Quota, sample, 360_000, retention);
+        }
+        last.map(|full| full.after.as_secs() / HOUR.as_secs())
+    }
+
+    #[test]
+    fn steady_growth_uses_up_the_free_space() {
+        assert_eq!(after(5, Duration::ZERO, |hour| (3_600 * hour, 3_600 * hour)), Some(100));
+        assert_eq!(after(0, Duration::ZERO, |_| (1, 1)), None);
+        assert_eq!(after(5, Duration::ZERO, |_| (1, 1)), None);
+        assert_eq!(after(5, Duration::ZERO, |hour| (9 - hour, 9 - hour)), None);
+    }
+
+    #[test]
+    fn old_versions_count_only_if_their_retention_is_too_long() {
+        assert_eq!(after(5, HOUR * 72, |hour| (3_600 * hour, 0)), None);
+        assert_eq!(after(5, HOUR * 200, |hour| (3_600 * hour, 0)), Some(100));
+        assert_eq!(after(5, HOUR * 72, |hour| (3_600 * hour, 1_800 * hour)), Some(200));
+    }
+
+    #[test]
+    fn a_few_writes_in_a_short_time_are_no_trend() {
+        let after_a_minute = |bytes| {
+            let mut series = Series::default();
+            series.add(Space::Quota, Sample::default(), 1 << 30, Duration::ZERO);
+            let sample = Sample { at: Duration::from_mins(1), total: bytes, lasting: bytes };
+            series.add(Space::Quota, sample, 1 << 30, Duration::ZERO)
+        };
+        assert_eq!(after_a_minute(5_000), None);
+        assert!(after_a_minute(150_000).is_some());
+    }
+
+    #[test]
+    fn an_import_is_forgotten_after_a_day() {
+        let import = |hour| if hour == 0 { (0, 0) } else { (90_000, 90_000) };
+        assert!(after(24, Duration::ZERO, import).is_some());
+        assert_eq!(after(25, Duration::ZERO, import), None);
+    }
+}

@@ -1,0 +1,152 @@
+//! Measures how fast data and audit trails grow ([`crate::growth`]), and warns in the log before they fill the quota or the disk.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use meridian_domain::name::TenantId;
+use meridian_domain::tenant::Retention;
+use meridian_storage::audit::Trail;
+use meridian_storage::disk::{Disk as _, OsDisk};
+use meridian_storage::store::Tenant;
+use tokio::time::Instant;
+
+use crate::audit::trees;
+use crate::growth::{Full, Sample, Series, Space, hash_bytes};
+use crate::pipeline::Pipeline;
+use crate::settings::AutoCompaction;
+
+const INTERVAL: Duration = Duration::from_secs(5);
+/// How long before the day a member warns.
+pub const WARNING_TIME: Duration = Duration::from_hours(30 * 24);
+const WARNING_INTERVAL: Duration = Duration::from_hours(1);
+/// The number of records from which the size of a trail is estimated, and the most bytes that this reads.
+const RECORDS_READ: u64 = 64;
+const BYTES_READ_MAX: usize = 1 << 20;
+
+#[derive(Default)]
+struct Measurements {
+    quota: Series,
+    disk: Series,
+    /// For each trail, its number of records when it was read, and their average size.
+    records: HashMap<TenantId, (u64, u64)>,
+}
+
+/// Runs until the task is aborted.
+pub async fn measure(pipeline: Arc<Pipeline>) {
+    // What a member receives while it catches up is no growth.
+    while !pipeline.joining.is_complete() {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    let (began, mut measurements) = (Instant::now(), Measurements::default());
+    let mut warn_from = began;
+    loop {
+        let (measured, at) = (Arc::clone(&pipeline), began.elapsed());
+        let round = tokio::task::spawn_blocking(move || {
+            measurements.update(&measured, at);
+            measurements
+        });
+        let Ok(updated) = round.await else { return };
+        measurements = updated;
+        if let Some(full) = pipeline.growth.full().filter(|full| full.after < WARNING_TIME)
+            && Instant::now() >= warn_from
+        {
+            warn_from = Instant::now() + WARNING_INTERVAL;
+            tracing::warn!("{}; {}", describe(full), next_step(full.space));
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// What is full on which day.
+pub fn describe(full: Full) -> String {
+    let time = humantime::format_rfc3339_seconds(SystemTime::now() + full.after).to_string();
+    let day = time.split('T').next().unwrap_or_default();
+    let megabytes = full.bytes_per_day.div_ceil(1_000_000);
+    match full.space {
+        Space::Quota => format!(
+            "keys and old versions grow by {megabytes} MB a day, and fill the quota on {day}"
+        ),
+        Space::Disk => {
+            format!("audit trails grow by {megabytes} MB a day, and fill the disk on {day}")
+        }
+    }
+}
+
+/// What prevents that a space becomes full.
+pub fn next_step(space: Space) -> &'static str {
+    match space {
+        Space::Quota => {
+            "set or lower --auto-compaction-retention, delete keys, or raise --quota-backend-bytes"
+        }
+        Space::Disk => "set or lower --audit-retention, or enlarge the disk",
+    }
+}
+
+/// Whether old versions of a tenant are compacted automatically.
+pub fn is_compacted(pipeline: &Pipeline, tenant: &Tenant) -> bool {
+    pipeline.settings.auto_compaction().is_some()
+        || tenant.record().retention != Retention::default()
+}
+
+/// An estimate of the size of all audit trails.
+pub fn audit_bytes(pipeline: &Pipeline) -> u64 {
+    trees::all(&pipeline.store).iter().map(|tree| pipeline.growth.trail_bytes(&tree.trail)).sum()
+}
+
+impl Measurements {
+    /// Reads the disk.
+    fn update(&mut self, pipeline: &Pipeline, at: Duration) {
+        let found = [self.update_quota(pipeline, at), self.update_disk(pipeline, at)];
+        pipeline.growth.set_full(found.into_iter().flatten().min_by_key(|full| full.after));
+    }
+
+    fn update_quota(&mut self, pipeline: &Pipeline, at: Duration) -> Option<Full> {
+        let limit = pipeline.settings.quota_bytes()?;
+        let mut sample = Sample { at, ..Sample::default() };
+        let mut longest = match pipeline.settings.auto_compaction() {
+            Some(AutoCompaction::Period(period)) => period,
+            Some(AutoCompaction::Revisions(_)) | None => Duration::ZERO,
+        };
+        for tenant in pipeline.store.tenants() {
+            let root = tenant.root();
+            let is_compacted = is_compacted(pipeline, &tenant);
+            sample.total += root.stored_bytes();
+            sample.lasting += if is_compacted { root.usage().bytes } else { root.stored_bytes() };
+            longest = longest.max(Duration::from_secs(root.record().retention.seconds));
+        }
+        self.quota.add(Space::Quota, sample, limit.saturating_sub(sample.total), longest)
+    }
+
+    fn update_disk(&mut self, pipeline: &Pipeline, at: Duration) -> Option<Full> {
+        let trails: Vec<Trail> =
+            trees::all(&pipeline.store).into_iter().map(|tree| tree.trail).collect();
+        let known = std::mem::take(&mut self.records);
+        for trail in &trails {
+            // A trail is read again when it has grown by a tenth, so that many tenants cost little.
+            let is_recent = |(size, _): &(u64, u64)| trail.size() <= size + size / 10;
+            let average = known.get(&trail.tenant()).copied().filter(is_recent);
+            let average = average.or_else(|| Some((trail.size(), average_record_bytes(trail)?)));
+            self.records.extend(average.map(|average| (trail.tenant(), average)));
+        }
+        let averages = self.records.iter().map(|(tenant, (_, bytes))| (*tenant, *bytes));
+        pipeline.growth.set_record_bytes(averages.collect());
+
+        let total: u64 = trails.iter().map(|trail| pipeline.growth.trail_bytes(trail)).sum();
+        let retention = pipeline.settings.audit.keep_bodies();
+        let lasting = if retention.is_some() { trails.iter().map(hash_bytes).sum() } else { total };
+        let available = OsDisk::new().available_space(&pipeline.settings.data_dir()).ok()?;
+        let free =
+            available.saturating_sub(meridian_storage::wal::Settings::default().reserve_bytes);
+        // The version store has each record, and so has the snapshot.
+        let sample = Sample { at, total: total * 2, lasting: lasting * 2 };
+        self.disk.add(Space::Disk, sample, free, retention.unwrap_or_default())
+    }
+}
+
+fn average_record_bytes(trail: &Trail) -> Option<u64> {
+    let from = trail.size().saturating_sub(RECORDS_READ);
+    let records = trail.records(from, RECORDS_READ as usize, BYTES_READ_MAX).ok()?;
+    let bytes: usize = records.iter().map(|(_, record)| record.len()).sum();
+    Some(bytes.checked_div(records.len())? as u64)
+}

@@ -1,0 +1,247 @@
+//! What a cluster still needs for production, as far as one member can tell. `meridian status` and the metrics show the same list.
+
+use meridian_domain::access::document::{self, Location};
+use meridian_domain::access::grant::Window;
+use meridian_domain::access::principal::Binding;
+use meridian_domain::access::role::{Assignment, ROOT};
+use meridian_domain::access::scope::Scope;
+use meridian_domain::access::user::{self, User};
+use meridian_domain::backup::BackupState;
+use meridian_domain::name::TenantId;
+use meridian_domain::rejection::Rejection;
+use meridian_domain::view::View;
+use meridian_proto::api::v1::MissingForProduction;
+
+use crate::audit::trees;
+use crate::authn::unix_ms;
+use crate::background::growth;
+use crate::keyring::Locked;
+use crate::pipeline::Pipeline;
+use crate::settings::check::parse_address;
+use crate::settings::naming::NameSource;
+use crate::tls::expiry;
+
+/// How long before its end a certificate is listed.
+const EXPIRES_SOON_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
+/// The roles of those who can operate the cluster.
+const ADMINISTRATORS: [&str; 2] = [ROOT, "meridian:cluster-admin"];
+/// With more users and bindings than this, a check would be slow, and somebody manages them.
+const SUBJECTS_READ_MAX: i64 = 10_000;
+
+/// One thing that production needs.
+pub struct Check {
+    /// The label of the metric.
+    pub name: &'static str,
+    /// Says what is missing, if anything.
+    find: fn(&Pipeline) -> Option<String>,
+    next_step: &'static str,
+}
+
+/// All checks, the most urgent first.
+pub const CHECKS: &[Check] = &[
+    Check {
+        name: "authentication",
+        find: authentication,
+        next_step: "run `meridian auth enable`; `meridian init` sets up a new cluster completely",
+    },
+    Check {
+        name: "administrator",
+        find: administrator,
+        next_step: "run `meridian access user create NAME` and `meridian access bind add NAME root`",
+    },
+    Check {
+        name: "tls",
+        find: tls,
+        next_step: "create certificates with `meridian certificate`, and start members with --mode production",
+    },
+    Check {
+        name: "authority",
+        find: authority,
+        next_step: "replace the files; members load them without a restart",
+    },
+    Check {
+        name: "secret-keys",
+        find: secret_keys,
+        next_step: "start all members with the same --encryption-key-file; `meridian keys status --cluster` has details",
+    },
+    Check {
+        name: "recovery-key",
+        find: recovery_key,
+        next_step: "run `meridian keys slot add passphrase`, and keep the passphrase elsewhere",
+    },
+    Check {
+        name: "encryption",
+        find: encryption,
+        next_step: "start members with --encryption; `meridian keys status` shows the progress",
+    },
+    Check {
+        name: "backups",
+        find: backups,
+        next_step: "run `meridian backup set`, or `meridian backup resume`",
+    },
+    Check { name: "voters", find: voters, next_step: "start further members with --join" },
+    Check {
+        name: "peer-url",
+        find: peer_url,
+        next_step: "run `meridian member update` before you remove --initial-cluster from the settings",
+    },
+    Check {
+        name: "history-retention",
+        find: history_retention,
+        next_step: "start members with --auto-compaction-retention 72h, unless a client such as Kubernetes compacts",
+    },
+    Check {
+        name: "audit-retention",
+        find: audit_retention,
+        next_step: "start members with --audit-retention 400d",
+    },
+];
+
+/// Runs all checks. Reads files.
+pub fn missing(pipeline: &Pipeline) -> Vec<MissingForProduction> {
+    let failed = CHECKS.iter().filter_map(|check| {
+        Some(MissingForProduction {
+            check: check.name.into(),
+            problem: (check.find)(pipeline)?,
+            next_step: check.next_step.into(),
+        })
+    });
+    failed.collect()
+}
+
+fn is_closed(pipeline: &Pipeline) -> bool {
+    let tenant = pipeline.store.tenant(TenantId::DEFAULT);
+    tenant.is_none_or(|tenant| pipeline.authn.is_enabled(&tenant.view()).unwrap_or(true))
+}
+
+fn authentication(pipeline: &Pipeline) -> Option<String> {
+    (!is_closed(pipeline)).then(|| "everybody who reaches a member has all permissions".into())
+}
+
+fn administrator(pipeline: &Pipeline) -> Option<String> {
+    let view = pipeline.store.tenant(TenantId::DEFAULT)?.view();
+    let certificates_name_users = pipeline.settings.certificate_naming() == NameSource::CommonName;
+    let is_missing =
+        is_closed(pipeline) && !has_lasting_administrator(&view, certificates_name_users).ok()?;
+    is_missing.then(|| {
+        "no user, certificate or group is an administrator without an end; tokens expire".into()
+    })
+}
+
+fn has_lasting_administrator(
+    view: &dyn View,
+    certificates_name_users: bool,
+) -> Result<bool, Rejection> {
+    let is_root = |roles: &[Assignment]| {
+        roles.iter().any(|it| {
+            ADMINISTRATORS.contains(&&*it.role)
+                && it.scope == Scope::Tenant
+                && is_lasting(it.window)
+        })
+    };
+    let is_administrator = |user: &User| {
+        let can_log_in = user.password.is_some() || certificates_name_users;
+        can_log_in && !user.disabled && is_root(&user.roles)
+    };
+    let subjects =
+        document::count(view, Location::users())? + document::count(view, Location::bindings())?;
+    if subjects > SUBJECTS_READ_MAX
+        || document::user(view, user::ROOT)?.is_some_and(|root| is_administrator(&root))
+    {
+        return Ok(true);
+    }
+    Ok(document::list::<User>(view, &Location::users())?.iter().any(is_administrator)
+        || document::list::<Binding>(view, &Location::bindings())?
+            .iter()
+            .any(|it| is_root(&it.roles)))
+}
+
+fn is_lasting(window: Window) -> bool {
+    window.not_after_ms == 0 && window.not_before_ms <= unix_ms()
+}
+
+fn tls(pipeline: &Pipeline) -> Option<String> {
+    let (client, peer) = (&pipeline.settings.client, &pipeline.settings.peer);
+    if !client.tls.is_on() || client.plain_urls().next().is_some() {
+        Some("clients connect without TLS".into())
+    } else if !peer.tls.is_on() || peer.tls.trusted_ca_file.is_empty() {
+        Some("members do not verify each other with certificates".into())
+    } else {
+        None
+    }
+}
+
+fn authority(pipeline: &Pipeline) -> Option<String> {
+    let ends_ms = expiry::first_ms(&pipeline.settings);
+    (ends_ms != 0 && ends_ms < unix_ms() + EXPIRES_SOON_MS).then(|| {
+        let end = std::time::UNIX_EPOCH + std::time::Duration::from_millis(ends_ms);
+        let end = humantime::format_rfc3339_seconds(end);
+        format!("a certificate or its authority is only valid until {end}")
+    })
+}
+
+fn secret_keys(pipeline: &Pipeline) -> Option<String> {
+    match pipeline.keyring().locked()? {
+        Locked::Off => Some("there are no keys for secrets".into()),
+        Locked::NoSlot => Some("the key file does not open the keys for secrets".into()),
+        Locked::Starting | Locked::NotRecoverable => None,
+    }
+}
+
+fn recovery_key(pipeline: &Pipeline) -> Option<String> {
+    let keyring = pipeline.keyring();
+    let is_recoverable = keyring.with_own(|keyring| keyring.table().is_recoverable()).ok()?;
+    // The slots of a member that is locked out are not those of the cluster.
+    (!is_recoverable && keyring.locked() != Some(Locked::NoSlot))
+        .then(|| "secrets and encrypted data would be lost with the key file".into())
+}
+
+fn encryption(pipeline: &Pipeline) -> Option<String> {
+    (!pipeline.settings.encrypts_files()).then(|| "the data directory is not encrypted".into())
+}
+
+fn backups(pipeline: &Pipeline) -> Option<String> {
+    let tenant = pipeline.store.tenant(TenantId::DEFAULT)?;
+    let setting = BackupState::of(&tenant.view()).ok()?.setting;
+    if setting.location.is_empty() {
+        Some("there are no backups".into())
+    } else {
+        setting.is_paused.then(|| "backups are paused".into())
+    }
+}
+
+fn voters(pipeline: &Pipeline) -> Option<String> {
+    let voters = pipeline.replica.status().members.iter().filter(|member| member.voter).count();
+    (voters < 3).then(|| "with fewer than three voters, the cluster stops when one fails".into())
+}
+
+fn peer_url(pipeline: &Pipeline) -> Option<String> {
+    let status = pipeline.replica.status();
+    let known = &status.members.iter().find(|member| member.id == status.id)?.peer_urls;
+    let own = pipeline.settings.advertised_peer_urls();
+    // A member that only says where it listens does not know the name under which others reach it.
+    let compares_hosts = !pipeline.settings.peer.advertise_urls.is_empty();
+    let is_same = |own: &String, known: &String| match (parse_address(own), parse_address(known)) {
+        (Ok(own), Ok(known)) => {
+            let is_same_host = !compares_hosts || own.host.eq_ignore_ascii_case(&known.host);
+            own.port == 0 || (own.port == known.port && is_same_host)
+        }
+        _ => own == known,
+    };
+    let is_known = own.iter().any(|own| known.iter().any(|known| is_same(own, known)));
+    (!is_known).then(|| {
+        format!("the peer URL is {}, but the membership has {}", own.join(","), known.join(","))
+    })
+}
+
+fn history_retention(pipeline: &Pipeline) -> Option<String> {
+    let tenants = pipeline.store.tenants();
+    let is_missing = tenants.iter().any(|tenant| !growth::is_compacted(pipeline, tenant));
+    is_missing.then(|| "old versions of keys are never removed, and count for the quota".into())
+}
+
+fn audit_retention(pipeline: &Pipeline) -> Option<String> {
+    let has_records = || trees::all(&pipeline.store).iter().any(|tree| tree.trail.size() > 0);
+    (pipeline.settings.audit.keep_bodies().is_none() && has_records())
+        .then(|| "audit records are never removed".into())
+}

@@ -1,0 +1,63 @@
+//! Gauges of the state of the cluster as a whole: its members, its upgrade, its growth, and what it lacks for production.
+//!
+//! They need no token, so that alert rules and the hook of the chart can read them.
+
+use meridian_domain::level;
+use meridian_domain::view::ClusterView as _;
+use parking_lot::Mutex;
+use prometheus::{IntGauge, IntGaugeVec, register_int_gauge, register_int_gauge_vec};
+
+use crate::background::growth::audit_bytes;
+use crate::growth::Space;
+use crate::metrics::metric;
+use crate::pipeline::Pipeline;
+use crate::production;
+
+metric!(CLUSTER: IntGaugeVec = register_int_gauge_vec!(
+    "meridian_cluster_info", "1 with the id of the cluster as a label.", &["cluster_id"]));
+metric!(MEMBER: IntGaugeVec = register_int_gauge_vec!(
+    "meridian_cluster_member", "1 for each voter and learner in the membership, whether it runs or not.", &["name", "role"]));
+metric!(VOTERS: IntGauge = register_int_gauge!(
+    "meridian_cluster_voters", "Voters in the membership, whether they run or not."));
+metric!(MISSING: IntGaugeVec = register_int_gauge_vec!(
+    "meridian_production_missing", "1 for each check that `meridian status` lists as missing for production, otherwise 0.", &["check"]));
+metric!(LEVEL: IntGauge = register_int_gauge!(
+    "meridian_record_level", "The level of the record formats that the cluster writes."));
+metric!(UNFINISHED: IntGauge = register_int_gauge!(
+    "meridian_upgrade_unfinished", "1 while the cluster has a lower level than this member supports."));
+metric!(FULL_IN: IntGaugeVec = register_int_gauge_vec!(
+    "meridian_quota_full_in_seconds", "Time until the quota or the disk is full at the rate of the last day; absent if nothing grows.", &["space"]));
+metric!(AUDIT: IntGauge = register_int_gauge!(
+    "meridian_audit_trail_bytes", "Estimated size of all audit trails; they count for no quota."));
+
+/// Updates the gauges, and then calls `gather`. Reads files.
+pub(super) fn update<T>(pipeline: &Pipeline, gather: impl FnOnce() -> T) -> T {
+    // Otherwise a second request could see a membership that is half filled in.
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let missing = production::missing(pipeline);
+    let _turn = ONE_AT_A_TIME.lock();
+    for check in production::CHECKS {
+        let is_missing = missing.iter().any(|missing| missing.check == check.name);
+        MISSING.with_label_values(&[check.name]).set(is_missing.into());
+    }
+    let status = pipeline.replica.status();
+    CLUSTER.with_label_values(&[format!("{:x}", status.cluster_id)]).set(1);
+    MEMBER.reset();
+    for member in &status.members {
+        let role = if member.voter { "voter" } else { "learner" };
+        let id = format!("{:x}", member.id);
+        let name = Some(member.any_name()).filter(|name| !name.is_empty()).unwrap_or(&id);
+        MEMBER.with_label_values(&[name, role]).set(1);
+    }
+    VOTERS.set(status.members.iter().filter(|member| member.voter).count() as i64);
+    let current = pipeline.store.cluster().level();
+    LEVEL.set(current.into());
+    UNFINISHED.set((current < level::NEWEST).into());
+    AUDIT.set(audit_bytes(pipeline) as i64);
+    FULL_IN.reset();
+    if let Some(full) = pipeline.growth.full() {
+        let space = if full.space == Space::Quota { "quota" } else { "disk" };
+        FULL_IN.with_label_values(&[space]).set(full.after.as_secs() as i64);
+    }
+    gather()
+}
