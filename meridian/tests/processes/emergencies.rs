@@ -4,7 +4,6 @@
 //! host are replaced: `systemctl` starts and stops the member, and the others do nothing.
 
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -173,9 +172,7 @@ impl Drop for Host {
 
 impl Host {
     fn new(settings: &str) -> Self {
-        let sockets = [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let ports = sockets.each_ref().map(|socket| socket.local_addr().unwrap().port());
-        drop(sockets);
+        let ports = [(); 4].map(|()| crate::ports::free());
         let dir = tempfile::tempdir().unwrap();
         let scheme = if settings.contains("[client.tls]") { "https" } else { "http" };
         let host = Self { dir, scheme, ports };

@@ -20,6 +20,7 @@ mod first_day;
 mod healing;
 mod live;
 mod long_computations;
+mod ports;
 mod preloaded;
 mod production;
 mod quickstart;

@@ -291,10 +291,7 @@ fn created_certificates_start_a_member_in_production_mode() {
     create("member 127.0.0.1");
     create("client spiffe://prod.example/ann");
 
-    let sockets = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
-    let url = |at: usize| format!("https://{}", sockets[at].local_addr().unwrap());
-    let (client, peer) = (url(0), url(1));
-    drop(sockets);
+    let (client, peer) = (crate::ports::url("https"), crate::ports::url("https"));
     let mut server = Command::new(crate::live::member::MERIDIAN)
         .current_dir(dir.path().join("certificates"))
         .args(["server", "--mode", "production", "--name", "m", "--data-dir", "../m"])

@@ -1,7 +1,6 @@
 //! Starts the members of a cluster as processes and kills them when the test ends.
 
 use std::fs::File;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -87,7 +86,7 @@ impl Cluster {
     /// Prepares another member and returns its number.
     pub fn add_member(&mut self) -> usize {
         let i = self.members.len();
-        let [client, peer] = free_ports();
+        let [client, peer] = [(); 2].map(|()| crate::ports::free());
         self.members.push(Member {
             name: format!("m{i}"),
             endpoint: format!("127.0.0.1:{client}"),
@@ -309,10 +308,4 @@ pub fn get(key: &str) -> pb::RangeRequest {
 /// A put.
 pub fn put(key: &str, value: impl Into<bytes::Bytes>) -> pb::PutRequest {
     pb::PutRequest { key: key.to_owned().into(), value: value.into(), ..pb::PutRequest::default() }
-}
-
-/// Two free ports. Both sockets are open at the same time, so the ports are different.
-fn free_ports() -> [u16; 2] {
-    let both = [0; 2].map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
-    both.map(|listener| listener.local_addr().unwrap().port())
 }

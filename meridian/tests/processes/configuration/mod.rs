@@ -14,7 +14,6 @@ mod upgrade;
 mod watches;
 
 use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
@@ -49,10 +48,9 @@ impl Member {
 
     /// A member that is not running yet.
     fn planned() -> Self {
-        let socket = TcpListener::bind("127.0.0.1:0").unwrap();
         Self {
             dir: tempfile::tempdir().unwrap(),
-            client: format!("http://{}", socket.local_addr().unwrap()),
+            client: crate::ports::url("http"),
             // Not in use, because there is no other member.
             peer: "http://127.0.0.1:2380".into(),
             flags: &[],

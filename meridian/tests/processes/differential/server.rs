@@ -29,13 +29,7 @@ pub async fn etcd() -> Server {
 
 async fn start(program: &str, first: &[&str]) -> Server {
     let dir = tempfile::tempdir().unwrap();
-    let ports: Vec<u16> = {
-        let listeners: Vec<_> =
-            (0..2).map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        listeners.iter().map(|l| l.local_addr().unwrap().port()).collect()
-    };
-    let (client, peer) =
-        (format!("http://127.0.0.1:{}", ports[0]), format!("http://127.0.0.1:{}", ports[1]));
+    let (client, peer) = (crate::ports::url("http"), crate::ports::url("http"));
     let log = std::fs::File::create(dir.path().join("log")).unwrap();
     let child = Command::new(program)
         .args(first)

@@ -1,7 +1,6 @@
 //! The keys of members in production mode.
 
 use std::fs::{self, File};
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -52,9 +51,7 @@ fn only_a_cluster_without_a_second_slot_warns_about_it() {
     }
     fs::write(dir.join("key"), "a7".repeat(32)).unwrap();
     fs::set_permissions(dir.join("key"), fs::Permissions::from_mode(0o600)).unwrap();
-    let sockets = [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let [client, peer, new_client, new_peer] =
-        sockets.map(|socket| format!("https://{}", socket.local_addr().unwrap()));
+    let [client, peer, new_client, new_peer] = [(); 4].map(|()| crate::ports::url("https"));
     let run = |endpoint: &str, user: &str, words: &str, input: &str| {
         let caller = format!("--cacert ca.pem --cert {user}.pem --key {user}-key.pem");
         fs::write(dir.join("input"), input).unwrap();

@@ -404,9 +404,7 @@ impl Drop for S3 {
 impl S3 {
     /// Starts `moto_server` with a bucket.
     pub(super) async fn start() -> Self {
-        let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = socket.local_addr().unwrap().port().to_string();
-        drop(socket);
+        let port = crate::ports::free().to_string();
         let server = Command::new("moto_server")
             .args(["-H", "127.0.0.1", "-p", &port])
             .stdout(Stdio::null())

@@ -2,7 +2,6 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::Read;
-use std::net::TcpListener;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -59,16 +58,12 @@ impl Processes {
     /// Prepares `count` members without starting them.
     pub fn prepare(count: usize, scheme: &'static str) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        // All sockets are open at the same time, so the ports are different.
-        let sockets: Vec<_> =
-            (0..2 * count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let port = |at: usize| sockets[at].local_addr().unwrap().port();
         let members: Vec<Member> = (0..count)
             .map(|at| Member {
                 name: format!("m{at}"),
                 data: dir.path().join(format!("m{at}")),
-                peer_url: format!("{scheme}://127.0.0.1:{}", port(2 * at)),
-                client: format!("127.0.0.1:{}", port(2 * at + 1)),
+                peer_url: crate::ports::url(scheme),
+                client: format!("127.0.0.1:{}", crate::ports::free()),
                 flags: vec![],
                 listen_peer_url: None,
                 disk_mib: None,

@@ -1,7 +1,7 @@
 //! A cluster with one member as a process that can be killed and restarted.
 
 use std::io::{Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -35,17 +35,14 @@ impl Member {
     }
 
     pub fn start_with(flags: &[&str]) -> Self {
-        let sockets = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let url = |at: usize| format!("http://{}", sockets[at].local_addr().unwrap());
         let mut member = Self {
             dir: tempfile::tempdir().unwrap(),
-            client: url(0),
+            client: crate::ports::url("http"),
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
             data_kib: None,
-            peer: url(1),
+            peer: crate::ports::url("http"),
             child: None,
         };
-        drop(sockets);
         member.spawn();
         member
     }
