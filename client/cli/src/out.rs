@@ -172,6 +172,14 @@ impl Out {
         if self.is_json() { Ok(()) } else { self.line(line) }
     }
 
+    /// Like [`Self::note`], for whatever `text` writes.
+    pub fn notes(
+        &mut self,
+        text: impl FnOnce(&mut Self) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        if self.is_json() { Ok(()) } else { text(self) }
+    }
+
     /// Whether the user has selected JSON. Only for commands that then do something else, not to print a result.
     pub fn is_json(&self) -> bool {
         self.format == Some(OutputFormat::Json)

@@ -30,9 +30,6 @@ pub(super) struct Plan<'a> {
 impl Plan<'_> {
     /// Programs get the plan only from a dry run, and otherwise the report.
     pub fn show(&self, out: &mut Out) -> Result<(), Failure> {
-        if out.is_json() && !self.args.dry_run {
-            return Ok(());
-        }
         let Comparison { best, ignored, .. } = self.comparison;
         let mut copies = self.comparison.all();
         copies.extend(ignored);
@@ -46,7 +43,7 @@ impl Plan<'_> {
             "peers": self.peers,
             "notes": self.comparison.notes,
         });
-        out.show(&json, |out| {
+        let text = |out: &mut Out| -> Result<(), Failure> {
             out.table(&plan::HEADER, copies.iter().map(|copy| plan::row(copy)).collect())?;
             for damage in copies.iter().flat_map(|copy| &copy.damage) {
                 out.line(format!("Not needed: {damage}"))?;
@@ -57,7 +54,8 @@ impl Plan<'_> {
             out.line(format!("Most recent: {}", best.path.display()))?;
             out.line(self.comparison.loss())?;
             Ok(out.line(format!("\nPlan:\n  {}\n", self.steps().join("\n  ")))?)
-        })
+        };
+        if self.args.dry_run { out.show(&json, text) } else { out.notes(text) }
     }
 
     fn steps(&self) -> Vec<String> {
