@@ -105,7 +105,7 @@ fn read(path: &Path, metadata: &Metadata) -> std::io::Result<Profile> {
         return Err(invalid("the file is too large"));
     }
     let text = std::fs::read_to_string(path)?;
-    // A role is no secret, but whoever can change the file decides who gets the token.
+    // A role is no secret, but a user who can change the file decides who gets the token.
     let forbidden = if text.contains("aws_secret_access_key") { 0o007 } else { 0o002 };
     if metadata.permissions().mode() & forbidden != 0 {
         return Err(invalid("other users can access the file: run `chmod o=` on it"));

@@ -10,7 +10,7 @@
 //!
 //! The credentials are renewed five minutes before they expire.
 //!
-//! The location of the backups is a setting of the cluster, and whoever changes it must not get the token. So the token goes only to
+//! The location of the backups is a setting of the cluster, and its editor must not get the token. So the token goes only to
 //! Amazon, or to the endpoint in the file.
 
 use std::sync::Arc;

@@ -45,7 +45,7 @@ enum Verb {
     Status,
     /// Get a token with all permissions for one hour, with shares or on the host of a member
     ///
-    /// Shares are read from standard input, one per line. With --data-dir, no shares are needed: whoever can write to the data
+    /// Shares are read from standard input, one per line. With --data-dir, no shares are needed: a user who can write to the data
     /// directory of a running member gets the token, and can name a new administrator with it.
     Open {
         /// The reason; recorded on the audit trail

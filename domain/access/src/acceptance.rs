@@ -36,7 +36,7 @@ pub fn check_identity(view: &dyn View, identity: &Identity) -> Result<Option<u64
             if trusted { Ok(None) } else { Err(Rejection::PermissionDenied) }
         }
         (IdentityKind::BreakGlass, _) => {
-            // Whoever controls the data directory of a member needs no shares. The first ones have the generation 1.
+            // The owner of the data directory of a member needs no shares. The first ones have the generation 1.
             Ok(Some(document::shares(view)?.map_or(0, |shares| shares.generation)))
         }
         _ => Ok(None),

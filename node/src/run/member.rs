@@ -604,7 +604,7 @@ async fn publish(
     }
 }
 
-/// Waits until a member that has joined as a voter has its vote. Whoever waits for its readiness may stop another member next, so
+/// Waits until a member that has joined as a voter has its vote. After its readiness, a script may stop another member next, so
 /// the change must be complete: until then, the voters from before it need a majority of their own.
 async fn wait_for_vote(pipeline: &Pipeline) {
     let awaits_vote = || {

@@ -23,7 +23,7 @@ const FORMAT: u32 = 1;
 const RELEASE_BYTES_MAX: usize = 40;
 const HEADER: &str = "\
 # The recovery file of a Meridian cluster. With the backups, it restores everything: see `meridian recover --help`.
-# Whoever has it controls the cluster and can read its backups. Keep two copies offline.
+# Its holder controls the cluster and can read its backups. Keep two copies offline.
 
 ";
 
