@@ -22,7 +22,6 @@ from adapter import Failed, Language, NotApplicable
 from scenario import SCENARIOS, Clusters, Run, Scenario
 
 _HERE = Path(__file__).resolve().parent
-_AT_ONCE = 10
 # So many failed scenarios run once more, alone: a busy host can starve members and programs.
 _REPEATED_MAX = 10
 
@@ -84,6 +83,7 @@ def arguments() -> argparse.Namespace:
         action="store_true",
         help="run scenarios that need much processor time with one language only, another one each day",
     )
+    parser.add_argument("--at-once", type=int, default=10, metavar="N", help="run N scenarios side by side; default: 10")
     parser.add_argument("--list", action="store_true", help="print the scenarios")
     parser.add_argument("--first-port", type=int, default=int(os.environ.get("CONFORMANCE_PORT", "24000")))
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the data and logs in this new folder")
@@ -162,7 +162,7 @@ def main() -> int:
                 if not one.is_costly or language is found[(today + one.numbers[0]) % len(found)]
             ]
         pairs.sort(key=lambda pair: -pair[1].seconds)
-        with ThreadPoolExecutor(_AT_ONCE) as pool:
+        with ThreadPoolExecutor(options.at_once) as pool:
             for task in [pool.submit(finish, *pair) for pair in pairs]:
                 task.result()
         outcomes = repeat_failed(outcomes, {one.name: one for one in found}, clusters, scratch)
