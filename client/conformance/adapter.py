@@ -36,6 +36,8 @@ class Language:
     command: tuple[str, ...]
     exceptions: dict[str, str]
     """Why the client does not have a scenario, by its number."""
+    built: Path
+    """The folder with the results of the adapter's build."""
 
     @classmethod
     def load(cls, file: Path, scratch: Path) -> "Language":
@@ -48,7 +50,12 @@ class Language:
 
         if "build" in described:
             subprocess.run(filled(described["build"]), cwd=file.parent, check=True)
-        return cls(file.parent.name, file.parent, filled(described["run"]), described.get("exceptions", {}))
+        return cls(file.parent.name, file.parent, filled(described["run"]), described.get("exceptions", {}), scratch)
+
+
+def with_variables(variables: dict[str, str]) -> dict[str, str]:
+    """The environment of a child process, without the settings of the person who runs the scenarios."""
+    return {name: value for name, value in os.environ.items() if not name.startswith("MERIDIAN_")} | variables
 
 
 class Adapter:
@@ -60,12 +67,11 @@ class Adapter:
         self._number = 0
         self._changed = threading.Condition()
         self._has_ended = False
-        clean = {name: value for name, value in os.environ.items() if not name.startswith("MERIDIAN_")}
         with errors.open("ab") as log:
             self.process = subprocess.Popen(
                 language.command,
                 cwd=language.folder,
-                env=clean | variables,
+                env=with_variables(variables),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=log,
@@ -113,10 +119,16 @@ class Adapter:
         """Sends a command and returns its answer."""
         return self.answer(self.send(command, **fields), seconds)
 
+    def do(self, command: str, **fields: Any) -> dict[str, Any]:
+        """The same for a command that must succeed."""
+        answer = self.ask(command, **fields)
+        ensure("code" not in answer, f"`{command}` fails: {answer}")
+        return answer
+
     def open(self, document: str, kind: str = "limits", id: str = "a", **fields: Any) -> dict[str, Any]:
-        """Opens a document such as ``shop/limits`` for the environment prod."""
+        """Opens a document such as ``shop/limits`` for the environment prod. Fields that are None are left out."""
         application, name = document.split("/")
-        fields = {"environment": "prod"} | fields
+        fields = {field: value for field, value in ({"environment": "prod"} | fields).items() if value is not None}
         return self.ask("open", id=id, application=application, document=name, type=kind, **fields)
 
     def value(self, id: str = "a") -> Any:
@@ -124,6 +136,9 @@ class Adapter:
 
     def status(self, id: str = "a") -> dict[str, Any]:
         return self.ask("status", id=id)
+
+    def wait_for_state(self, state: str, seconds: float, id: str = "a") -> None:
+        eventually(seconds, f"the state of {id!r} is `{state}`", lambda: self.status(id)["state"] == state)
 
     def find(self, event: str, **fields: Any) -> list[dict[str, Any]]:
         """The events so far that have these fields."""

@@ -8,11 +8,14 @@ import ssl
 import subprocess
 import threading
 import time
+import uuid
+from base64 import b64encode
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from adapter import with_variables
 from relay import Relay
 
 _READY_SECONDS = 120.0
@@ -50,6 +53,7 @@ class Member:
         self.tls: ssl.SSLContext | None = None
         """How the scenarios connect to a member with TLS."""
         self.flags: list[str] = []
+        self.is_paused = False
         self._program = program
         self._process: subprocess.Popen[bytes] | None = None
         folder.mkdir(parents=True, exist_ok=True)
@@ -92,9 +96,8 @@ class Member:
             "--log-level=warn",
             *self.flags,
         ]
-        clean = {name: value for name, value in os.environ.items() if not name.startswith("MERIDIAN_")}
         with (self.folder / f"{self.name}.log").open("ab") as log:
-            self._process = subprocess.Popen(command, stdout=log, stderr=log, env=clean)
+            self._process = subprocess.Popen(command, stdout=log, stderr=log, env=with_variables({}))
 
     def kill(self) -> None:
         """Ends the process as a power failure does."""
@@ -103,13 +106,16 @@ class Member:
             self._process.kill()
             self._process.wait()
             self._process = None
+            self.is_paused = False
 
     def pause(self) -> None:
         """Stops the process; its sockets stay open."""
+        self.is_paused = True
         os.kill(self.pid(), signal.SIGSTOP)
 
     def resume(self) -> None:
         os.kill(self.pid(), signal.SIGCONT)
+        self.is_paused = False
 
 
 class Refused(Exception):
@@ -119,21 +125,29 @@ class Refused(Exception):
 class Store:
     """What the scenarios write to a cluster."""
 
-    def __init__(self, members: list[Member], program: Path) -> None:
+    def __init__(self, members: list[Member], program: Path, tenant: str = "") -> None:
+        self._tenant = tenant
         self._members = members
         self._program = program
         self.token = ""
 
     def request(self, method: str, path: str, body: object = None) -> Any:
         """Sends a request to the first member that answers."""
-        headers = {"Content-Type": "application/json"} | (
-            {"Authorization": f"Bearer {self.token}"} if self.token else {}
-        )
+        headers = {"Content-Type": "application/json"}
+        if self.token:
+            headers["Authorization"] = f"Bearer {self.token}"
+        if self._tenant:
+            headers["Meridian-Tenant"] = self._tenant
+        if path.startswith("/v3/kv/"):
+            # A write that is repeated after a fault must not become a second event.
+            headers["Meridian-Request-Id"] = uuid.uuid4().hex
         content = None if body is None else json.dumps(body)
         deadline = time.monotonic() + 60
         problem: object = None
         while time.monotonic() < deadline:
             for member in self._members:
+                if member.is_paused:
+                    continue
                 connection = member.connection(30.0)
                 try:
                     connection.request(method, path, content, headers)
@@ -168,18 +182,24 @@ class Store:
     def delete(self, document: str, place: str = "defaults") -> None:
         self.request("DELETE", f"/v1/config/{document}/content?place={quote(place)}")
 
+    def put_secret(self, name: str, value: str) -> None:
+        """Writes a secret such as ``shop/db`` for all environments."""
+        self.request("POST", "/v1/secrets/put", {"name": name, "value": b64encode(value.encode()).decode()})
+
     def run(self, *arguments: str, given: str = "") -> str:
         """Runs a command of `meridian` as the administrator."""
         variables = {"MERIDIAN_ENDPOINTS": ",".join(member.url for member in self._members)}
         if self.token:
             variables["MERIDIAN_TOKEN"] = self.token
+        if self._tenant:
+            variables["MERIDIAN_TENANT"] = self._tenant
         done = subprocess.run(
             [self._program, *arguments],
             input=given,
             capture_output=True,
             text=True,
             timeout=60,
-            env=os.environ | variables,
+            env=with_variables(variables),
             check=False,
         )
         if done.returncode != 0:
@@ -244,6 +264,13 @@ class Cluster:
     def reconnect(self) -> None:
         for relay in self._relays.values():
             relay.unblock()
+
+    def move_leader(self) -> None:
+        """Makes another member the leader."""
+        status = self.store.request("GET", "/v1/cluster")
+        target = next(found["id"] for found in status["members"] if found["id"] != status["leader_id"])
+        leader = Store([self.leader()], self.program)
+        leader.request("POST", "/v3/maintenance/transfer-leadership", {"targetID": str(int(target, 16))})
 
     def leader(self) -> Member:
         """The present leader."""

@@ -1,10 +1,13 @@
 """A relay for TCP connections that can lose them."""
 
 import contextlib
+import re
 import socket
 import threading
 import time
 from pathlib import Path
+
+_REQUEST_LINE = re.compile(rb"(?:GET|POST|PUT|DELETE) (/\S*) HTTP/1\.1\r\n")
 
 
 class Relay:
@@ -23,10 +26,43 @@ class Relay:
         # The time after which connections are closed, from the first data of the member on.
         self.limit_seconds: float | None = None
         self.accepted = 0
+        self.writes = 0
+        """How often clients have sent data, in any protocol."""
+        self.paths: list[str] = []
+        """The paths of all requests of HTTP/1.1."""
+        self.prefix = ""
+        """The beginning of paths that the relay removes, as a gateway does."""
+        self.answered_at = 0.0
+        """When data was passed to a client for the last time."""
+        self._is_down = False
+        self._loses_answers = False
+        self._tears = False
         self._pairs: list[tuple[int, socket.socket, socket.socket]] = []
         self._lock = threading.Lock()
         self._listener = socket.create_server(("127.0.0.1", port))
         threading.Thread(target=self._accept, daemon=True).start()
+
+    @property
+    def url(self) -> str:
+        return f"http://127.0.0.1:{self.port}"
+
+    def requests(self, part: str) -> int:
+        """The number of requests with this text in their path."""
+        return sum(part in path for path in self.paths)
+
+    def stop(self) -> None:
+        """Closes all connections, and new ones until `unblock`: the member seems to be killed."""
+        with self._lock:
+            self._is_down = True
+        self.cut()
+
+    def lose_answers(self) -> None:
+        """Until `unblock`, requests arrive and their answers do not."""
+        self._loses_answers = True
+
+    def tear(self) -> None:
+        """Closes the connection that gets data next, in the middle of this data."""
+        self._tears = True
 
     def block(self, pid: int | None = None) -> None:
         """Blocks all connections, or those of one process."""
@@ -40,10 +76,12 @@ class Relay:
     def unblock(self) -> None:
         """Passes new connections on again, and closes the blocked ones."""
         with self._lock:
-            closed = [pair for pair in self._pairs if self._is_blocked or pair[0] in self._ports]
+            closed = [pair for pair in self._pairs if self._is_blocked or self._loses_answers or pair[0] in self._ports]
+            # Before data passes again, so that no connection continues after a gap.
+            for _, near, far in closed:
+                _close(near, far)
             self._is_blocked, self._pids, self._ports = False, set(), set()
-        for _, near, far in closed:
-            _close(near, far)
+            self._is_down = self._loses_answers = False
 
     def cut(self) -> None:
         """Closes all connections, as proxies do after some time."""
@@ -74,31 +112,60 @@ class Relay:
             near.close()
             return
         far.settimeout(None)
+        for one in (near, far):
+            one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         pair = (source, near, far)
         with self._lock:
             self.accepted += 1
             self._pairs.append(pair)
+            if self._is_down:
+                _close(near, far)
             # Looking for the process takes long on a busy host.
             if self._pids and process_of(source) in self._pids:
                 self._ports.add(source)
-        back = threading.Thread(target=self._pass, args=(far, near, source), daemon=True)
+        back = threading.Thread(target=self._pass_answers, args=(far, near, source), daemon=True)
         back.start()
-        self._pass(near, far, source)
+        self._pass_requests(near, far, source)
         back.join()
         with self._lock:
             self._pairs.remove(pair)
         near.close()
         far.close()
 
-    def _pass(self, source: socket.socket, target: socket.socket, port: int) -> None:
+    def _pass_requests(self, near: socket.socket, far: socket.socket, port: int) -> None:
         with contextlib.suppress(OSError):
-            while data := source.recv(1 << 16):
+            while data := near.recv(1 << 16):
+                self.writes += 1
+                if line := _REQUEST_LINE.match(data):
+                    self.paths.append(line[1].decode())
+                    data = data.replace(line[1], line[1].removeprefix(self.prefix.encode()), 1)
                 if not self._is_blocked and port not in self._ports:
-                    target.sendall(data)
-                if self.limit_seconds is not None and target.getpeername()[1] == port:
+                    far.sendall(data)
+        _close(near, far)
+
+    def _pass_answers(self, far: socket.socket, near: socket.socket, port: int) -> None:
+        with contextlib.suppress(OSError):
+            while data := far.recv(1 << 16):
+                if self._tears:
+                    self._tears = False
+                    near.sendall(data[: len(data) // 2])
+                    break
+                if not (self._is_blocked or self._loses_answers or port in self._ports):
+                    near.sendall(data)
+                    self.answered_at = time.monotonic()
+                if self.limit_seconds is not None:
                     time.sleep(self.limit_seconds)
                     break
-        _close(source, target)
+        _close(far, near)
+
+
+def endpoints(relays: list[Relay]) -> str:
+    return ",".join(relay.url for relay in relays)
+
+
+def last_used(relays: list[Relay]) -> Relay:
+    """The relay through which a client got data last."""
+    return max(relays, key=lambda relay: relay.answered_at)
 
 
 def _close(*sockets: socket.socket) -> None:

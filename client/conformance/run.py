@@ -18,6 +18,8 @@ from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
 
+import frameworks
+import processes
 from adapter import Failed, Language, NotApplicable
 from scenario import SCENARIOS, Clusters, Run, Scenario
 
@@ -42,12 +44,21 @@ def load_scenarios() -> None:
         importlib.import_module(f"scenarios.{file.stem}")
 
 
-def run_one(language: Language, scenario: Scenario, clusters: Clusters, scratch: Path) -> Outcome:
-    folder = scratch / language.name / str(scenario.numbers[0])
+@dataclass(frozen=True)
+class Session:
+    """What all scenarios of one start of this program share."""
+
+    clusters: Clusters
+    scratch: Path
+    is_thorough: bool
+
+
+def run_one(language: Language, scenario: Scenario, session: Session) -> Outcome:
+    folder = session.scratch / language.name / str(scenario.numbers[0])
     if folder.exists():
         folder = folder.with_name(f"{folder.name}-again")
     folder.mkdir(parents=True)
-    run = Run(language, clusters, folder)
+    run = Run(language, session.clusters, folder, session.is_thorough)
     began = time.monotonic()
     verdict, reason = "passed", ""
     try:
@@ -55,6 +66,7 @@ def run_one(language: Language, scenario: Scenario, clusters: Clusters, scratch:
             raise NotApplicable(exception)
         with run.cleaned():
             scenario.run(run)
+        reason = "; ".join(run.notes)
     except NotApplicable as why:
         verdict, reason = "not applicable", str(why)
     except Failed as why:
@@ -68,7 +80,7 @@ def run_one(language: Language, scenario: Scenario, clusters: Clusters, scratch:
 def show(outcome: Outcome) -> None:
     numbers = ", ".join(map(str, outcome.scenario.numbers))
     line = (
-        f"{outcome.language:<8} {numbers:>8}  {outcome.scenario.title:<40} {outcome.verdict} ({outcome.seconds:.1f} s)"
+        f"{outcome.language:<8} {numbers:>10}  {outcome.scenario.title:<40} {outcome.verdict} ({outcome.seconds:.1f} s)"
     )
     print(f"{line}: {outcome.reason}" if outcome.reason else line, flush=True)
 
@@ -83,15 +95,21 @@ def arguments() -> argparse.Namespace:
         action="store_true",
         help="run scenarios that need much processor time with one language only, another one each day",
     )
-    parser.add_argument("--at-once", type=int, default=10, metavar="N", help="run N scenarios side by side; default: 10")
+    parser.add_argument(
+        "--slow", action="store_true", help="also run slow scenarios, and others with more faults and cases"
+    )
+    parser.add_argument("--old-program", type=Path, metavar="PATH", help="`meridian` of an earlier release")
+    parser.add_argument(
+        "--at-once", type=int, default=10, metavar="N", help="run N scenarios side by side; default: 10"
+    )
     parser.add_argument("--list", action="store_true", help="print the scenarios")
     parser.add_argument("--first-port", type=int, default=int(os.environ.get("CONFORMANCE_PORT", "24000")))
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the data and logs in this new folder")
     return parser.parse_args()
 
 
-def languages(wanted: list[str], scratch: Path) -> list[Language]:
-    """Builds the adapters of all languages that have one."""
+def descriptions(wanted: list[str]) -> list[Path]:
+    """The files ``conformance.json`` of these languages, or of all that run by default."""
     described = [*_HERE.parent.glob("*/conformance.json"), *_HERE.glob("*/conformance.json")]
     files = {file.parent.name: file for file in sorted(described)}
     unknown = [name for name in wanted if name not in files]
@@ -99,20 +117,56 @@ def languages(wanted: list[str], scratch: Path) -> list[Language]:
         sys.exit(f"no adapter for {', '.join(unknown)}: expected client/{unknown[0]}/conformance.json")
     settings = {name: json.loads(file.read_text()) for name, file in files.items()}
     by_default = [name for name, found in settings.items() if not found.get("only_by_name")]
-    chosen = [files[name] for name in wanted or by_default]
-    return [Language.load(file, scratch / "adapters" / file.parent.name) for file in chosen]
+    return [files[name] for name in wanted or by_default]
 
 
-def repeat_failed(
-    outcomes: list[Outcome], languages: dict[str, Language], clusters: Clusters, scratch: Path
-) -> list[Outcome]:
+def selected(scenarios: list[Scenario], options: argparse.Namespace) -> list[Scenario]:
+    if options.scenario:
+        return [one for one in scenarios if set(one.numbers) & set(options.scenario)]
+    return [one for one in scenarios if options.slow or options.list or not one.is_slow]
+
+
+def print_list(files: list[Path], options: argparse.Namespace) -> None:
+    rows = [(one, "") for one in sorted(selected(SCENARIOS, options), key=lambda one: one.numbers)]
+    rows += [(one, f"{file.parent.name}: ") for file in files for one in selected(frameworks.of(file), options)]
+    for one, language in rows:
+        print(f"{', '.join(map(str, one.numbers)):>10}  {language}{one.title}{' (slow)' if one.is_slow else ''}")
+
+
+def plan(files: list[Path], options: argparse.Namespace, scratch: Path) -> list[tuple[Language, Scenario]]:
+    """Builds the adapters, and returns what is to run, long scenarios first."""
+    pairs = []
+    today = date.today().toordinal()
+    for place, file in enumerate(files):
+        language = Language.load(file, scratch / "adapters" / file.parent.name)
+        for one in selected(SCENARIOS + frameworks.of(file), options):
+            if not (options.divide and one.is_costly) or place == (today + one.numbers[0]) % len(files):
+                pairs.append((language, one))
+    return sorted(pairs, key=lambda pair: -pair[1].seconds)
+
+
+def run_all(pairs: list[tuple[Language, Scenario]], session: Session, at_once: int) -> list[Outcome]:
+    lock = threading.Lock()
+
+    def finish(pair: tuple[Language, Scenario]) -> Outcome:
+        outcome = run_one(*pair, session)
+        with lock:
+            show(outcome)
+        return outcome
+
+    with ThreadPoolExecutor(at_once) as pool:
+        outcomes = list(pool.map(finish, pairs))
+    return repeat_failed(outcomes, {language.name: language for language, _ in pairs}, session)
+
+
+def repeat_failed(outcomes: list[Outcome], languages: dict[str, Language], session: Session) -> list[Outcome]:
     """The outcomes after a second attempt of the failed ones. What passes then is reported and must be repaired."""
     failed = [one for one in outcomes if one.verdict == "FAILED"]
     if len(failed) > _REPEATED_MAX or os.environ.get("ONE_ATTEMPT"):
         return outcomes
     result = [one for one in outcomes if one.verdict != "FAILED"]
     for before in failed:
-        outcome = run_one(languages[before.language], before.scenario, clusters, scratch)
+        outcome = run_one(languages[before.language], before.scenario, session)
         show(outcome)
         if outcome.verdict == "passed":
             print(f"FLAKY: {before.language} {before.scenario.title}", flush=True)
@@ -123,49 +177,28 @@ def repeat_failed(
 def main() -> int:
     options = arguments()
     load_scenarios()
-    chosen = [one for one in SCENARIOS if not options.scenario or set(one.numbers) & set(options.scenario)]
+    files = descriptions(options.language)
     if options.list:
-        for one in sorted(chosen, key=lambda one: one.numbers):
-            print(f"{', '.join(map(str, one.numbers)):>8}  {one.title}")
+        print_list(files, options)
         return 0
     if options.program is None:
         sys.exit("name the program `meridian`, for example target/debug/meridian")
     # Data in memory: the scenarios would otherwise wait for thousands of flushes.
     parent = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
-    scratch = options.keep or Path(tempfile.mkdtemp(prefix="meridian-conformance-", dir=parent))
+    scratch = Path(options.keep or tempfile.mkdtemp(prefix="meridian-conformance-", dir=parent)).resolve()
     scratch.mkdir(parents=True, exist_ok=options.keep is None)
-    clusters = Clusters(options.program.resolve(), scratch / "members", options.first_port)
-    outcomes: list[Outcome] = []
-    lock = threading.Lock()
+    old_program = options.old_program and options.old_program.resolve()
+    clusters = Clusters(options.program.resolve(), scratch / "members", options.first_port, old_program)
 
     def stop(*_: object) -> None:
-        # Adapters end with their standard input; members would stay.
+        # Adapters end with their standard input; members and other programs would stay.
+        processes.kill_all()
         clusters.kill()
         os._exit(143)
 
     signal.signal(signal.SIGTERM, stop)
-
-    def finish(language: Language, one: Scenario) -> None:
-        outcome = run_one(language, one, clusters, scratch)
-        with lock:
-            outcomes.append(outcome)
-            show(outcome)
-
     try:
-        found = languages(options.language, scratch)
-        pairs = [(language, one) for language in found for one in chosen]
-        if options.divide:
-            today = date.today().toordinal()
-            pairs = [
-                (language, one)
-                for language, one in pairs
-                if not one.is_costly or language is found[(today + one.numbers[0]) % len(found)]
-            ]
-        pairs.sort(key=lambda pair: -pair[1].seconds)
-        with ThreadPoolExecutor(options.at_once) as pool:
-            for task in [pool.submit(finish, *pair) for pair in pairs]:
-                task.result()
-        outcomes = repeat_failed(outcomes, {one.name: one for one in found}, clusters, scratch)
+        outcomes = run_all(plan(files, options, scratch), Session(clusters, scratch, options.slow), options.at_once)
     except subprocess.CalledProcessError as error:
         print(f"cannot build an adapter: {error}", file=sys.stderr)
         return 1

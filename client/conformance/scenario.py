@@ -1,19 +1,20 @@
 """The list of scenarios, and what each of them works with."""
 
 import contextlib
-import json
 import os
 import signal
 import socket
-import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from adapter import Adapter, Language, eventually
-from cluster import Cluster, Ports, Store
+from adapter import Adapter, Language, NotApplicable
+from agent import Agent
+from cluster import Cluster, Member, Ports, Store
+from processes import Process
+from relay import Relay
 
 
 @dataclass(frozen=True)
@@ -27,18 +28,20 @@ class Scenario:
     """About how long it takes. Long ones start first."""
     is_costly: bool
     """Whether it needs much processor time."""
+    is_slow: bool = False
+    """Whether it only runs with ``--slow``, or if it is named."""
 
 
 SCENARIOS: list[Scenario] = []
 
 
 def scenario(
-    *numbers: int, title: str, seconds: float = 2.0, is_costly: bool = False
+    *numbers: int, title: str, seconds: float = 2.0, is_costly: bool = False, is_slow: bool = False
 ) -> Callable[[Callable[["Run"], None]], Callable[["Run"], None]]:
     """Adds a function to the list."""
 
     def add(run: Callable[["Run"], None]) -> Callable[["Run"], None]:
-        SCENARIOS.append(Scenario(numbers, title, run, seconds, is_costly))
+        SCENARIOS.append(Scenario(numbers, title, run, seconds, is_costly, is_slow))
         return run
 
     return add
@@ -47,8 +50,9 @@ def scenario(
 class Clusters:
     """Members that scenarios share. They start when the first scenario needs them."""
 
-    def __init__(self, program: Path, scratch: Path, first_port: int) -> None:
+    def __init__(self, program: Path, scratch: Path, first_port: int, old_program: Path | None = None) -> None:
         self.program = program
+        self.old_program = old_program
         self.scratch = scratch
         self.ports = Ports(first_port)
         self._lock = threading.Lock()
@@ -71,9 +75,9 @@ class Clusters:
                 secure(self._secured.store)
             return self._secured
 
-    def create(self, name: str, size: int = 1, flags: tuple[str, ...] = ()) -> Cluster:
+    def create(self, name: str, size: int = 1, flags: tuple[str, ...] = (), program: Path | None = None) -> Cluster:
         """New members for one scenario."""
-        cluster = Cluster(self.program, self.scratch / name, size, self.ports, flags)
+        cluster = Cluster(program or self.program, self.scratch / name, size, self.ports, flags)
         self._all.append(cluster)
         cluster.start()
         cluster.store.prepare()
@@ -99,14 +103,6 @@ def secure(store: Store) -> None:
     store.token = token.split()[0]
 
 
-def accepts_connections(port: int) -> bool:
-    try:
-        socket.create_connection(("127.0.0.1", port), timeout=1.0).close()
-    except OSError:
-        return False
-    return True
-
-
 @dataclass
 class Run:
     """One scenario with one language."""
@@ -114,9 +110,12 @@ class Run:
     language: Language
     clusters: Clusters
     scratch: Path
-    _adapters: list[Adapter] = field(default_factory=list)
+    is_thorough: bool = False
+    """Whether the scenario uses its full number of faults or cases."""
+    notes: list[str] = field(default_factory=list)
+    """Figures for the line with the result."""
+    _cleanup: contextlib.ExitStack = field(default_factory=contextlib.ExitStack)
     _own: list[Cluster] = field(default_factory=list)
-    _reserved: list[socket.socket] = field(default_factory=list)
 
     @property
     def application(self) -> str:
@@ -129,27 +128,50 @@ class Run:
 
     def open_store(self, value: Any = None) -> Store:
         """The shared member without authentication, with the application of this scenario and a document ``limits``."""
-        return self._prepared(self.clusters.open(), value)
+        return self._prepared(self.clusters.open().store, value)
 
     def secured_store(self, value: Any = None) -> Store:
         """The same with authentication."""
-        return self._prepared(self.clusters.secured(), value)
+        return self._prepared(self.clusters.secured().store, value)
 
-    def own_cluster(self, size: int = 1, value: Any = None, flags: tuple[str, ...] = ()) -> Cluster:
+    def tenant_store(self) -> Store:
+        """A tenant with the name of the application at the shared member, for compactions and quotas."""
+        cluster = self.clusters.open()
+        cluster.store.run("tenant", "create", self.application)
+        store = Store(cluster.members, cluster.program, self.application)
+        store.prepare()
+        return self._prepared(store, None)
+
+    def own_cluster(
+        self, size: int = 1, value: Any = None, flags: tuple[str, ...] = (), program: Path | None = None
+    ) -> Cluster:
         """New members, for scenarios that stop them."""
-        cluster = self.clusters.create(f"{self.application}-{len(self._own)}", size, flags)
+        cluster = self.clusters.create(f"{self.application}-{len(self._own)}", size, flags, program)
         self._own.append(cluster)
-        self._prepared(cluster, value)
+        self.finally_call(cluster.close)
+        self._prepared(cluster.store, value)
         return cluster
 
-    def _prepared(self, cluster: Cluster, value: Any) -> Store:
-        cluster.store.create(self.application)
-        cluster.store.put(self.limits, value or {"max_items": 1})
-        return cluster.store
+    def old_cluster(self) -> Cluster:
+        """A member of an earlier release."""
+        if self.clusters.old_program is None:
+            raise NotApplicable("needs --old-program")
+        return self.own_cluster(program=self.clusters.old_program)
+
+    def _prepared(self, store: Store, value: Any) -> Store:
+        store.create(self.application)
+        store.put(self.limits, value or {"max_items": 1})
+        return store
+
+    def relay(self, member: Member | None = None) -> Relay:
+        """A relay in front of a member, by default the shared one: outages for this scenario only."""
+        relay = Relay(self.clusters.ports.take(), (member or self.clusters.open().members[0]).port)
+        self.finally_call(relay.close)
+        return relay
 
     def adapter(self, endpoints: str | None = None, **variables: str | Path) -> Adapter:
         """A new adapter. Variables have the names of the settings, such as ``token_file``."""
-        named = {f"MERIDIAN_{name.upper()}": str(value) for name, value in variables.items() if name != "environment"}
+        named = {f"MERIDIAN_{name.upper()}": str(value) for name, value in variables.items()}
         named.setdefault("MERIDIAN_INSTANCE", self.application)
         named["MERIDIAN_ENDPOINTS"] = endpoints or self.clusters.open().endpoints
         return self.start(named)
@@ -157,34 +179,47 @@ class Run:
     def start(self, variables: dict[str, str]) -> Adapter:
         """A new adapter with exactly these variables."""
         adapter = Adapter(self.language, variables, self.scratch / "adapter.log")
-        self._adapters.append(adapter)
+        self.finally_call(adapter.kill)
         return adapter
 
     def nobody(self) -> str:
         """An address at which no member answers. Its port is reserved, so that no other program does either."""
         reserved = socket.socket()
-        self._reserved.append(reserved)
+        self.finally_call(reserved.close)
         port = self.clusters.ports.take()
         reserved.bind(("127.0.0.1", port))
         return f"http://127.0.0.1:{port}"
 
-    @contextlib.contextmanager
-    def agent(self, cluster: Cluster, prefetch: str = "") -> Iterator[str]:
-        """The address of an agent that serves everything."""
-        port = self.clusters.ports.take()
-        address = f"127.0.0.1:{port}"
-        settings = self.scratch / "agent.toml"
-        names = json.dumps([prefetch] if prefetch else [])
-        settings.write_text(f'[http]\nlisten = ["{address}"]\nserve = ["*"]\nprefetch = {names}\n')
-        command = [str(cluster.program), "agent", "--config", str(settings), "--endpoints", cluster.endpoints]
-        with (self.scratch / "agent.log").open("wb") as log:
-            agent = subprocess.Popen(command, stdout=log, stderr=log)
-        try:
-            eventually(10.0, "the agent accepts connections", lambda: accepts_connections(port))
-            yield f"http://{address}"
-        finally:
-            agent.kill()
-            agent.wait()
+    def agent(
+        self,
+        cluster: Cluster,
+        *arguments: str,
+        through: Relay | None = None,
+        settings: dict[str, Any] | None = None,
+        http: dict[str, Any] | None = None,
+    ) -> Agent:
+        """An agent that serves all documents. ``settings`` and ``http`` are further keys of its file."""
+        command = [
+            str(cluster.program),
+            "agent",
+            "--endpoints",
+            through.url if through else cluster.endpoints,
+            *arguments,
+        ]
+        agent = Agent(command, self.scratch, self.clusters.ports.take(), settings or {}, http or {})
+        self.finally_call(agent.kill)
+        agent.start()
+        return agent
+
+    def process(self, name: str, command: list[str], folder: Path, variables: dict[str, str]) -> Process:
+        """Another program, which ends with the scenario."""
+        process = Process(command, folder, variables, self.scratch / f"{name}.log")
+        self.finally_call(process.kill)
+        return process
+
+    def finally_call(self, end: Callable[[], object]) -> None:
+        """Calls a function at the end of the scenario, before those that were added earlier."""
+        self._cleanup.callback(end)
 
     def folder(self, name: str) -> Path:
         """A folder for the cache, which does not exist yet."""
@@ -193,12 +228,5 @@ class Run:
     @contextlib.contextmanager
     def cleaned(self) -> Iterator[None]:
         """Ends everything that the scenario has started."""
-        try:
+        with self._cleanup:
             yield
-        finally:
-            for adapter in self._adapters:
-                adapter.kill()
-            for cluster in self._own:
-                cluster.close()
-            for reserved in self._reserved:
-                reserved.close()

@@ -20,6 +20,13 @@ def token(run: Run, store: Store, seconds: int = 3600) -> str:
     return store.run("access", "token", "issue", run.application, *arguments).split()[0]
 
 
+def token_file(run: Run, store: Store, seconds: int = 3600) -> Path:
+    """A file with such a token."""
+    file = run.scratch / "token"
+    file.write_text(token(run, store, seconds))
+    return file
+
+
 def opened(run: Run, file: Path) -> Adapter:
     adapter = run.adapter(run.clusters.secured().endpoints, token_file=file)
     expect(adapter.open(run.limits).get("state"), "connected", "state")
@@ -40,6 +47,7 @@ def token_replaced(run: Run) -> None:
     expect(adapter.status()["trouble"], None, "trouble with the new token")
     # Now it expires, too, and there is no other one.
     eventually(9.0, "the status has the problem", lambda: adapter.status()["trouble"])
+    eventually(9.0, "the problem names the file of the token", lambda: str(file) in str(adapter.status()["trouble"]))
     expect(adapter.value()["max_items"], 2, "old value")
     attempts = len(adapter.find("log"))
     time.sleep(2.0)
@@ -49,8 +57,7 @@ def token_replaced(run: Run) -> None:
 @scenario(26, title="permission `read` lost", seconds=12)
 def read_lost(run: Run) -> None:
     store = run.secured_store()
-    file = run.scratch / "token"
-    file.write_text(token(run, store))
+    file = token_file(run, store)
     allow(run, store)
     adapter = opened(run, file)
     store.run("access", "grant", "remove", run.application, "1")
@@ -67,8 +74,7 @@ def read_lost(run: Run) -> None:
 @scenario(27, title="`reveal` lost", seconds=8)
 def reveal_lost(run: Run) -> None:
     store = run.secured_store()
-    file = run.scratch / "token"
-    file.write_text(token(run, store))
+    file = token_file(run, store)
     allow(run, store)
     allow(run, store, "reveal", "secret/environment/prod")
     store.run("secret", "put", f"{run.application}/db", "--env", "prod", given="s3cret")

@@ -1,6 +1,7 @@
 """The cache on disk, and starts without members."""
 
 import itertools
+import os
 import stat
 import threading
 import time
@@ -16,10 +17,10 @@ _DEFAULT = {"max_items": 9}
 
 def fill(run: Run, folder: Path, document: str | None = None) -> Path:
     """Opens a document with a cache, and returns the file with it."""
-    before = set(folder.glob("*.last"))
+    before = set(folder.rglob("*.last"))
     adapter = run.adapter()
     expect(adapter.open(document or run.limits, cache=str(folder)).get("state"), "connected", "state")
-    written = eventually(3.0, "the cache has a file", lambda: set(folder.glob("*.last")) - before)
+    written = eventually(3.0, "the cache has a file", lambda: set(folder.rglob("*.last")) - before)
     adapter.end()
     return written.pop()
 
@@ -49,6 +50,21 @@ def start_without_members(run: Run) -> None:
     answer = run.adapter(address).open(run.limits)
     expect(answer.get("code"), "UNAVAILABLE", "neither a cache nor a default")
     ensure(address.removeprefix("http://") in str(answer["message"]), f"the error has the address: {answer}")
+
+
+@scenario(88, title="empty cache, slow members", seconds=5)
+def empty_cache(run: Run) -> None:
+    run.open_store()
+    relay = run.relay()
+    relay.block()
+    adapter = run.adapter(relay.url)
+    adapter.ask("count")
+    fields = {"application": run.application, "document": "limits", "environment": "prod", "type": "limits"}
+    opening = adapter.send("open", id="a", cache=str(run.folder("empty")), **fields)
+    # Longer than a program waits if it has a cached value.
+    time.sleep(3.0)
+    relay.unblock()
+    expect(adapter.answer(opening).get("state"), "connected", "state")
 
 
 @scenario(17, title="damaged cache", seconds=8)
@@ -97,17 +113,27 @@ def cache_not_writable(run: Run) -> None:
     expect(len(warnings), 1, "warnings about the cache")
 
 
-@scenario(20, title="cache rights", seconds=4)
+@scenario(20, title="cache rights, shared volumes", seconds=10)
 def cache_rights(run: Run) -> None:
     run.open_store()
     folder = run.folder("rights")
     file = fill(run, folder)
     expect(stat.S_IMODE(file.stat().st_mode), 0o600, "mode of the file")
     expect(stat.S_IMODE(folder.stat().st_mode), 0o700, "mode of the folder")
+    # As `emptyDir` of Kubernetes. Others could have written the file that is there.
     folder.chmod(0o777)
-    adapter, answer, _ = start_alone(run, folder, default=_DEFAULT)
-    expect(answer.get("state"), "from-default", "state with a folder that others can write to")
-    ensure(adapter.status()["cache_trouble"], "the status says why the cache is not used")
+    _, answer, _ = start_alone(run, folder, default=_DEFAULT)
+    expect(answer.get("state"), "from-default", "state with a file in a folder that others can write to")
+    private = f"meridian-{os.getuid()}"
+    expect(fill(run, folder).parent, folder / private, "folder of the new file")
+    expect(stat.S_IMODE((folder / private).stat().st_mode), 0o700, "mode of the private folder")
+    expect(start_alone(run, folder)[1].get("state"), "from-cache", "state with the private folder")
+    # As a volume with `fsGroup`.
+    volume = run.scratch / "volume"
+    volume.mkdir()
+    volume.chmod(0o2775)
+    fill(run, volume)
+    expect([path.name for path in volume.iterdir()], [private], "content of a folder that a group can write to")
 
 
 @scenario(21, title="shared cache", seconds=4)

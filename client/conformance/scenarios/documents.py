@@ -6,6 +6,7 @@ from typing import Any
 from adapter import Adapter, ensure, eventually, expect
 from cluster import Store
 from scenario import Run, scenario
+from scenarios.reports import reported, wait_for_report
 
 _QUIET_SECONDS = 0.7
 
@@ -63,8 +64,10 @@ def invalid_value(run: Run) -> None:
     adapter = opened(run, {"max_items": 1})
     store = run.open_store({"max_items": "confidential"})
     rejected = eventually(2.0, "the status has the rejected document", lambda: adapter.status()["rejected"])
-    ensure("max_items" in rejected["path"], f"the path names the field: {rejected}")
-    eventually(8.0, "the instance is reported as `rejected`", lambda: instance_state(run) == "rejected")
+    expect(rejected["path"], "/max_items", "path of the problem")
+    wait_for_report(run, "rejected")
+    expect(reported(run)["place"], "/max_items", "path in the report")
+    ensure("/max_items" in adapter.logged(), "the log has the path as a JSON pointer")
     before = rejected["revision"]
     store.put(run.limits, {"countries": []})
     eventually(2.0, "a missing field is rejected", lambda: (adapter.status()["rejected"] or {})["revision"] > before)
@@ -75,14 +78,6 @@ def invalid_value(run: Run) -> None:
     store.put(run.limits, {"max_items": 3})
     expect(adapter.wait_for("changed", 1.0)["value"]["max_items"], 3, "new value")
     expect(adapter.status()["rejected"], None, "rejected")
-
-
-def instance_state(run: Run, document: str = "limits", name: str | None = None) -> str:
-    """The state of the instance in ``meridian instances list``; empty if it has not reported."""
-    path = f"/v1/instances?application={run.application}&instance={name or run.application}"
-    found = run.clusters.open().store.request("GET", path)
-    documents = [one for instance in found["instances"] for one in instance["documents"]]
-    return next((str(one["state"]) for one in documents if one["document"] == document), "")
 
 
 @scenario(7, title="check fails")
@@ -126,7 +121,7 @@ def deleted_document(run: Run) -> None:
     expect(adapter.value()["max_items"], 1, "old value")
     expect(adapter.open(run.limits, id="b").get("code"), "CONFIG_NOT_FOUND", "a new program")
     answer = adapter.open(run.limits, id="c", default={"max_items": 9})
-    ensure("state" in answer, f"a new program with a default starts: {answer}")
+    expect(answer.get("state"), "from-default", "state of a new program with a default")
     expect(adapter.value("c")["max_items"], 9, "default")
 
 
@@ -137,8 +132,13 @@ def created_later(run: Run) -> None:
     document = f"{run.application}/later"
     adapter.open(document, default={"max_items": 9})
     expect(adapter.value()["max_items"], 9, "default")
+    time.sleep(_QUIET_SECONDS)
+    expect(adapter.status()["state"], "from-default", "state while the value is the default")
+    ensure(adapter.status()["trouble"], "the status says why the value is the default")
     store.put(document, {"max_items": 2})
     expect(adapter.wait_for("changed", 1.0)["value"]["max_items"], 2, "value")
+    adapter.wait_for_state("connected", 1.0)
+    expect(adapter.status()["trouble"], None, "trouble once the document exists")
 
 
 @scenario(28, title="secret rotated")
@@ -212,20 +212,19 @@ def two_documents(run: Run) -> None:
 @scenario(52, title="two documents through an agent", seconds=8, is_costly=True)
 def through_agent(run: Run) -> None:
     cluster = run.own_cluster()
-    with run.agent(cluster) as address:
-        adapter = run.adapter(address)
-        expect_common_changes(run, cluster.store, adapter)
-        [member] = cluster.members
+    adapter = run.adapter(run.agent(cluster).url)
+    expect_common_changes(run, cluster.store, adapter)
+    [member] = cluster.members
 
-        def states() -> set[str]:
-            return {str(adapter.status(name)["state"]) for name in ("first", "second")}
+    def states() -> set[str]:
+        return {str(adapter.status(name)["state"]) for name in ("first", "second")}
 
-        member.kill()
-        eventually(20.0, "the values are old", lambda: "connected" not in states())
-        member.start()
-        cluster.wait()
-        eventually(20.0, "the values are connected", lambda: states() == {"connected"})
-        for name in ("first", "second"):
-            cluster.store.put(f"{run.application}/{name}", {"n": 21})
-            adapter.wait_for("changed", 10.0, id=name, value={"n": 21})
-            expect(adapter.status(name)["state"], "connected", "state after a restart")
+    member.kill()
+    eventually(20.0, "the values are old", lambda: "connected" not in states())
+    member.start()
+    cluster.wait()
+    eventually(20.0, "the values are connected", lambda: states() == {"connected"})
+    for name in ("first", "second"):
+        cluster.store.put(f"{run.application}/{name}", {"n": 21})
+        adapter.wait_for("changed", 10.0, id=name, value={"n": 21})
+        expect(adapter.status(name)["state"], "connected", "state after a restart")

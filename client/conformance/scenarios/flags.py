@@ -5,6 +5,7 @@ from typing import Any
 
 from adapter import Adapter, eventually, expect
 from scenario import Run, scenario
+from scenarios.flag_definitions import Flags
 
 _FLAGS = {
     "flags": {
@@ -49,15 +50,19 @@ def flags(run: Run) -> None:
     expect(evaluate(run, adapter, "colour", "boolean", True), (True, "TYPE_MISMATCH"), "wrong type")
 
 
-@scenario(45, title="flags without members", seconds=6)
+@scenario(45, title="flags from an agent without members", seconds=6)
 def flags_without_members(run: Run) -> None:
     cluster = run.own_cluster()
     cluster.store.run("flag", "import", run.application, "-", "--from", "flagd", given=json.dumps(_FLAGS))
-    with run.agent(cluster, prefetch=f"{run.application}/flags") as address:
-        adapter = run.start({"MERIDIAN_ENDPOINTS": address})
-        found = ({"rows": [1, 2]}, None)
-        eventually(10.0, "the agent evaluates flags", lambda: evaluate(run, adapter, "page", "object", {}) == found)
-        expect_flags(run, adapter)
-        for member in cluster.members:
-            member.kill()
-        expect_flags(run, adapter)
+    agent = run.agent(cluster, http={"serve": [f"{run.application}/*"], "prefetch": [f"{run.application}/flags"]})
+    adapter = run.start({"MERIDIAN_ENDPOINTS": agent.url})
+    found = ({"rows": [1, 2]}, None)
+    eventually(10.0, "the agent serves flags", lambda: evaluate(run, adapter, "page", "object", {}) == found)
+    expect_flags(run, adapter)
+    unserved = Flags(run, adapter, application="other").evaluate("new-basket", True)
+    expect((unserved["value"], unserved["error"]), (True, "GENERAL"), "a flag that the agent does not serve")
+    for member in cluster.members:
+        member.kill()
+    expect_flags(run, adapter)
+    # A program that starts during the outage.
+    expect_flags(run, run.start({"MERIDIAN_ENDPOINTS": agent.url}))

@@ -5,7 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from adapter import PATIENCE, NotApplicable, ensure, ensure_fast, eventually, expect
+from keyspace import Keys
 from scenario import Run, scenario
+from scenarios.reports import instance_names, reported, wait_for_report
 
 _DOCUMENTS = 1_000
 
@@ -63,9 +65,17 @@ def failing_callback(run: Run) -> None:
     adapter.open(run.limits)
     adapter.ask("callbacks", fail=True)
     for number in (2, 3):
-        store.put(run.limits, {"max_items": number})
+        revision = store.put(run.limits, {"max_items": number})
         adapter.wait_for("changed", 1.0, value={"max_items": number, "countries": []})
-    adapter.wait_for("log", 1.0, level="error")
+    line = adapter.wait_for("log", 1.0, level="error")["text"]
+    ensure("limits" in line, f"the log names the document: {line}")
+    eventually(2.0, "the status has the problem", lambda: "callback" in str(adapter.status()["trouble"]))
+    eventually(8.0, "the report has the revision", lambda: reported(run).get("rejected_revision") == revision)
+    expect((reported(run)["state"], reported(run)["place"]), ("failed", "callback"), "report")
+    adapter.ask("callbacks", fail=False)
+    store.put(run.limits, {"max_items": 4})
+    wait_for_report(run, "current")
+    expect(adapter.status()["trouble"], None, "trouble after a successful callback")
 
 
 @scenario(38, title="fork", seconds=4)
@@ -73,6 +83,9 @@ def fork(run: Run) -> None:
     store = run.open_store()
     adapter = run.adapter()
     adapter.open(run.limits)
+    keys = Keys(store, run.application)
+    adapter.do("register", id="r", key=keys.name("parent"), value="here", ttl=60)
+    registered = keys.stored("parent")
     if adapter.ask("fork", id="a", workers=4).get("unsupported"):
         raise NotApplicable("there is no `fork`")
     time.sleep(0.3)
@@ -81,6 +94,9 @@ def fork(run: Run) -> None:
         found = adapter.wait_for("worker", 5.0, number=number)
         expect((found["value"]["max_items"], found["closed"]), (2, True), f"worker {number}")
     adapter.wait_for("changed", 1.0, value={"max_items": 2, "countries": []})
+    wait_for_report(run, "current")
+    expect(instance_names(run), [run.application], "instances after the workers have closed their clients")
+    expect(keys.stored("parent"), registered, "the parent's registration")
 
 
 @scenario(39, title="1,000 documents", seconds=15, is_costly=True)

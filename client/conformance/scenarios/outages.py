@@ -7,8 +7,11 @@ import time
 
 from adapter import ensure, ensure_fast, eventually, expect
 from cluster import Member
-from relay import Relay
+from keyspace import Keys
+from relay import endpoints
 from scenario import Run, scenario
+from scenarios.following import Follower
+from scenarios.watches import expect_reset, watch
 
 
 @scenario(12, 13, 14, title="members die and return", seconds=14, is_costly=True)
@@ -66,12 +69,17 @@ def member_cut_off(run: Run) -> None:
     adapter.wait_for("changed", 8.0, value={"max_items": 3, "countries": []})
 
 
-@scenario(30, 31, title="restored cluster, old member returns", seconds=10, is_costly=True)
+@scenario(30, 31, 61, title="restored cluster, old member returns", seconds=10, is_costly=True)
 def restored_cluster(run: Run) -> None:
     cluster = run.own_cluster(1, {"max_items": 7})
     member = cluster.members[0]
     backup = run.scratch / "backup.snapshot"
+    keys = Keys(cluster.store, run.application)
+    keys.write({"kept": "1", "changed": "1", "deleted": "1"})
     cluster.store.run("snapshot", "save", str(backup))
+    keys.write({"changed": "2", "deleted": None, "added": "2"})
+    watcher = run.adapter(member.url)
+    watch(watcher, keys)
     cluster.store.put(run.limits, {"max_items": 8})
     old = Member(cluster.program, member.folder, "old", run.clusters.ports)
     adapter = run.adapter(f"{member.url},{old.url}")
@@ -79,19 +87,14 @@ def restored_cluster(run: Run) -> None:
     expect(adapter.value()["max_items"], 8, "value before the restore")
     member.kill()
     shutil.move(member.data, old.data)
-    cluster.store.run(
-        "snapshot",
-        "restore",
-        str(backup),
-        f"--data-dir={member.data}",
-        "--name=m1",
-        *[flag for flag in member.flags if flag.startswith("--initial")],
-    )
+    initial = [flag for flag in member.flags if flag.startswith("--initial")]
+    cluster.store.run("snapshot", "restore", str(backup), f"--data-dir={member.data}", "--name=m1", *initial)
     member.start()
     cluster.wait()
     adapter.wait_for("changed", 8.0, value={"max_items": 7, "countries": []})
     notices = [one for one in adapter.find("log", level="warning") if "restore" in str(one["text"])]
     expect(len(notices), 1, "warnings in the log that mention the restore")
+    expect_reset(watcher, keys, {"changed": "1", "deleted": "1", "added": None})
     # The member of the earlier epoch returns at another address, and the restored one is not reachable.
     old.name = member.name
     old.flags = member.flags
@@ -110,76 +113,81 @@ def restored_cluster(run: Run) -> None:
         old.kill()
 
 
-@scenario(34, title="dead connection", seconds=52)
+@scenario(34, title="dead connection", seconds=10)
 def dead_connection(run: Run) -> None:
-    store = run.open_store()
-    target = run.clusters.open().members[0].port
-    relays = [Relay(run.clusters.ports.take(), target) for _ in range(2)]
-    try:
-        adapter = run.adapter(",".join(f"http://127.0.0.1:{relay.port}" for relay in relays))
-        adapter.open(run.limits)
-        eventually(2.0, "the client is connected", adapter.connections)
-        time.sleep(0.5)
-        used = next(relay for relay in relays if relay.port in adapter.connections())
-        used.block()
-        store.put(run.limits, {"max_items": 2})
-        adapter.wait_for("changed", 50.0, value={"max_items": 2, "countries": []})
-    finally:
-        for relay in relays:
-            relay.close()
+    relays = [run.relay(), run.relay()]
+    follower = Follower(run, run.open_store(), endpoints(relays))
+    # The streams can begin at different addresses. In the second round, all are at the blocked one.
+    for relay in relays:
+        relay.block()
+        follower.expect_changes(5.0)
+        relay.unblock()
+    follower.note_delays()
 
 
-@scenario(48, title="frozen process", seconds=55)
+@scenario(87, title="frozen member", seconds=14, is_costly=True)
+def frozen_member(run: Run) -> None:
+    cluster = run.own_cluster(3)
+    leader = cluster.leader()
+    followers = [member for member in cluster.members if member is not leader]
+    follower = Follower(run, cluster.store, ",".join(member.url for member in followers))
+    for member in followers:
+        member.pause()
+        follower.expect_changes(5.0)
+        member.resume()
+        cluster.wait()
+    follower.note_delays()
+
+
+@scenario(48, title="frozen process", seconds=8)
 def frozen_process(run: Run) -> None:
     store = run.open_store()
-    adapter = run.adapter()
+    relay = run.relay()
+    adapter = run.adapter(relay.url, instance="-")
     adapter.open(run.limits)
-    time.sleep(0.5)
+    time.sleep(1.0)
+    connections = relay.accepted
     os.killpg(adapter.process.pid, signal.SIGSTOP)
     # Longer than the time after which a silent connection is dead.
-    time.sleep(47.0)
+    time.sleep(4.0)
     store.put(run.limits, {"max_items": 2})
     time.sleep(1.0)
     os.killpg(adapter.process.pid, signal.SIGCONT)
     adapter.wait_for("changed", 5.0, value={"max_items": 2, "countries": []})
+    time.sleep(0.5)
+    expect(relay.accepted, connections, "connections, since heartbeats were waiting in the socket")
 
 
 @scenario(49, title="proxy that cuts streams", seconds=5)
 def cut_streams(run: Run) -> None:
     store = run.open_store()
-    relay = Relay(run.clusters.ports.take(), run.clusters.open().members[0].port)
-    try:
-        adapter = run.adapter(f"http://127.0.0.1:{relay.port}")
-        adapter.open(run.limits)
-        for number in range(2, 7):
-            relay.cut()
-            store.put(run.limits, {"max_items": number})
-            adapter.wait_for("changed", 2.0, value={"max_items": number, "countries": []})
+    relay = run.relay()
+    adapter = run.adapter(relay.url)
+    adapter.open(run.limits)
+    for number in range(2, 7):
         relay.cut()
-        eventually(2.0, "the state is `connected`", lambda: adapter.status()["state"] == "connected")
-        expect(len(adapter.find("changed")), 5, "number of callbacks")
-        expect(adapter.find("log", level="warning"), [], "warnings about streams that were opened again")
-    finally:
-        relay.close()
+        store.put(run.limits, {"max_items": number})
+        adapter.wait_for("changed", 2.0, value={"max_items": number, "countries": []})
+    relay.cut()
+    eventually(2.0, "the state is `connected`", lambda: adapter.status()["state"] == "connected")
+    expect(len(adapter.find("changed")), 5, "number of callbacks")
+    expect(adapter.find("log", level="warning"), [], "warnings about streams that were opened again")
 
 
 @scenario(51, title="streams that end at once", seconds=8)
 def ending_streams(run: Run) -> None:
     store = run.open_store()
-    relay = Relay(run.clusters.ports.take(), run.clusters.open().members[0].port)
-    try:
-        adapter = run.adapter(f"http://127.0.0.1:{relay.port}", instance="-")
-        adapter.open(run.limits)
-        relay.limit_seconds = 0.02
-        relay.cut()
-        time.sleep(0.1)
-        before = relay.accepted
-        time.sleep(3.0)
-        attempts = relay.accepted - before
-        # About 7, in Rust 20, because its longest pause is shorter. With pauses that stay the same: 40 to 65.
-        ensure(attempts < 32, f"the pauses between streams grow: {attempts} connections in 3 s")
-        relay.limit_seconds = None
-        store.put(run.limits, {"max_items": 2})
-        adapter.wait_for("changed", 5.0, value={"max_items": 2, "countries": []})
-    finally:
-        relay.close()
+    relay = run.relay()
+    adapter = run.adapter(relay.url, instance="-")
+    adapter.open(run.limits)
+    relay.limit_seconds = 0.02
+    relay.cut()
+    time.sleep(0.1)
+    before = relay.accepted
+    time.sleep(3.0)
+    attempts = relay.accepted - before
+    # About 7, in Rust 20, because its longest pause is shorter. With pauses that stay the same: 40 to 65.
+    ensure(attempts < 32, f"the pauses between streams grow: {attempts} connections in 3 s")
+    relay.limit_seconds = None
+    store.put(run.limits, {"max_items": 2})
+    adapter.wait_for("changed", 5.0, value={"max_items": 2, "countries": []})
