@@ -17,6 +17,8 @@
 //! `*` stands for content of all applications. A grant on the path `environment/dev` covers everything in `dev`. These
 //! paths are used for permissions only; rows are stored under other keys ([`crate::key`]).
 
+use meridian_access::Caller;
+use meridian_access::decide::{Decision, decide};
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::requirement::{Requirement, Target};
 use meridian_core::verb::Verb;
@@ -104,6 +106,16 @@ pub fn below(verb: Verb, path: String) -> Requirement {
 pub fn any_key(verb: Verb) -> Requirement {
     let on = Target::AnyKey { space: Space::CONFIG };
     Requirement { verb, target: on }
+}
+
+/// A requirement to read that `evaluate` satisfies as well: programs that may only evaluate flags report on them.
+pub fn read_or_evaluate(caller: Option<&Caller>, read: Requirement) -> Requirement {
+    let evaluate = Requirement { verb: Verb::Evaluate, target: read.target.clone() };
+    let may_evaluate = caller.is_some_and(|caller| {
+        let decision = decide(&caller.rights, std::slice::from_ref(&evaluate), |_| vec![]);
+        matches!(decision, Decision::Allowed { .. })
+    });
+    if may_evaluate { evaluate } else { read }
 }
 
 /// The permission path of an effective document.

@@ -79,8 +79,16 @@ impl<'v> DeclaredDocuments<'v> {
             Err(Rejection::Feature(_)) => None,
             Err(rejection) => return Err(rejection.clone()),
         };
+        let reader = RowReader::of(self.view);
+        let has_environment = content.is_some()
+            || match Resolver::new(&reader).lineage(target.environment.as_ref()) {
+                Ok(_) => true,
+                Err(Rejection::Feature(_)) => false,
+                Err(rejection) => return Err(rejection),
+            };
         Ok(DeclaredContent {
             content,
+            has_environment,
             is_recent: self.recent_rows.iter().any(|key| outcome.depends_on(key)),
         })
     }

@@ -5,7 +5,7 @@ use meridian_access::request::{Call, KeyRanges, Read, Required};
 use meridian_configuration::change::draft;
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::name::Application;
-use meridian_configuration::paths::{any_key, effective_path, path};
+use meridian_configuration::paths::{any_key, effective_path, path, read_or_evaluate};
 use meridian_configuration::reader::{Draft, RowReader, Rows as _};
 use meridian_configuration::visibility::{Disclosure, Visibility};
 use meridian_core::rejection::Rejection;
@@ -13,6 +13,7 @@ use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
+use meridian_flags::DOCUMENT as FLAGS;
 
 use crate::candidate::Candidates;
 use crate::declared::DeclaredDocuments;
@@ -20,22 +21,23 @@ use crate::exception::ExceptionReader;
 use crate::report::{InstanceReport, ReportedDocument};
 use crate::state::DocumentState;
 
-/// Checks the permission to report: the caller must be allowed to read the documents.
+/// Checks the permission to report: the caller must be allowed to read the documents, or to evaluate the flags.
 #[derive(Debug)]
 pub struct CheckReport<'r>(pub &'r InstanceReport);
 
 impl Read for CheckReport<'_> {
     type Answer = ();
 
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+    fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         let InstanceReport { application, documents, .. } = self.0;
         if documents.is_empty() {
-            return Ok(Requirements::from_iter([any_key(Verb::Read)]));
+            return Ok(Requirements::from_iter([read_or_evaluate(caller, any_key(Verb::Read))]));
         }
-        let paths = documents
-            .iter()
-            .map(|reported| effective_path(application, &reported.document, &reported.target));
-        Ok(paths.map(|place| path(Verb::Read, place)).collect())
+        let each = documents.iter().map(|ReportedDocument { document, target, .. }| {
+            let read = path(Verb::Read, effective_path(application, document, target));
+            if document.as_str() == FLAGS { read_or_evaluate(caller, read) } else { read }
+        });
+        Ok(each.collect())
     }
 
     fn answer(&self, _: Call<'_>) -> Result<(), Rejection> {

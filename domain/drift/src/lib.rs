@@ -22,6 +22,7 @@ mod content;
 mod declared;
 pub mod documents;
 pub mod instances;
+mod processes;
 mod versions;
 
 pub use exception::{Exception, Exceptions};

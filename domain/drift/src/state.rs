@@ -6,6 +6,7 @@
 //!   applied            current                    updating                    outdated; updating in a rollout
 //!   rejected           current                    rejected                    rejected
 //!   failed, edited     as reported, whatever the content is
+//!   no content         default if none is declared either; no-environment if its environment does not exist
 //!   none for 150 s     silent, regardless of the last report
 //! ```
 
@@ -27,22 +28,28 @@ pub const SILENT_AFTER_MS: u64 = 150_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DocumentState {
     Current,
+    /// The program uses its own default, because the document does not exist.
+    Default,
     Updating,
     Outdated,
     Rejected,
     Failed,
     Edited,
+    /// The program uses its own default, because it names an environment that does not exist.
+    NoEnvironment,
     Silent,
 }
 
 impl DocumentState {
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 9] = [
         Self::Current,
+        Self::Default,
         Self::Updating,
         Self::Outdated,
         Self::Rejected,
         Self::Failed,
         Self::Edited,
+        Self::NoEnvironment,
         Self::Silent,
     ];
 
@@ -50,11 +57,13 @@ impl DocumentState {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Current => "current",
+            Self::Default => "default",
             Self::Updating => "updating",
             Self::Outdated => "outdated",
             Self::Rejected => "rejected",
             Self::Failed => "failed",
             Self::Edited => "edited",
+            Self::NoEnvironment => "no-environment",
             Self::Silent => "silent",
         }
     }
@@ -71,7 +80,10 @@ impl DocumentState {
 
     /// Whether the instance differs from the declared configuration. This is not known of a silent one.
     pub const fn is_drift(self) -> bool {
-        matches!(self, Self::Outdated | Self::Rejected | Self::Failed | Self::Edited)
+        matches!(
+            self,
+            Self::Outdated | Self::Rejected | Self::Failed | Self::Edited | Self::NoEnvironment
+        )
     }
 
     /// The state of a reported document.
@@ -86,6 +98,8 @@ impl DocumentState {
         match reported.status {
             ReportedStatus::Failed => Self::Failed,
             ReportedStatus::Edited => Self::Edited,
+            _ if is_same && !declared.has_environment => Self::NoEnvironment,
+            _ if is_same && declared.content.is_none() => Self::Default,
             _ if is_same => Self::Current,
             ReportedStatus::Rejected => Self::Rejected,
             ReportedStatus::Applied if declared.is_recent => Self::Updating,
@@ -101,6 +115,8 @@ pub(crate) struct DeclaredContent {
     pub(crate) content: Option<(Content, Revision)>,
     /// Whether it may have changed less than [`GRACE_MS`] ago.
     pub(crate) is_recent: bool,
+    /// False if the target names an environment that does not exist.
+    pub(crate) has_environment: bool,
 }
 
 #[cfg(test)]
@@ -155,16 +171,24 @@ mod tests {
             (ReportedStatus::Edited, Some("\"new\""), false, Edited),
         ] {
             let content = Some((Content::of(&json::read(b"\"new\"").unwrap(), None), 7));
-            let found = state(status, in_use, 7, DeclaredContent { content, is_recent });
+            let found = state(
+                status,
+                in_use,
+                7,
+                DeclaredContent { content, is_recent, has_environment: true },
+            );
             assert_eq!(found, expected, "{status:?} {in_use:?}");
         }
     }
 
     #[test]
-    fn a_default_of_the_program_is_current_while_there_is_no_document() {
-        let missing = DeclaredContent { content: None, is_recent: false };
+    fn a_default_of_the_program_is_drift_only_if_its_environment_does_not_exist() {
+        let missing = DeclaredContent { content: None, is_recent: false, has_environment: true };
         let applied = ReportedStatus::Applied;
-        assert_eq!(state(applied, None, 0, missing), DocumentState::Current);
+        assert_eq!(state(applied, None, 0, missing), DocumentState::Default);
         assert_eq!(state(applied, Some("\"old\""), 7, missing), DocumentState::Outdated);
+        let misspelt = DeclaredContent { has_environment: false, ..missing };
+        assert_eq!(state(applied, None, 0, misspelt), DocumentState::NoEnvironment);
+        assert!(DocumentState::NoEnvironment.is_drift() && !DocumentState::Default.is_drift());
     }
 }

@@ -1,7 +1,7 @@
 //! The requests about usage, with the permissions that they need.
 //!
 //! ```text
-//!   read   on the document with the flags: report and see the usage        the cluster itself: merge
+//!   on the document with the flags   read: report and see the usage   evaluate: report        the cluster itself: merge
 //! ```
 
 use std::collections::BTreeMap;
@@ -10,6 +10,7 @@ use bytes::Bytes;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
+use meridian_configuration::paths::read_or_evaluate;
 use meridian_core::key::Space;
 use meridian_core::kv::Put;
 use meridian_core::rejection::Rejection;
@@ -21,15 +22,16 @@ use meridian_core::view::View;
 use crate::batch::{Batch, FlagSetName};
 use crate::usage::Usage;
 
-/// Checks the permission to report evaluations: programs that evaluate flags themselves may read the definitions.
+/// Checks the permission to report evaluations: programs that evaluate flags themselves may read or evaluate them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckUsageReport(pub FlagSetName);
 
 impl Read for CheckUsageReport {
     type Answer = ();
 
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        self.0.permission()
+    fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
+        let required = self.0.permission()?.into_iter();
+        Ok(required.map(|read| read_or_evaluate(caller, read)).collect())
     }
 
     fn answer(&self, _: Call<'_>) -> Result<(), Rejection> {

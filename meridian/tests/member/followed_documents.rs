@@ -309,3 +309,73 @@ async fn an_agent_without_members_opens_cached_flags_for_programs_that_give_up_e
     });
     assert_eq!(found.await.body, expected.body);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_program_follows_flags_with_evaluate_and_a_secret_with_reveal() {
+    let secured = SecuredMember::with(&[("encryption", "true")]).await;
+    let folder = tempfile::tempdir().unwrap();
+    let put = async |name: &str, value: &str| {
+        let file = folder.path().join("value");
+        std::fs::write(&file, value).unwrap();
+        let put = format!("secret put {name} --file {}", file.display());
+        // The keys of the cluster are available a moment after its start.
+        let is_stored = || async { run(&secured, &secured.root, &put).await.0.then_some(()) };
+        until("the secret is stored", is_stored).await;
+    };
+    run_all(
+        &secured,
+        &[
+            "env create prod",
+            "app create shop",
+            "flag create shop basket",
+            "access role put program",
+            "access grant add program evaluate --config --path environment/prod/shop",
+            "access grant add program reveal --config --path secret/environment/prod/shop/pw",
+        ],
+    )
+    .await;
+    put("shop/pw", "one").await;
+    put("shop/other", "canary").await;
+    let (token, authority) = (token(&secured, "program").await, secured.member.authority());
+    let bearer = format!("Authorization: Bearer {token}");
+    let headers = format!("{bearer}\r\nMeridian-Flags: flagd\r\n");
+    let followed = |known: &Value| {
+        json!({"target": {"environment": "prod"}, "documents": [
+            {"application": "shop", "document": "flags"},
+            {"application": "$secret", "document": "shop/pw@prod", "known": known},
+            {"application": "$secret", "document": "shop/other@prod"},
+        ]})
+    };
+    let mut events = Events::open(&authority, &headers, &followed(&json!(""))).await;
+    let first = events.round().await;
+    assert!(first[0].1["content"]["flagd"]["flags"]["basket"].is_object(), "{first:?}");
+    assert_eq!(first[1].1["content"]["value"], "b25l");
+    assert_eq!((&*first[2].0, &first[2].1["status"]), ("missing", &json!(403)));
+
+    put("shop/pw", "two").await;
+    let second = events.round().await;
+    assert_eq!((second.len(), &second[0].1["content"]["value"]), (2, &json!("dHdv")), "{second:?}");
+    let resumed =
+        Events::open(&authority, &headers, &followed(&second[0].1["id"])).await.round().await;
+    assert!(resumed.iter().all(|(_, data)| data["document"] != "shop/pw@prod"), "{resumed:?}");
+
+    // It reports on its flags, and on nothing else.
+    for (document, status) in [("flags", 200), ("limits", 403)] {
+        let used =
+            json!({"documents": [{"document": document, "target": {"environment": "prod"}}]});
+        let (path, headers) = (
+            "PUT /v1/applications/shop/instances/web",
+            [&*bearer, "Content-Type: application/json"],
+        );
+        assert_eq!(
+            send_request(&authority, path, &headers, &used.to_string()).await.status,
+            status
+        );
+    }
+    let flags = json!({"target": {"environment": "prod"}, "documents": [{"application": "shop", "document": "flags"}]});
+    let headers = [&*bearer, "Content-Type: application/json"];
+    let plain =
+        send_request(&authority, "POST /v1/config/watch", &headers, &flags.to_string()).await;
+    assert_eq!(plain.status, 403, "{}", plain.body);
+    secured.member.stop().await;
+}

@@ -251,13 +251,11 @@ async fn switch_together(client: &Client, authority: &str, instances: &[Live<Val
     status(client, "switch", "completed", "").await;
 }
 
-/// Three processes of an instance that ends as soon as it has the new value.
+/// Three workers of one instance are no crash. Processes that end as soon as they have the new value are.
 async fn exclude_a_crashing_instance(client: &Client, authority: &str, channel: Channel) {
     propose(authority, "crash", 3).await;
     start(client, "crash", vec![]).await;
-    let mut watches = ConfigServiceClient::new(channel);
-    let mut values = vec![];
-    for process in ["1", "2", "3"] {
+    let start_process = async |process: u32| {
         let mut request = tonic::Request::new(WatchConfigRequest {
             application: "shop".into(),
             document: "limits".into(),
@@ -265,13 +263,24 @@ async fn exclude_a_crashing_instance(client: &Client, authority: &str, channel: 
         });
         let metadata = request.metadata_mut();
         metadata.insert("meridian-instance", "web-1".parse().unwrap());
-        metadata.insert("meridian-process", process.parse().unwrap());
+        metadata.insert("meridian-process", process.into());
+        let mut watches = ConfigServiceClient::new(channel.clone());
         let mut stream = watches.watch(request).await.unwrap().into_inner();
         let response = stream.message().await.unwrap().unwrap();
         let value: Value = serde_json::from_slice(&response.body.unwrap()).unwrap();
-        values.push((value["max"].as_u64().unwrap(), response.rollout.is_some()));
+        ((value["max"].as_u64().unwrap(), response.rollout.is_some()), stream)
+    };
+    let workers = [start_process(1).await, start_process(2).await, start_process(3).await];
+    assert_eq!(workers.map(|(value, _)| value), [(3, true); 3]);
+    // The member may notice the end of a process after the start of the next one, and then allows two more.
+    let mut values = vec![];
+    for process in 4..20 {
+        values.push(start_process(process).await.0);
+        if values.last() != Some(&(3, true)) {
+            break;
+        }
     }
-    assert_eq!(values, [(3, true), (3, true), (10, false)]);
+    assert!(values.len() > 3 && values.last() == Some(&(10, false)), "{values:?}");
     status(client, "crash", "aborted", "crashed").await;
 }
 

@@ -12,3 +12,4 @@ pub mod event_id;
 pub mod events;
 pub mod media;
 pub mod response;
+pub mod sdk;

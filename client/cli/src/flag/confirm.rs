@@ -93,7 +93,7 @@ fn instances(found: &InstanceList) -> (usize, Vec<String>) {
     for instance in &found.instances {
         for document in &instance.documents {
             match &*document.state {
-                "current" => current += 1,
+                "current" | "default" => current += 1,
                 "silent" => {}
                 _ if !document.exception.is_empty() => {}
                 state => missing.push(format!("instance {} ({state})", instance.instance)),

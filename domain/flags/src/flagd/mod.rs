@@ -1,9 +1,11 @@
 //! Exchange with flagd: reading its definitions, and writing flags as definitions that its clients evaluate themselves.
 
 mod read;
+mod sdk;
 mod write;
 
 pub use self::read::{Import, read};
+pub use self::sdk::for_sdk;
 pub use self::write::{Export, Reader, write};
 
 #[cfg(test)]

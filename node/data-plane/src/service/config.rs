@@ -7,12 +7,14 @@ use std::sync::Arc;
 
 use futures::Stream;
 use meridian_document_http::event_id::EventId;
+use meridian_document_http::sdk::{SECRETS, requested_reader};
 use meridian_domain::config::explain::Leaf;
 use meridian_domain::config::name::Application;
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::query;
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::drift::InstanceName;
+use meridian_domain::flags::DOCUMENT as FLAGS;
 use meridian_domain::query::LongRead;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View as _;
@@ -34,18 +36,20 @@ use crate::audience::Observer;
 use crate::audience::outcome::{digest, with_versions};
 use crate::authn::credentials::Peer;
 use crate::authn::unix_ms;
-use crate::context::{FLAT_NAMES_KEY, INSTANCE_KEY, PROCESS_KEY, add_staleness, consistency};
+use crate::context::{FLAT_NAMES_KEY, INSTANCE_KEY, add_staleness, consistency};
 use crate::metering::RequestKind;
 use crate::pipeline::{Consistency, DatedAnswer};
 use crate::request::RequestContext;
 use crate::secrets::document::{SecretPlaces, all_places};
 use crate::secrets::recipient::Recipient;
 use crate::service::Answer;
-use crate::service::audience::group::{DOCUMENTS_MAX, GroupObservation};
+use crate::service::audience::group::{DOCUMENTS_MAX, GroupObservation, Requested};
 use crate::service::audience::observation::{
     Observation, ObservingCaller, Participant, WatchParameters,
 };
+use crate::service::audience::secret::ObservedSecret;
 use crate::service::etcd::lock_queue::LockQueue;
+use crate::service::instances::process_of;
 use crate::status::RequestError;
 
 pub struct Configuration {
@@ -85,8 +89,7 @@ impl Program {
         let peer = request.extensions().get::<Arc<Peer>>();
         let text = |key| metadata.get(key).and_then(|value| value.to_str().ok());
         let instance = text(INSTANCE_KEY).and_then(|name| InstanceName::new(name).ok());
-        let process = text(PROCESS_KEY).and_then(|number| number.parse::<u64>().ok());
-        let participant = instance.zip(process);
+        let participant = instance.zip(process_of(metadata));
         Self {
             address: peer.map(|peer| peer.address.to_canonical()),
             is_reporting: metadata.contains_key(INSTANCE_KEY),
@@ -119,8 +122,10 @@ impl Program {
 
 /// The documents of a request, each with the content that the caller has.
 fn followed_documents(
-    request: &WatchDocumentsRequest,
-) -> Result<Vec<(WatchParameters, Option<EventId>)>, Status> {
+    request: &Request<WatchDocumentsRequest>,
+) -> Result<Vec<(Requested, Option<EventId>)>, Status> {
+    let reader = requested_reader(request.metadata().as_ref());
+    let request = request.get_ref();
     if request.documents.is_empty() || request.documents.len() > DOCUMENTS_MAX {
         let text = format!("meridian: name 1 to {DOCUMENTS_MAX} documents in `documents`");
         return Err(Status::invalid_argument(text));
@@ -134,15 +139,18 @@ fn followed_documents(
                 )
             })?),
         };
+        if followed.application == SECRETS {
+            return Ok((Requested::Secret(ObservedSecret::new(&followed.document)?), known));
+        }
         let query = config_result(wire::watch(&WatchConfigRequest {
             application: followed.application.clone(),
             document: followed.document.clone(),
             target: request.target.clone(),
             ..WatchConfigRequest::default()
         }))?;
-        let parameters =
-            WatchParameters { query, format: "json".into(), known_revision: 0, known_sum: 0 };
-        Ok((parameters, known))
+        let (format, reader) = ("json".into(), reader.filter(|_| followed.document == FLAGS));
+        let parameters = WatchParameters { query, format, reader, known_revision: 0, known_sum: 0 };
+        Ok((Requested::Document(parameters), known))
     });
     each.collect()
 }
@@ -292,6 +300,7 @@ impl ConfigService for Configuration {
         let requested = WatchParameters {
             query,
             format: request.format,
+            reader: None,
             known_revision: request.known_revision,
             known_sum: request.known_sum,
         };
@@ -316,7 +325,7 @@ impl ConfigService for Configuration {
         let pipeline = &self.lock_queue.pipeline;
         let ctx = pipeline.context(&request)?;
         let program = Program::of(&request);
-        let documents = followed_documents(request.get_ref())?;
+        let documents = followed_documents(&request)?;
         // As for one document.
         let mut confirmed = true;
         pipeline.barrier(&ctx).await?;

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwapOption;
+use bytes::Bytes;
 use meridian_domain::change::diff::diff;
 use meridian_domain::config::explain::hide;
 use meridian_domain::config::format::json;
@@ -22,6 +23,7 @@ use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::outcome::Outcome;
 use meridian_domain::config::value::Value;
 use meridian_domain::drift::ContentDigest;
+use meridian_domain::flags::flagd::{self, Reader};
 use meridian_domain::level::SECRET_VERSIONS_IN_REPORTS;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
@@ -36,10 +38,12 @@ use sha2::{Digest as _, Sha256};
 
 use super::Topic;
 use crate::status::RequestError;
-use crate::threads::block_in_place;
+use crate::threads::{at_low_priority, block_in_place};
 
 /// Maximum number of cached responses per result: one for each form and previous state of observers.
 const ANSWERS_MAX: usize = 8;
+/// Compiling longer definitions of flags has a low priority, so that it does not slow down other tenants. In bytes.
+pub const LIGHT_FLAGS_BYTES_MAX: usize = 64 << 10;
 
 /// What an observer may see of the secrets of a document.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -86,6 +90,21 @@ pub struct DocumentForm {
     pub format: Box<str>,
     /// Whether the document has only one value for each flat name.
     pub flat_names: bool,
+    /// Set if the document has flags, which the observer evaluates with this engine.
+    pub reader: Option<Reader>,
+}
+
+impl DocumentForm {
+    /// Encodes a document.
+    pub fn body(&self, value: &Value) -> Result<Bytes, Rejection> {
+        let Some(reader) = self.reader else {
+            return Ok(wire::body(value, &self.format)?);
+        };
+        let text = json::write(value);
+        let write = || flagd::for_sdk(&text, reader).into();
+        let is_heavy = text.len() > LIGHT_FLAGS_BYTES_MAX;
+        Ok(if is_heavy { at_low_priority(write) } else { write() })
+    }
 }
 
 struct CachedResponse {
@@ -304,10 +323,11 @@ fn answer(
         }
         Some(ObservedState::Problem(_)) => changed(None, value, outcome),
     };
-    let body = wire::body(value, &form.format)?;
+    let body = form.body(value)?;
     // Instances report the hash of the whole document as JSON.
     let (whole, _) = outcome.value().map_err(Clone::clone)?;
-    let is_reported = whole == value && matches!(&*form.format, "" | "json");
+    let is_reported =
+        whole == value && form.reader.is_none() && matches!(&*form.format, "" | "json");
     let sha256 = if is_reported { ContentDigest::of(&body) } else { digest(whole)? };
     let sha256 = sha256.to_string();
     Ok(WatchConfigResponse {

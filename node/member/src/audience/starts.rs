@@ -5,8 +5,9 @@
 //! ```
 //!
 //! A process that crashes because of new values would receive them again after its restart. Its processes are therefore counted.
-//! From [`CRASHING_STARTS`] processes within [`WINDOW`] on, the instance gets the committed values. A deployment restarts an
-//! instance only once. The leader counts for all members, because a process connects to any of them after its restart.
+//! If there are more within [`WINDOW`] than one restart of all explains, the instance gets the committed values: the third one of an
+//! instance with one process, the seventh of one with three workers. A deployment restarts an instance only once. The leader counts
+//! for all members, because a process connects to any of them after its restart.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -17,11 +18,11 @@ use meridian_raft::Unavailable;
 use parking_lot::Mutex;
 use prost::Message as _;
 
+use crate::instances::PROCESSES_MAX;
+
 /// The peer method that counts a process on the leader: [`peer::InstanceStart`] to [`peer::InstanceStartReply`].
 pub const ASK_START: u16 = 27;
 
-/// The number of processes after which an instance counts as crashing.
-const CRASHING_STARTS: usize = 3;
 /// How long a process counts. Supervisors such as Kubernetes wait longer after each restart.
 const WINDOW: Duration = Duration::from_mins(5);
 /// The maximum number of instances in memory. Beyond that, the oldest information is given up.
@@ -36,6 +37,8 @@ pub struct Starts(Mutex<HashMap<InstanceKey, Processes>>);
 struct Processes {
     since: Instant,
     numbers: Vec<u64>,
+    /// The largest number of them that ran at the same time.
+    together: usize,
 }
 
 impl Starts {
@@ -51,17 +54,22 @@ impl Starts {
         }
         let (change, instance) = (start.change.as_str(), start.instance.as_str());
         let key = (start.tenant, change.into(), start.started_unix_ms, instance.into());
-        let processes = all.entry(key).or_insert_with(|| Processes { since: now, numbers: vec![] });
+        let processes = all.entry(key).or_insert_with(|| Processes {
+            since: now,
+            numbers: vec![],
+            together: 1,
+        });
+        processes.together = processes.together.max(start.running as usize).min(PROCESSES_MAX);
         if !processes.numbers.contains(&start.process) {
             if !is_recent(processes) {
                 processes.numbers.clear();
                 processes.since = now;
             }
-            if processes.numbers.len() < CRASHING_STARTS {
+            if processes.numbers.len() <= 2 * PROCESSES_MAX {
                 processes.numbers.push(start.process);
             }
         }
-        processes.numbers.len() >= CRASHING_STARTS
+        processes.numbers.len() > 2 * processes.together
     }
 
     /// Answers another member, as the leader.
@@ -88,6 +96,7 @@ mod tests {
                 started_unix_ms,
                 instance: instance.into(),
                 process,
+                running: 1,
             };
             starts.is_crashing(&start, begin + Duration::from_mins(minutes))
         };
@@ -103,5 +112,15 @@ mod tests {
         // Rare restarts have other reasons.
         assert!(!start("web-2", 4, 7));
         assert!(!start("web-2", 5, 8));
+    }
+
+    #[test]
+    fn workers_that_run_together_may_all_restart_once() {
+        let (starts, now) = (Starts::default(), Instant::now());
+        let running = [1, 2, 3, 1, 2, 3, 3];
+        let crashing = running.into_iter().zip(1..).map(|(running, process)| {
+            starts.is_crashing(&peer::InstanceStart { process, running, ..Default::default() }, now)
+        });
+        assert_eq!(crashing.collect::<Vec<_>>(), [false, false, false, false, false, false, true]);
     }
 }

@@ -1,7 +1,7 @@
-//! The registry of instances: the last report of each instance that reports to this member.
+//! The registry of instances: the last report of each process that reports to this member.
 //!
 //! ```text
-//!   tenant -> APPLICATION/INSTANCE/WHO -> the encoded report, its number and its age
+//!   tenant -> APPLICATION/INSTANCE/WHO -> process -> the encoded report, its number and its age
 //! ```
 //!
 //! The authenticated name is part of the key, so a caller can only replace its own reports. An instance that reports to
@@ -9,22 +9,31 @@
 //! (`service::instances::collect`). This state is neither replicated nor stored: after a restart it is complete
 //! again when all instances have reported, at the latest after a minute.
 //!
+//! A process that is killed cannot remove its report. Its stream ends, however, which [`connections`] knows.
+//!
 //! Limits: [`INSTANCES_MAX`] and [`BYTES_MAX`] for all tenants together. If the registry is full, the tenant that uses the most
 //! of it loses instances for each new one of another tenant, and its own new instances are rejected. Reports are dropped after
 //! [`KEPT_FOR`].
 
+pub mod connections;
+
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
-use std::ops::Bound;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use meridian_domain::drift::DriftRejection;
+use meridian_domain::drift::state::SILENT_AFTER_MS;
 use meridian_domain::name::TenantId;
 use parking_lot::Mutex;
 
-/// The maximum number of instances on one member.
+use self::connections::Connections;
+
+/// The maximum number of instances on one member. Each process counts.
 pub const INSTANCES_MAX: usize = 100_000;
+
+/// The maximum number of processes of an instance on one member. A further one replaces the one with the oldest report.
+pub const PROCESSES_MAX: usize = 256;
 
 /// The maximum memory for reports on one member, in bytes. Reports usually have 100 to 200 bytes.
 const BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -39,9 +48,13 @@ const KEPT_FOR: Duration = Duration::from_mins(15);
 /// How often expired reports are removed.
 const CLEANING_INTERVAL: Duration = Duration::from_mins(1);
 
-/// The last report of an instance.
+/// The last report of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
+    /// The random number of the process; zero if the instance names none.
+    pub process: u64,
+    /// Whether the report has no documents: the process has ended.
+    pub is_last: bool,
     /// Increases with each report of the instance.
     pub number: u64,
     pub received: Instant,
@@ -51,9 +64,13 @@ pub struct Entry {
     pub report: Bytes,
 }
 
-type Entries = BTreeMap<Box<str>, Entry>;
+/// The key of an instance, and the number of one of its processes.
+pub type ProcessKey = (Box<str>, u64);
+
+type Entries = BTreeMap<ProcessKey, Entry>;
 
 pub struct Registry {
+    pub connections: Connections,
     content: Mutex<Content>,
     instances_max: usize,
 }
@@ -82,10 +99,10 @@ impl Default for Registry {
 
 impl Registry {
     fn with_limit(instances_max: usize) -> Self {
-        Self { content: Mutex::default(), instances_max }
+        Self { connections: Connections::default(), content: Mutex::default(), instances_max }
     }
 
-    /// Stores a report, unless the registry has a newer one. Returns the number of the tenant's instances on this member.
+    /// Stores a report, unless the registry has a newer one. Returns the number of the tenant's processes on this member.
     pub fn store(
         &self,
         tenant: TenantId,
@@ -98,33 +115,31 @@ impl Registry {
         if content.cleaned.is_none_or(is_due) {
             content.remove_expired(now);
         }
-        let known = content.get(tenant, key).map(|known| (known.number, known.used(key)));
+        let place = (Box::from(key), entry.process);
+        let known = content.get(tenant, &place).map(|known| (known.number, known.used(key)));
         if known.is_none_or(|(number, _)| number < entry.number) {
-            let growth = entry.used(key).saturating_sub(known.map_or(0, |(_, used)| used));
-            if growth > 0 {
-                content.make_room(tenant, growth, known.is_none(), self.instances_max)?;
+            let has_others = content.remove_ended(tenant, key, &entry);
+            if entry.is_last && !has_others {
+                content.remove(tenant, &place);
+            } else {
+                // A last report stays while other processes have one: they may have been killed, and must not show again.
+                let growth = entry.used(key).saturating_sub(known.map_or(0, |(_, used)| used));
+                if growth > 0 {
+                    content.make_room(tenant, growth, known.is_none(), self.instances_max)?;
+                }
+                content.insert(tenant, place, entry);
             }
-            content.insert(tenant, key, entry);
         }
         let own = content.tenants.get(&tenant);
         Ok(own.map_or(0, |own| own.entries.len()))
     }
 
-    /// The last report of an instance.
-    pub fn last(&self, tenant: TenantId, key: &str) -> Option<Bytes> {
-        self.content.lock().get(tenant, key).map(|known| known.report.clone())
+    /// The last report of a process.
+    pub fn last(&self, tenant: TenantId, key: &str, process: u64) -> Option<Bytes> {
+        self.content.lock().get(tenant, &(key.into(), process)).map(|known| known.report.clone())
     }
 
-    /// Removes an instance, unless it has sent a newer report.
-    pub fn remove(&self, tenant: TenantId, key: &str, number: u64) {
-        let mut content = self.content.lock();
-        let known = content.get(tenant, key);
-        if known.is_some_and(|known| known.number < number) {
-            content.remove(tenant, key);
-        }
-    }
-
-    /// The instances of a tenant whose keys begin with `prefix` and are greater than `after`, sorted by key. The flag says
+    /// The processes of a tenant whose keys begin with `prefix` and are greater than `after`, sorted by key. The flag says
     /// whether others follow.
     pub fn page(
         &self,
@@ -133,19 +148,31 @@ impl Registry {
         after: &str,
         limit: usize,
         now: Instant,
-    ) -> (Vec<(Box<str>, Entry)>, bool) {
+    ) -> (Vec<(ProcessKey, Entry)>, bool) {
         let content = self.content.lock();
         let Some(TenantInstances { entries, .. }) = content.tenants.get(&tenant) else {
             return (vec![], false);
         };
-        let start = if after >= prefix { Bound::Excluded(after) } else { Bound::Included(prefix) };
-        let range = entries.range::<str, _>((start, Bound::Unbounded));
-        let selected = range.take_while(|(key, _)| key.starts_with(prefix));
-        let mut live = selected.filter(|(_, entry)| !entry.is_expired(now));
-        let found = live.by_ref().take(limit);
-        let found = found.map(|(key, entry)| (key.clone(), entry.clone())).collect();
-        (found, live.next().is_some())
+        page(entries, (prefix, after, limit), |entry| !entry.is_expired(now))
     }
+}
+
+/// A page with `limit` processes, or more to complete the last instance. The flag says whether others follow.
+fn page<T: Clone>(
+    all: &BTreeMap<ProcessKey, T>,
+    (prefix, after, limit): (&str, &str, usize),
+    is_wanted: impl Fn(&T) -> bool,
+) -> (Vec<(ProcessKey, T)>, bool) {
+    let range = all.range((Box::<str>::from(after.max(prefix)), 0)..);
+    let selected = range.take_while(|((key, _), _)| key.starts_with(prefix));
+    let mut found: Vec<(ProcessKey, T)> = vec![];
+    for (place, value) in selected.filter(|((key, _), value)| **key != *after && is_wanted(value)) {
+        if found.len() >= limit && found.last().is_none_or(|((key, _), _)| *key != place.0) {
+            return (found, true);
+        }
+        found.push((place.clone(), value.clone()));
+    }
+    (found, false)
 }
 
 impl Entry {
@@ -164,31 +191,55 @@ impl Entry {
 }
 
 impl Content {
-    fn get(&self, tenant: TenantId, key: &str) -> Option<&Entry> {
-        self.tenants.get(&tenant)?.entries.get(key)
+    fn get(&self, tenant: TenantId, place: &ProcessKey) -> Option<&Entry> {
+        self.tenants.get(&tenant)?.entries.get(place)
     }
 
-    fn insert(&mut self, tenant: TenantId, key: &str, entry: Entry) {
-        self.remove(tenant, key);
+    fn insert(&mut self, tenant: TenantId, place: ProcessKey, entry: Entry) {
+        self.remove(tenant, &place);
         self.count += 1;
-        self.bytes += entry.bytes(key);
+        self.bytes += entry.bytes(&place.0);
         let own = self.tenants.entry(tenant).or_default();
-        own.used += entry.used(key);
-        own.entries.insert(key.into(), entry);
+        own.used += entry.used(&place.0);
+        own.entries.insert(place, entry);
     }
 
-    fn remove(&mut self, tenant: TenantId, key: &str) {
+    fn remove(&mut self, tenant: TenantId, place: &ProcessKey) {
         let Some(own) = self.tenants.get_mut(&tenant) else {
             return;
         };
-        if let Some(entry) = own.entries.remove(key) {
+        if let Some(entry) = own.entries.remove(place) {
             self.count -= 1;
-            self.bytes -= entry.bytes(key);
-            own.used -= entry.used(key);
+            self.bytes -= entry.bytes(&place.0);
+            own.used -= entry.used(&place.0);
         }
         if own.entries.is_empty() {
             self.tenants.remove(&tenant);
         }
+    }
+
+    /// Removes the other processes of an instance that a new report makes irrelevant. Returns whether some remain.
+    fn remove_ended(&mut self, tenant: TenantId, key: &str, new: &Entry) -> bool {
+        let Some(own) = self.tenants.get(&tenant) else {
+            return false;
+        };
+        let all = own.entries.range((Box::<str>::from(key), 0)..=(key.into(), u64::MAX));
+        let mut others: Vec<&Entry> =
+            all.map(|(_, other)| other).filter(|other| other.process != new.process).collect();
+        others.sort_by_key(|other| std::cmp::Reverse(other.received));
+        let silent_after = Duration::from_millis(SILENT_AFTER_MS);
+        let is_ended = |at: usize, other: &Entry| {
+            at + 1 >= PROCESSES_MAX
+                || other.is_last
+                || new.received.saturating_duration_since(other.received) > silent_after
+        };
+        let ended = others.iter().enumerate().filter(|(at, other)| is_ended(*at, other));
+        let ended: Vec<u64> = ended.map(|(_, other)| other.process).collect();
+        let remain = others.len() > ended.len();
+        for process in ended {
+            self.remove(tenant, &(key.into(), process));
+        }
+        remain
     }
 
     /// Makes room for a new instance or a larger report, at the expense of the tenant that uses the most.
@@ -221,7 +272,7 @@ impl Content {
         let (mut count, mut bytes) = (0, 0);
         self.tenants.retain(|_, own| {
             own.entries.retain(|_, entry| !entry.is_expired(now));
-            own.used = own.entries.iter().map(|(key, entry)| entry.used(key)).sum();
+            own.used = own.entries.iter().map(|((key, _), entry)| entry.used(key)).sum();
             count += own.entries.len();
             bytes += own.used - own.entries.len() * ENTRY_BYTES;
             !own.entries.is_empty()
@@ -237,7 +288,8 @@ mod tests {
     use super::*;
 
     fn entry(number: u64, received: Instant) -> Entry {
-        Entry { number, received, address: None, report: Bytes::from_static(b"report") }
+        let report = Bytes::from_static(b"report");
+        Entry { process: 0, is_last: false, number, received, address: None, report }
     }
 
     fn keys(
@@ -249,7 +301,7 @@ mod tests {
     ) -> (Vec<String>, bool) {
         let now = Instant::now();
         let (found, more) = registry.page(TenantId(tenant), prefix, after, limit, now);
-        (found.into_iter().map(|(key, _)| key.into()).collect(), more)
+        (found.into_iter().map(|((key, _), _)| key.into()).collect(), more)
     }
 
     #[test]
@@ -282,11 +334,34 @@ mod tests {
         let (found, _) = registry.page(TenantId(1), "", "", 9, later);
         assert!(found.is_empty());
         assert_eq!(store("a/2/x", 1, KEPT_FOR + Duration::from_secs(1)), 1);
-        registry.remove(TenantId(1), "a/2/x", 1);
+        let end = |number| {
+            let last = Entry { is_last: true, ..entry(number, later) };
+            registry.store(TenantId(1), "a/2/x", last).unwrap()
+        };
+        assert_eq!(end(1), 1);
         assert_eq!(keys(&registry, 1, "", "", 9).0, ["a/2/x"]);
-        registry.remove(TenantId(1), "a/2/x", 2);
+        assert_eq!(end(2), 0);
         let content = registry.content.lock();
         assert_eq!((content.count, content.bytes, content.tenants.len()), (0, 0, 0));
+    }
+
+    #[test]
+    fn processes_have_their_own_reports_until_they_end_or_fall_silent() {
+        let (registry, start) = (Registry::default(), Instant::now());
+        let store = |key, process, number, is_last, seconds| {
+            let received = start + Duration::from_secs(seconds);
+            let entry = Entry { process, is_last, ..entry(number, received) };
+            registry.store(TenantId(1), key, entry).unwrap()
+        };
+        assert_eq!([1, 2, 3].map(|process| store("a", process, 1, false, 0)), [1, 2, 3]);
+        store("b", 0, 1, false, 0);
+        // A page does not end inside an instance.
+        assert_eq!(keys(&registry, 1, "", "", 1), (vec!["a".to_owned(); 3], true));
+        assert_eq!(keys(&registry, 1, "", "a", 1), (vec!["b".to_owned()], false));
+        assert_eq!([1, 2, 3].map(|process| store("a", process, 2, true, 1)), [4, 3, 1]);
+        assert_eq!(store("b", 7, 2, false, 200), 1);
+        let counts = (1..=300).map(|process| store("b", process, 3, false, 200));
+        assert_eq!(counts.max(), Some(PROCESSES_MAX));
     }
 
     #[test]

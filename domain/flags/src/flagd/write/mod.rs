@@ -47,9 +47,19 @@ pub enum Reader {
 
 /// Writes definitions that can be compiled.
 pub fn write(definitions: &Definitions, reader: Reader) -> Export {
+    write_flags(definitions, reader, false)
+}
+
+/// Also leaves out the flags for which an engine that hashes like `fractional-v3` could have another result than a server.
+pub(super) fn write_exact(definitions: &Definitions, reader: Reader) -> Export {
+    write_flags(definitions, reader, true)
+}
+
+fn write_flags(definitions: &Definitions, reader: Reader, is_exact: bool) -> Export {
     let mut writer = Writer {
         definitions,
         reader,
+        is_exact,
         lengths: BTreeSet::new(),
         segments: HashMap::new(),
         open_segments: 0,
@@ -110,6 +120,8 @@ enum Refusal {
          some thousand keys"
     )]
     StoredKeys,
+    #[error("left out: the engines of the clients differ for JSON logic that was written by hand")]
+    Logic,
     #[error("left out: the definitions have problems; compile them first")]
     Invalid,
 }
@@ -128,6 +140,8 @@ enum Inside<'d> {
 struct Writer<'d> {
     definitions: &'d Definitions,
     reader: Reader,
+    /// See [`write_exact`].
+    is_exact: bool,
     /// The lengths of seeds with the attributes of units, for [`javascript`].
     lengths: BTreeSet<(usize, &'d str)>,
     /// By name.
@@ -142,6 +156,10 @@ impl<'d> Writer<'d> {
     fn hashing(&self, flag: &str) -> Hashing {
         let flag = self.definitions.flags.get(flag);
         flag.and_then(|flag| flag.hashing).unwrap_or_default()
+    }
+
+    fn can_hash(&self, hashing: Hashing) -> bool {
+        if self.is_exact { hashing == Hashing::FractionalV3 } else { hashing.is_fractional() }
     }
 
     fn unit<'u>(&mut self, hashing: Hashing, by: &'d str, seed: &'u str) -> Unit<'u>

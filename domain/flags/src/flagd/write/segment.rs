@@ -52,7 +52,7 @@ impl<'d> Writer<'d> {
                 let (group, definition) =
                     self.definitions.groups.get_key_value(group).ok_or(Refusal::Invalid)?;
                 let hashing = definition.hashing.unwrap_or_default();
-                if !hashing.is_fractional() {
+                if !self.can_hash(hashing) {
                     return Err(Refusal::Hashing);
                 }
                 if let Some(only) = only_part(&definition.slots) {

@@ -19,7 +19,7 @@ impl<'d> Writer<'d> {
     ) -> Result<Value, Refusal> {
         let mut rules = flag.rules.iter().filter(|rule| rule.is_enabled());
         let hashing = flag.hashing.unwrap_or_default();
-        if !hashing.is_fractional() && rules.any(RuleDefinition::hashes_units) {
+        if !self.can_hash(hashing) && rules.any(RuleDefinition::hashes_units) {
             return Err(Refusal::Hashing);
         }
         let inside = match otherwise {
@@ -165,6 +165,9 @@ impl<'d> Writer<'d> {
 
     /// Copies JSON logic.
     pub(super) fn logic(&mut self, logic: &Value, inside: Inside<'_>) -> Result<Value, Refusal> {
+        if self.is_exact {
+            return Err(Refusal::Logic);
+        }
         self.spend(logic.to_string().len())?;
         // Restores what could not be read in an imported rule, so that the clients report it as well.
         let logic = logic.get("$invalid").unwrap_or(logic);

@@ -1,4 +1,4 @@
-//! A watch on several documents of the same target.
+//! A watch on several documents of the same target, and on secrets.
 //!
 //! ```text
 //!   change -> a round on one view of the tenant:  document  document ..  revision
@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use meridian_document_http::event_id::EventId;
+use meridian_document_http::sdk::SECRETS;
 use meridian_domain::access::{Action, Principal, authorize};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View as _;
@@ -24,6 +25,7 @@ use meridian_storage::store::view::TenantView;
 use crate::audience::Observer;
 use crate::audience::followed::FollowedShare;
 use crate::service::audience::observation::{ObservedDocument, ObservingCaller, WatchParameters};
+use crate::service::audience::secret::ObservedSecret;
 use crate::service::etcd::notifier::ChangeNotifier;
 use crate::status::RequestError;
 use crate::status::problem::Problem;
@@ -51,8 +53,19 @@ pub struct GroupObservation {
     _followed: FollowedShare,
 }
 
+/// What a request names.
+pub enum Requested {
+    Document(WatchParameters),
+    Secret(ObservedSecret),
+}
+
+enum Observed {
+    Document(Box<ObservedDocument>),
+    Secret(ObservedSecret),
+}
+
 struct GroupedDocument {
-    observed: ObservedDocument,
+    observed: Observed,
     /// What the client has when it connects.
     known: Option<EventId>,
     /// The code of the last reason for which the caller may not read it.
@@ -72,7 +85,7 @@ impl GroupObservation {
     /// Opens a watch. Fails if the caller may read none of the documents, or if its tenant follows too many.
     pub fn begin(
         caller: ObservingCaller,
-        documents: Vec<(WatchParameters, Option<EventId>)>,
+        documents: Vec<(Requested, Option<EventId>)>,
         observer: &Observer,
     ) -> Result<Self, RequestError> {
         let caller = Arc::new(caller);
@@ -80,26 +93,32 @@ impl GroupObservation {
         let view = caller.tenant.view();
         let principal = caller.principal(&view)?;
         let mut denial = None;
-        for (parameters, _) in &documents {
-            match authorize(&view, &principal, Action::Read(&parameters.query)) {
-                Ok(_) => {
+        for (requested, _) in &documents {
+            match requested.with_action(|action| authorize(&view, &principal, action).map(drop)) {
+                Ok(()) => {
                     denial = None;
                     break;
                 }
-                Err(rejection) => denial = Some(rejection),
+                Err(rejection) => denial = Some((requested, rejection)),
             }
         }
-        if let (Some(rejection), Some((parameters, _))) = (denial, documents.first()) {
-            let action = Action::Read(&parameters.query);
-            record_denial(&caller, action, &rejection);
+        if let Some((requested, rejection)) = denial {
+            requested.with_action(|action| record_denial(&caller, action, &rejection));
             return Err(rejection.into());
         }
         let followed = &caller.lock_queue.pipeline.audience.followed;
         let followed = followed.add(caller.tenant.id(), documents.len())?;
-        let documents = documents.into_iter().map(|(parameters, known)| GroupedDocument {
-            observed: ObservedDocument::begin(Arc::clone(&caller), parameters, observer.clone()),
-            known,
-            denied: None,
+        let documents = documents.into_iter().map(|(requested, known)| {
+            let observed = match requested {
+                Requested::Document(parameters) => {
+                    let (caller, observer) = (Arc::clone(&caller), observer.clone());
+                    Observed::Document(Box::new(ObservedDocument::begin(
+                        caller, parameters, observer,
+                    )))
+                }
+                Requested::Secret(secret) => Observed::Secret(secret),
+            };
+            GroupedDocument { observed, known, denied: None }
         });
         let documents = documents.collect();
         Ok(Self {
@@ -162,6 +181,19 @@ impl GroupObservation {
     }
 }
 
+impl Requested {
+    /// Passes on what the caller must be allowed to do.
+    fn with_action<T>(&self, check: impl FnOnce(Action<'_>) -> T) -> T {
+        match self {
+            Self::Document(parameters) => match parameters.evaluation() {
+                Some(evaluation) => check(Action::Read(&evaluation)),
+                None => check(Action::Read(&parameters.query)),
+            },
+            Self::Secret(secret) => check(secret.action()),
+        }
+    }
+}
+
 impl Round {
     fn begin(caller: &ObservingCaller) -> Result<Self, RequestError> {
         let view = caller.tenant.view();
@@ -177,20 +209,31 @@ impl GroupedDocument {
         round: &Round,
         caller: &ObservingCaller,
     ) -> Result<Option<WatchDocumentsResponse>, RequestError> {
-        let mut checked = self.observed.check_for_change(&round.view, &round.principal).await;
-        if let (Some(known), Ok(Some(state))) = (self.known.take(), &checked)
-            && is_known(state, known)
-        {
-            // The client has the committed values, and gets those that a rollout prepares.
-            checked = self.observed.check_for_change(&round.view, &round.principal).await;
-        }
+        let (view, principal, known) = (&round.view, &round.principal, self.known.take());
+        let checked = match &mut self.observed {
+            Observed::Document(document) => {
+                match document.check_for_change(view, principal).await {
+                    // The client has the committed values, and gets those that a rollout prepares.
+                    Ok(Some(state)) if known.is_some_and(|known| is_known(&state, known)) => {
+                        document.check_for_change(view, principal).await
+                    }
+                    checked => checked,
+                }
+            }
+            Observed::Secret(secret) => {
+                secret.check_for_change((view, principal), caller, known).await
+            }
+        };
         match checked {
             Ok(state) => {
                 self.denied = None;
                 Ok(state.map(|state| self.event(state)))
             }
             Err(RequestError::Rejection(rejection)) => {
-                self.observed.forget();
+                match &mut self.observed {
+                    Observed::Document(document) => document.forget(),
+                    Observed::Secret(secret) => secret.forget(),
+                }
                 Ok(self.denial(rejection, caller))
             }
             Err(error) => Err(error),
@@ -198,15 +241,20 @@ impl GroupedDocument {
     }
 
     fn event(&self, state: WatchConfigResponse) -> WatchDocumentsResponse {
-        let query = self.observed.query();
+        let (application, document) = match &self.observed {
+            Observed::Document(document) => {
+                (document.query().application.to_string(), document.query().document.to_string())
+            }
+            Observed::Secret(secret) => (SECRETS.into(), secret.name.clone()),
+        };
         let id = EventId { revision: state.read_revision, sum: state.sum };
         let message = match &*state.problem {
             "" => String::new(),
             _ => "the document, its application or the environment does not exist".into(),
         };
         WatchDocumentsResponse {
-            application: query.application.to_string(),
-            document: query.document.to_string(),
+            application,
+            document,
             id: if state.body.is_some() { id.to_string() } else { String::new() },
             state: Some(state),
             message,
@@ -221,9 +269,11 @@ impl GroupedDocument {
         caller: &ObservingCaller,
     ) -> Option<WatchDocumentsResponse> {
         let is_denied = rejection.is_about_rights();
-        let is_recorded = self.denied.is_some();
-        if !is_recorded && !self.observed.has_denied_secret() {
-            record_denial(caller, Action::Read(self.observed.query()), &rejection);
+        match &self.observed {
+            _ if self.denied.is_some() => {}
+            Observed::Document(document) if document.has_denied_secret() => {}
+            Observed::Document(document) => record_denial(caller, document.action(), &rejection),
+            Observed::Secret(secret) => record_denial(caller, secret.action(), &rejection),
         }
         let problem = Problem::from(RequestError::from(rejection));
         let before = self.denied.replace(problem.message.clone());

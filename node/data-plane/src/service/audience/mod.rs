@@ -3,3 +3,5 @@
 pub mod ask;
 pub mod group;
 pub mod observation;
+mod process;
+pub mod secret;

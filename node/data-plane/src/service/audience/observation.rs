@@ -9,46 +9,37 @@
 //! Several successive changes may be sent as one; the last state is always sent.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use meridian_domain::access::{Action, Principal, authorize};
 use meridian_domain::config::format::json;
 use meridian_domain::config::name::ChangeId;
-use meridian_domain::config::query::{Effective, When};
+use meridian_domain::config::query::{Effective, FlagDefinitions, When};
 use meridian_domain::drift::{ContentDigest, InstanceName};
-use meridian_domain::intent::Intent;
+use meridian_domain::flags::flagd::Reader;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
-use meridian_domain::rollout::request::ExcludeInstance;
-use meridian_domain::rollout::{Delivery, StoredRollout};
+use meridian_domain::rollout::Delivery;
 use meridian_domain::secret::resolve::DocumentSecrets;
 use meridian_domain::view::View as _;
-use meridian_proto::api::config as wire;
 use meridian_proto::api::v1::{ConfigLeaf, ConfigRollout, WatchConfigResponse};
-use meridian_proto::peer;
 use meridian_storage::store::Tenant;
 use meridian_storage::store::view::TenantView;
 use meridian_storage::watch::Filters;
-use prost::Message as _;
 
 use crate::audience::outcome::{
     CachedOutcome, DocumentForm, ObservedState, SharedOutcome, VisibleSecrets, sum, with_versions,
 };
-use crate::audience::starts::ASK_START;
 use crate::audience::{Observer, ObserverRegistration, Topic};
 use crate::pipeline::Pipeline;
 use crate::request::RequestContext;
 use crate::secrets::document::{RevealedDocument, all_places, visible_secrets};
 use crate::secrets::recipient::Recipient;
+use crate::service::audience::process::Process;
 use crate::service::etcd::lock_queue::LockQueue;
 use crate::service::etcd::notifier::ChangeNotifier;
 use crate::status::RequestError;
 use crate::threads::block_in_place;
-
-/// Timeout for asking the leader whether an instance is crashing. The client waits for its first response.
-const CRASH_CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// An open watch.
 pub struct Observation {
@@ -71,7 +62,11 @@ pub struct ObservingCaller {
 pub struct ObservedDocument {
     caller: Arc<ObservingCaller>,
     query: Effective,
+    /// See [`WatchParameters::evaluation`].
+    evaluation: Option<Box<FlagDefinitions>>,
     form: DocumentForm,
+    /// None if the client only uses committed values.
+    process: Option<Box<Process>>,
     last: Option<ObservedState>,
     /// The rollout from which the last state comes.
     last_rollout: Option<ConfigRollout>,
@@ -79,8 +74,6 @@ pub struct ObservedDocument {
     prepared: Option<ChangeId>,
     /// The change whose prepared values have a secret that the caller may not read. This is recorded once.
     refused: Option<ChangeId>,
-    /// Whether it has not checked the document yet: the process may have just started.
-    is_new: bool,
     /// Whether the caller may not read one of its secrets. This is recorded once.
     is_denied: bool,
     seat: ObserverRegistration,
@@ -107,10 +100,19 @@ pub struct WatchParameters {
     pub query: Effective,
     /// The format of the document.
     pub format: String,
+    /// Set if the document has flags, which the client evaluates with this engine.
+    pub reader: Option<Reader>,
     /// The revision of the state that the client has; zero if it has none.
     pub known_revision: Revision,
     /// The checksum of that state; zero if unknown.
     pub known_sum: u32,
+}
+
+impl WatchParameters {
+    /// Replaces the permission of `query` for a client that gets flags for its engine.
+    pub fn evaluation(&self) -> Option<FlagDefinitions> {
+        self.reader.map(|_| FlagDefinitions { document: self.query.clone(), known: None })
+    }
 }
 
 impl ObservingCaller {
@@ -181,19 +183,24 @@ impl ObservedDocument {
             document: parameters.query.document.clone(),
             target: parameters.query.target.clone(),
         };
+        let process = caller.participant.as_ref().map(|participant| {
+            Box::new(Process::connect(pipeline, &topic, participant, &observer.requester))
+        });
         Self {
+            process,
+            evaluation: parameters.evaluation().map(Box::new),
             seat: pipeline.audience.join(topic, observer),
             last: client_state(pipeline, &caller.tenant, &caller.ctx, &parameters),
             caller,
             form: DocumentForm {
                 format: parameters.format.into(),
                 flat_names: parameters.query.flat_names,
+                reader: parameters.reader,
             },
             query: parameters.query,
             last_rollout: None,
             prepared: None,
             refused: None,
-            is_new: true,
             is_denied: false,
         }
     }
@@ -201,6 +208,18 @@ impl ObservedDocument {
     /// The read of the current document.
     pub fn query(&self) -> &Effective {
         &self.query
+    }
+
+    /// What the caller must be allowed to do.
+    pub fn action(&self) -> Action<'_> {
+        match &self.evaluation {
+            Some(evaluation) => Action::Read(&**evaluation),
+            None => Action::Read(&self.query),
+        }
+    }
+
+    fn recipient(&self) -> Recipient {
+        if self.form.reader.is_some() { Recipient::FlagEvaluation } else { self.caller.recipient }
     }
 
     /// Whether the caller may not read one of its secrets. This is recorded already.
@@ -220,7 +239,9 @@ impl ObservedDocument {
         principal: &Principal,
     ) -> Result<Option<WatchConfigResponse>, RequestError> {
         let answer = self.changed(view, principal).await?;
-        self.is_new = false;
+        if let Some(process) = &mut self.process {
+            process.end_first_check();
+        }
         Ok(answer)
     }
 
@@ -230,7 +251,7 @@ impl ObservedDocument {
         principal: &Principal,
     ) -> Result<Option<WatchConfigResponse>, RequestError> {
         // The permission of each observer is checked on its own view; only the effective document is shared.
-        let permitted = authorize(view, principal, Action::Read(&self.query));
+        let permitted = authorize(view, principal, self.action());
         if let Some(fault) = view.fault() {
             return Err(fault.clone().into());
         }
@@ -287,7 +308,7 @@ impl ObservedDocument {
         view: &TenantView,
         committed: &SharedOutcome,
     ) -> Result<Option<Offer>, RequestError> {
-        let Some(participant) = &self.caller.participant else {
+        let (Some(participant), Some(process)) = (&self.caller.participant, &self.process) else {
             return Ok(None);
         };
         let observed = self.seat.observed();
@@ -311,38 +332,10 @@ impl ObservedDocument {
         if !is_usable || found.has_value_of(committed) {
             return Ok(None);
         }
-        if self.is_crashing(participant, &stored).await {
+        if process.is_crashing(&self.caller, &stored).await {
             return Ok(None);
         }
         Ok(Some(Offer { change: stored.change.clone(), cache, found, rollout }))
-    }
-
-    /// Whether the instance restarts again and again with the values of a change. This is then reported to the rollout.
-    async fn is_crashing(&self, participant: &Participant, stored: &StoredRollout) -> bool {
-        let pipeline = &self.caller.lock_queue.pipeline;
-        let (change, instance) = (&stored.change, participant.instance.as_str());
-        let start = peer::InstanceStart {
-            tenant: self.caller.tenant.id().0,
-            change: change.to_string(),
-            started_unix_ms: stored.started_ms,
-            instance: instance.into(),
-            process: participant.process,
-        };
-        let starts = &pipeline.audience.starts;
-        let is_crashing = starts.is_crashing(&start, Instant::now())
-            || self.is_new && is_known_to_leader(pipeline, &start).await;
-        if !is_crashing {
-            return false;
-        }
-        let exclude =
-            Intent::feature(ExcludeInstance { change: change.clone(), instance: instance.into() });
-        let name = self.caller.tenant.record().name.clone();
-        tracing::warn!(tenant = %name, %change, instance, "an instance restarts repeatedly with values that are being rolled out; it gets the committed ones");
-        let system = pipeline.system_context(name);
-        if let Err(error) = pipeline.write(&system, exclude).await {
-            tracing::warn!(%change, instance, %error, "cannot tell the rollout about a crashing instance");
-        }
-        true
     }
 
     /// What the client may see of a document. Fails if it is a program that may not read all secrets, and records that unless
@@ -357,8 +350,7 @@ impl ObservedDocument {
         let state = found.state(self.form.flat_names)?;
         if let (ObservedState::Document(value), Some(secrets)) = (&state, found.secrets()) {
             let environment = self.query.target.environment.as_ref();
-            let recipient = self.caller.recipient;
-            match visible_secrets(view, principal, environment, secrets, recipient) {
+            match visible_secrets(view, principal, environment, secrets, self.recipient()) {
                 Ok(Some(visible)) => {
                     return Ok(ObservedState::Revealed(Arc::clone(value), visible));
                 }
@@ -381,7 +373,9 @@ impl ObservedDocument {
         found: &SharedOutcome,
         now: &ObservedState,
     ) -> Result<WatchConfigResponse, RequestError> {
-        let before = self.last.as_ref().map(ObservedState::masked);
+        // The origins of changed values need the permission to read.
+        let last = self.last.as_ref().filter(|_| self.form.reader.is_none());
+        let before = last.map(ObservedState::masked);
         let answer = cache.answer(found, before.as_ref(), &self.form);
         let mut answer = WatchConfigResponse { read_revision: view.revision(), ..answer.await? };
         let Some(secrets) = found.secrets().filter(|_| answer.body.is_some()) else {
@@ -390,26 +384,14 @@ impl ObservedDocument {
         set_digest(&mut answer, secrets, view.cluster().level());
         answer.masked = all_places(secrets).iter().map(ToString::to_string).collect();
         if let ObservedState::Revealed(value, visible) = now {
-            let ObservingCaller { lock_queue, ctx, tenant, recipient, .. } = &*self.caller;
-            let shown = (&**visible, *recipient);
+            let ObservingCaller { lock_queue, ctx, tenant, .. } = &*self.caller;
+            let shown = (&**visible, self.recipient());
             let revealed = lock_queue.pipeline.reveal_secrets(tenant, ctx, value, secrets, shown);
             let revealed = revealed.await?;
-            let last = self.last.as_ref();
-            let format = &self.form.format;
-            add_secrets(&mut answer, &revealed, secrets, visible, last, format)?;
+            add_secrets(&mut answer, &revealed, secrets, visible, last, &self.form)?;
         }
         Ok(answer)
     }
-}
-
-/// Whether an instance is crashing according to the leader, which knows the starts on all members.
-async fn is_known_to_leader(pipeline: &Pipeline, start: &peer::InstanceStart) -> bool {
-    let deadline = tokio::time::Instant::now() + CRASH_CHECK_TIMEOUT;
-    let start = Bytes::from(start.encode_to_vec());
-    let reply = pipeline.replica.request_leader(ASK_START, start, deadline);
-    let reply = reply.await.ok();
-    let reply = reply.and_then(|reply| peer::InstanceStartReply::decode(reply).ok());
-    reply.is_some_and(|reply| reply.crashing)
 }
 
 /// Sets the digest that the client reports.
@@ -427,12 +409,12 @@ fn add_secrets(
     secrets: &DocumentSecrets,
     visible: &VisibleSecrets,
     last: Option<&ObservedState>,
-    format: &str,
+    form: &DocumentForm,
 ) -> Result<(), RequestError> {
     let RevealedDocument { value: revealed, binary, masked } = revealed;
     answer.binary = binary.iter().map(ToString::to_string).collect();
     answer.masked = masked.iter().map(ToString::to_string).collect();
-    let body = wire::body(revealed, format)?;
+    let body = form.body(revealed)?;
     answer.sum = sum(&body);
     answer.body = Some(body);
     answer.has_secrets = true;

@@ -30,6 +30,7 @@ use meridian_storage::store::Tenant;
 use parking_lot::Mutex;
 
 use super::secrets::RevealedSets;
+use crate::audience::outcome::LIGHT_FLAGS_BYTES_MAX;
 use crate::pipeline::{Consistency, Pipeline};
 use crate::request::RequestContext;
 use crate::status::RequestError;
@@ -39,8 +40,6 @@ use crate::threads::{at_low_priority, block_in_place};
 /// The maximum number of sets of one tenant, and of all.
 const TENANT_SETS_MAX: usize = 32;
 const SETS_MAX: usize = 1_024;
-/// Compiling longer definitions has a low priority, so that it does not slow down other tenants. In bytes.
-const LIGHT_BYTES_MAX: usize = 64 << 10;
 
 /// Names a set of flags of a tenant.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -259,7 +258,11 @@ pub fn compile_document(tenant: &Arc<Tenant>, value: &Value) -> Result<Flags, Pr
     let keys = segment::source(tenant.view());
     let text = block_in_place(|| json::write(value));
     let compile = || compile(&text, &keys);
-    if text.len() > LIGHT_BYTES_MAX { at_low_priority(compile) } else { block_in_place(compile) }
+    if text.len() > LIGHT_FLAGS_BYTES_MAX {
+        at_low_priority(compile)
+    } else {
+        block_in_place(compile)
+    }
 }
 
 fn compile(text: &str, keys: KeySource<'_>) -> Result<Flags, Problem> {

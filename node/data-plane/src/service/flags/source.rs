@@ -23,7 +23,7 @@ use crate::status::problem::Problem;
 use crate::status::{CODE_KEY, HINT_KEY, RequestError};
 
 /// The flags of requests whose selector leaves something open. Ports for flags add it.
-pub const DEFAULT_FLAGS: &str = "meridian-flags";
+pub const DEFAULT_FLAGS: &str = "meridian-default-flags";
 
 const NOT_SELECTED: &str = "FLAGS_NOT_SELECTED";
 

@@ -29,7 +29,8 @@ use axum::extract::State;
 use axum::routing::any;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use http::{HeaderMap, Method, Request, Response, StatusCode};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
+use meridian_document_http::events::{confirm_heartbeat, requested_heartbeat};
 use prost_reflect::{MessageDescriptor, MethodDescriptor};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -117,8 +118,8 @@ async fn answer(grpc: Grpc, request: Request<Body>) -> Response<Body> {
     response::show_metadata(answered.headers(), &mut headers);
     let messages = Messages::new(answered);
     let mut response = if method.is_server_streaming() {
-        let lines =
-            Lines { messages, of: method.output(), deadline, request_error, has_ended: false };
+        let (of, heartbeat) = (method.output(), requested_heartbeat(&head.headers));
+        let lines = Lines { messages, of, deadline, heartbeat, request_error, has_ended: false };
         lines.begin().await
     } else {
         unary_response(messages, &method.output(), deadline).await
@@ -180,6 +181,8 @@ struct Lines {
     messages: Messages,
     of: MessageDescriptor,
     deadline: Instant,
+    /// An empty line follows each such time without a message. Only on request, because etcd has none.
+    heartbeat: Option<Duration>,
     request_error: Option<oneshot::Receiver<Status>>,
     has_ended: bool,
 }
@@ -189,9 +192,14 @@ impl Lines {
     async fn begin(mut self) -> Response<Body> {
         match self.next().await {
             Ok(first) => {
+                let heartbeat = self.heartbeat;
                 let lines = futures::stream::iter(first).chain(self.rest());
                 let body = Body::from_stream(lines.map(Ok::<_, Infallible>));
-                response::answer(StatusCode::OK, body)
+                let mut response = response::answer(StatusCode::OK, body);
+                confirm_heartbeat(response.headers_mut(), heartbeat);
+                // Disables buffering in nginx.
+                response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
+                response
             }
             Err(status) => response::stream_error_response(&status),
         }
@@ -224,7 +232,8 @@ impl Lines {
             if lines.has_ended {
                 return None;
             }
-            match lines.next().await {
+            let next = tokio::time::timeout(lines.heartbeat.unwrap_or(NO_TIMEOUT), lines.next());
+            match next.await.unwrap_or(Ok(Some(Bytes::from_static(b"\n")))) {
                 Ok(line) => line.map(|line| (line, lines)),
                 Err(status) => {
                     lines.has_ended = true;

@@ -6,13 +6,15 @@
 //!   page       shop/web-1 #9  shop/web-2 #4  shop/web-3 #2            the next page begins after web-3
 //! ```
 //!
-//! An instance that changed the member is known to both; the report with the higher number counts.
+//! An instance that changed the member is known to both; the report with the higher number counts. An instance with several
+//! processes has the reports of all that have a stream at some member. Its newest report always counts, so that it does not disappear
+//! when it crashes.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry as MapEntry;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use meridian_domain::drift::InstanceReport;
 use meridian_domain::drift::instances::KnownReport;
 use meridian_domain::drift::state::SILENT_AFTER_MS;
 use meridian_domain::name::TenantId;
@@ -22,7 +24,7 @@ use meridian_proto::peer;
 use meridian_raft::Unavailable;
 use prost::Message;
 
-use crate::instances::Registry;
+use crate::instances::{ProcessKey, Registry};
 use crate::members::ask_members;
 use crate::pipeline::Pipeline;
 
@@ -45,9 +47,11 @@ pub struct Page {
     pub next: Option<String>,
     /// The members that did not answer.
     pub unheard: Vec<String>,
+    /// The number of processes with a stream, also those without a report.
+    pub connected: usize,
 }
 
-/// An instance with its newest report.
+/// An instance with the newest reports of its processes.
 #[derive(Debug)]
 pub struct Instance {
     pub key: String,
@@ -73,23 +77,40 @@ pub fn answer(registry: &Registry, question: Bytes) -> Result<Bytes, Unavailable
     let now = Instant::now();
     let limit = limit.min(PAGE_MAX) as usize;
     let (found, more) = registry.page(TenantId(tenant), &prefix, &after, limit, now);
-    let mut answer = peer::InstanceAnswer { instances: vec![], more };
-    let mut bytes = 0;
-    for (key, entry) in found {
-        if bytes > RESPONSE_BYTES {
-            answer.more = true;
-            break;
-        }
-        bytes += entry.report.len();
+    let (connected, more_connected) =
+        registry.connections.page(TenantId(tenant), &prefix, &after, limit);
+    // Beyond the end of one list, the other one would be incomplete.
+    let ends = [
+        found.last().map(|(place, _)| place).filter(|_| more),
+        connected.last().filter(|_| more_connected),
+    ];
+    let end = ends.into_iter().flatten().map(|(key, _)| key.clone()).min();
+    let mut all: BTreeMap<ProcessKey, peer::InstanceEntry> = BTreeMap::new();
+    for (place, entry) in found {
         let age = now.saturating_duration_since(entry.received);
         let address = entry.address.map(|address| address.to_string());
-        answer.instances.push(peer::InstanceEntry {
-            key: key.into(),
+        let written = peer::InstanceEntry {
             number: entry.number,
             age_ms: age.as_millis() as u64,
             address: address.unwrap_or_default(),
             report: entry.report,
-        });
+            ..peer::InstanceEntry::default()
+        };
+        all.insert(place, written);
+    }
+    for place in connected {
+        all.entry(place).or_default().is_connected = true;
+    }
+    let mut answer = peer::InstanceAnswer { instances: vec![], more: end.is_some() };
+    let mut bytes = 0;
+    for ((key, process), entry) in all {
+        let is_next = answer.instances.last().is_none_or(|last| *last.key != *key);
+        if is_next && (bytes > RESPONSE_BYTES || end.as_ref().is_some_and(|end| key > *end)) {
+            answer.more = true;
+            break;
+        }
+        bytes += entry.report.len();
+        answer.instances.push(peer::InstanceEntry { key: key.into(), process, ..entry });
     }
     Ok(answer.encode_to_vec().into())
 }
@@ -101,7 +122,7 @@ pub async fn page(pipeline: &Pipeline, question: &peer::InstanceQuestion) -> Pag
 }
 
 fn merge(answers: Vec<(String, Option<peer::InstanceAnswer>)>) -> Page {
-    let mut newest: BTreeMap<String, peer::InstanceEntry> = BTreeMap::new();
+    let mut instances: BTreeMap<String, BTreeMap<u64, peer::InstanceEntry>> = BTreeMap::new();
     let mut page = Page::default();
     for (member, answer) in answers {
         let Some(answer) = answer else {
@@ -116,61 +137,116 @@ fn merge(answers: Vec<(String, Option<peer::InstanceAnswer>)>) -> Page {
             page.next = Some(last.key.clone());
         }
         for entry in answer.instances {
-            match newest.entry(entry.key.clone()) {
-                MapEntry::Vacant(place) => drop(place.insert(entry)),
-                MapEntry::Occupied(mut known) if known.get().number < entry.number => {
-                    known.insert(entry);
-                }
-                MapEntry::Occupied(_) => {}
+            let processes = instances.entry(entry.key.clone()).or_default();
+            let known = processes.entry(entry.process).or_default();
+            let is_connected = known.is_connected || entry.is_connected;
+            if known.number < entry.number {
+                *known = entry;
             }
+            known.is_connected = is_connected;
         }
     }
-    let entries = newest.into_values();
-    let entries =
-        entries.take_while(|entry| page.next.as_ref().is_none_or(|next| entry.key <= *next));
-    page.instances = entries.filter_map(read).collect();
+    for (key, processes) in instances {
+        if page.next.as_ref().is_some_and(|next| key > *next) {
+            break;
+        }
+        page.connected += processes.values().filter(|entry| entry.is_connected).count();
+        page.instances.extend(combine(key, processes.into_values().collect()));
+    }
     page
 }
 
-/// Decodes an entry. Returns `None` if another version wrote it in a way that this one does not understand.
-fn read(entry: peer::InstanceEntry) -> Option<Instance> {
-    let report = ReportInstanceRequest::decode(entry.report).ok()?;
+/// The instance of some processes. `None` if all have ended, or none has reported.
+fn combine(key: String, mut processes: Vec<peer::InstanceEntry>) -> Option<Instance> {
+    processes.sort_by_key(|entry| std::cmp::Reverse(entry.number));
+    let each = processes.into_iter().enumerate();
+    let running = each
+        .filter(|(at, entry)| *at == 0 || entry.is_connected && entry.age_ms <= SILENT_AFTER_MS);
+    let mut reports = running.filter_map(|(_, entry)| Some((read(entry.report.clone())?, entry)));
+    let (mut report, newest) = reports.next()?;
+    for (other, _) in reports {
+        report.add_process(other);
+    }
     Some(Instance {
-        key: entry.key,
-        known: KnownReport {
-            report: wire::report(&report).ok()?,
-            is_silent: entry.age_ms > SILENT_AFTER_MS,
-        },
-        address: entry.address,
-        age_ms: entry.age_ms,
-        sent_ms: entry.number / 1_000,
+        key,
+        known: KnownReport { report, is_silent: newest.age_ms > SILENT_AFTER_MS },
+        address: newest.address,
+        age_ms: newest.age_ms,
+        sent_ms: newest.number / 1_000,
     })
+}
+
+/// Decodes a report. `None` if it has no documents, or if another version wrote it in a way that this one does not understand.
+fn read(report: Bytes) -> Option<InstanceReport> {
+    let report = wire::report(&ReportInstanceRequest::decode(report).ok()?).ok()?;
+    (!report.documents.is_empty()).then_some(report)
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
+    use meridian_proto::api::v1::ReportedDocument;
+
     use super::*;
     use crate::instances::Entry;
 
-    fn member(instances: &[(&str, u64, u64)], more: bool) -> Option<peer::InstanceAnswer> {
-        let instances = instances.iter().map(|(name, number, age_ms)| {
-            let report = ReportInstanceRequest {
-                application: "shop".into(),
-                instance: (*name).into(),
-                ..ReportInstanceRequest::default()
-            };
-            peer::InstanceEntry {
-                key: format!("shop/{name}/jwt:https://issuer|x"),
-                number: *number,
-                age_ms: *age_ms,
-                address: String::new(),
-                report: report.encode_to_vec().into(),
-            }
+    /// The report of a process that uses this revision; without one, its last report.
+    fn entry(name: &str, number: u64, revision: Option<i64>) -> peer::InstanceEntry {
+        let used = revision.map(|revision| ReportedDocument {
+            document: "limits".into(),
+            revision,
+            ..ReportedDocument::default()
         });
-        let instances = instances.collect();
-        Some(peer::InstanceAnswer { instances, more })
+        let report = ReportInstanceRequest {
+            application: "shop".into(),
+            instance: name.into(),
+            documents: used.into_iter().collect(),
+            ..ReportInstanceRequest::default()
+        };
+        peer::InstanceEntry {
+            key: format!("shop/{name}/jwt:https://issuer|x"),
+            number,
+            report: report.encode_to_vec().into(),
+            ..peer::InstanceEntry::default()
+        }
+    }
+
+    fn member(instances: &[(&str, u64, u64)], more: bool) -> Option<peer::InstanceAnswer> {
+        let instances = instances.iter().map(|(name, number, age_ms)| peer::InstanceEntry {
+            age_ms: *age_ms,
+            ..entry(name, *number, Some(1))
+        });
+        Some(peer::InstanceAnswer { instances: instances.collect(), more })
+    }
+
+    #[test]
+    fn a_process_counts_while_any_member_has_its_stream_or_its_report_is_the_newest() {
+        let revision = |reports: &[(u64, Option<i64>)], connected: &[u64]| {
+            let reports = reports.iter().zip(1..).map(|((process, revision), number)| {
+                peer::InstanceEntry { process: *process, ..entry("web", number, *revision) }
+            });
+            let streams = connected.iter().map(|process| peer::InstanceEntry {
+                process: *process,
+                is_connected: true,
+                report: Bytes::new(),
+                ..entry("web", 0, None)
+            });
+            let answer = |instances| Some(peer::InstanceAnswer { instances, more: false });
+            let (reports, streams) = (answer(reports.collect()), answer(streams.collect()));
+            let page = merge(vec![("a".into(), reports), ("b".into(), streams)]);
+            assert_eq!(page.connected, connected.len());
+            page.instances.first().map(|one| one.known.report.documents[0].revision)
+        };
+        let (old, new) = (Some(7), Some(9));
+        assert_eq!(revision(&[(1, old), (2, new)], &[1, 2]), old);
+        // The first one was killed, or both.
+        assert_eq!(revision(&[(1, old), (2, new)], &[2]), new);
+        assert_eq!(revision(&[(1, old), (2, new)], &[]), new);
+        // The second one has ended.
+        assert_eq!(revision(&[(1, old), (2, new), (2, None)], &[1]), old);
+        assert_eq!(revision(&[(1, old), (2, new), (2, None)], &[]), None);
+        assert_eq!(revision(&[], &[1]), None);
     }
 
     #[test]
@@ -198,6 +274,8 @@ mod tests {
         let report = Bytes::from(vec![0; RESPONSE_BYTES + 1]);
         for key in ["a", "b"] {
             let entry = Entry {
+                process: 0,
+                is_last: false,
                 number: 1,
                 received: Instant::now(),
                 address: Some([10, 0, 0, 1].into()),
@@ -205,12 +283,14 @@ mod tests {
             };
             registry.store(TenantId(1), key, entry).unwrap();
         }
+        let _stream = registry.connections.add(TenantId(1), ("a".into(), 0));
         let question =
             peer::InstanceQuestion { tenant: 1, limit: 9, ..peer::InstanceQuestion::default() };
         let found = answer(&registry, question.encode_to_vec().into()).unwrap();
         let found = peer::InstanceAnswer::decode(found).unwrap();
         assert_eq!((found.instances.len(), found.more), (1, true));
         assert_eq!(found.instances[0].address, "10.0.0.1");
+        assert!(found.instances[0].is_connected);
         assert!(answer(&registry, Bytes::from_static(b"\xff")).is_err());
     }
 }

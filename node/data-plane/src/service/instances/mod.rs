@@ -29,6 +29,7 @@ use meridian_proto::api::v1::{
 };
 use meridian_proto::peer;
 use prost::Message as _;
+use tonic::metadata::MetadataMap;
 use tonic::{Request, Response};
 
 use self::collect::{Instance, PAGE_MAX};
@@ -36,6 +37,7 @@ use self::pattern::NamePattern;
 use crate::audience::Topic;
 use crate::authn::credentials::Peer;
 use crate::authn::unix_ms;
+use crate::context::PROCESS_KEY;
 use crate::instances::Entry;
 use crate::pipeline::{Consistency, Pipeline};
 use crate::request::RequestContext;
@@ -65,6 +67,16 @@ impl Instances {
     pub fn new(pipeline: Arc<Pipeline>) -> Self {
         Self { pipeline }
     }
+}
+
+/// The key of an instance in the registry. `who` is the authenticated name.
+pub fn key_of(application: &Application, instance: &InstanceName, who: &str) -> String {
+    format!("{application}/{instance}/{who}")
+}
+
+/// The random number of the process that sent a request.
+pub fn process_of(metadata: &MetadataMap) -> Option<u64> {
+    metadata.get(PROCESS_KEY)?.to_str().ok()?.parse().ok()
 }
 
 /// When an instance reports again during a rollout whose step ends after a time. The end of a step needs a report of each instance.
@@ -210,13 +222,14 @@ impl InstanceService for Instances {
         let ctx = pipeline.context(&request)?;
         let peer = request.extensions().get::<Arc<Peer>>();
         let address = peer.map(|peer| peer.address.to_canonical());
+        let process = process_of(request.metadata()).unwrap_or_default();
         let request = request.into_inner();
         let report = wire::report(&request)?;
         let check = CheckReport(&report);
         pipeline.read(&ctx, &check, Consistency::Serializable).await?;
         let tenant = pipeline.known_tenant(&ctx)?;
         let who = pipeline.author(&tenant, &ctx)?;
-        let key = format!("{}/{}/{who}", report.application, report.instance);
+        let key = key_of(&report.application, &report.instance, &who);
         let number = match request.number {
             0 => unix_ms().saturating_mul(1_000),
             number => number,
@@ -234,27 +247,22 @@ impl InstanceService for Instances {
         let registry = &pipeline.instances;
         let counts = &pipeline.request_counts;
         if counts.is_active()
-            && let Some(last) = registry.last(tenant.id(), &key)
+            && let Some(last) = registry.last(tenant.id(), &key, process)
         {
             let (view, now_ms) = (tenant.view(), unix_ms());
             for delay_ms in effect::delays(&view, &last, &report, number / 1_000, now_ms) {
                 counts.observe_effect(tenant.id(), delay_ms);
             }
         }
-        let count = if report.documents.is_empty() {
-            registry.remove(tenant.id(), &key, number);
-            0
-        } else {
-            let entry = Entry {
-                number,
-                received: Instant::now(),
-                address,
-                report: Bytes::from(wire::write_report(&report).encode_to_vec()),
-            };
-            let stored = registry.store(tenant.id(), &key, entry);
-            stored?
+        let entry = Entry {
+            process,
+            is_last: report.documents.is_empty(),
+            number,
+            received: Instant::now(),
+            address,
+            report: Bytes::from(wire::write_report(&report).encode_to_vec()),
         };
-        let count = count.max(observers);
+        let count = registry.store(tenant.id(), &key, entry)?.max(observers);
         let due_ms = next_due_ms(&tenant.view(), &report.application)?;
         let interval_ms = due_ms.map_or(REPORT_INTERVAL_MS, |due_ms| {
             rollout_interval_ms(due_ms.saturating_sub(unix_ms()), count)
@@ -294,7 +302,7 @@ impl InstanceService for Instances {
         'pages: loop {
             let mut page = collect::page(pipeline, &question).await;
             response.unheard.extend(page.unheard);
-            examined += page.instances.len();
+            examined += page.instances.len().max(page.connected).max(1);
             page.instances.retain(|instance| filter.has_name(&instance.known.report.instance));
             let compared =
                 compare(pipeline, &ctx, &page.instances, Consistency::Serializable).await?;

@@ -98,9 +98,9 @@ fn count(
             ..DocumentInstances::default()
         });
         let number = match compared.state {
-            DocumentState::Current => &mut counted.current,
+            DocumentState::Current | DocumentState::Default => &mut counted.current,
             DocumentState::Updating => &mut counted.updating,
-            DocumentState::Outdated => &mut counted.outdated,
+            DocumentState::Outdated | DocumentState::NoEnvironment => &mut counted.outdated,
             DocumentState::Rejected => &mut counted.rejected,
             DocumentState::Failed => &mut counted.failed,
             DocumentState::Edited => &mut counted.edited,

@@ -11,6 +11,7 @@
 //! states and gets the newest one.
 
 use std::convert::Infallible;
+use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
@@ -58,12 +59,20 @@ struct Events {
     messages: Messages,
     descriptor: MessageDescriptor,
     form: Form,
+    heartbeat: Duration,
     has_ended: bool,
 }
 
 /// The response with the events of a watch.
-pub fn stream(messages: Messages, descriptor: MessageDescriptor, form: Form) -> Response<Body> {
-    let events = Events { messages, descriptor, form, has_ended: false };
+pub fn stream(
+    messages: Messages,
+    descriptor: MessageDescriptor,
+    form: Form,
+    request: &HeaderMap,
+) -> Response<Body> {
+    let requested = events::requested_heartbeat(request);
+    let heartbeat = requested.unwrap_or(HEARTBEAT_INTERVAL);
+    let events = Events { messages, descriptor, form, heartbeat, has_ended: false };
     let lines = futures::stream::unfold(events, |mut events| async {
         let text = events.next().await?;
         Some((Ok::<_, Infallible>(text), events))
@@ -73,6 +82,7 @@ pub fn stream(messages: Messages, descriptor: MessageDescriptor, form: Form) -> 
     // Disables buffering in nginx.
     let headers = response.headers_mut();
     headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
+    events::confirm_heartbeat(headers, requested);
     response
 }
 
@@ -84,7 +94,7 @@ impl Events {
         let received = tokio::select! {
             biased;
             received = self.messages.next() => received,
-            () = tokio::time::sleep(HEARTBEAT_INTERVAL) => return Some(HEARTBEAT),
+            () = tokio::time::sleep(self.heartbeat) => return Some(HEARTBEAT),
         };
         let event = match received {
             Ok(None) => return None,

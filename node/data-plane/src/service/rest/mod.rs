@@ -38,6 +38,7 @@ use axum::routing::{MethodFilter, any, get, on};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
+use meridian_document_http::sdk::PROCESSES_HEADER;
 use prost_reflect::MethodDescriptor;
 use tonic::Status;
 
@@ -182,12 +183,15 @@ async fn show(
     if let Some(form) = form
         && answered.error_status().is_none()
     {
-        return Ok(events::stream(answered, method.output(), form));
+        return Ok(events::stream(answered, method.output(), form, headers));
     }
     let message = only_message(&mut answered).await?;
     let mut response = answer::show(route.answer, message, &method.output(), &format, headers)?;
     if let Some(staleness) = answered.staleness() {
         response.headers_mut().insert(STALENESS_KEY, staleness);
+    }
+    if (route.service, route.method) == ("InstanceService", "Report") {
+        response.headers_mut().insert(PROCESSES_HEADER, HeaderValue::from_static("true"));
     }
     Ok(response)
 }
