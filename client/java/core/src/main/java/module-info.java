@@ -1,4 +1,6 @@
-/** Live configuration, secrets and feature flags from Meridian. */
+/** Live configuration, secrets, feature flags and keys from Meridian. */
 module io.meridian.config {
   exports io.meridian.config;
+
+  uses io.meridian.config.FlagEvaluator;
 }

@@ -15,9 +15,6 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.FileAttribute;
-import java.nio.file.attribute.PosixFilePermission;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.security.GeneralSecurityException;
 import java.security.MessageDigest;
 import java.util.Arrays;
@@ -68,18 +65,19 @@ final class CacheFile {
         HexFormat.of().formatHex(Content.sha256(Settings.hostName(System::getenv).getBytes(StandardCharsets.UTF_8)), 0, 4);
   }
 
-  private final Path folder;
-  private final Path file;
+  /** As the program has named it. The file may be in a subfolder. */
+  private final Path named;
+
+  private final String name;
   private final byte[] identity;
 
   CacheFile(Path folder, String tenant, List<String> place) {
     ByteArrayOutputStream parts = new ByteArrayOutputStream();
     append(parts, tenant.isEmpty() ? "default" : tenant);
     place.forEach(part -> append(parts, part));
-    this.folder = folder;
+    named = folder;
     identity = parts.toByteArray();
-    String name = HexFormat.of().formatHex(Content.sha256(identity), 0, 16);
-    file = folder.resolve(name + ".last");
+    name = HexFormat.of().formatHex(Content.sha256(identity), 0, 16) + ".last";
   }
 
   private static void append(ByteArrayOutputStream parts, String part) {
@@ -89,19 +87,25 @@ final class CacheFile {
   }
 
   Path path() {
-    return file;
+    return CacheFolder.of(named).path().resolve(name);
   }
 
+  /** Also true for a file that is ignored because others can write to its folder, so that reading says why. */
   boolean exists() {
-    return Files.exists(file, LinkOption.NOFOLLOW_LINKS);
+    return Files.exists(path(), LinkOption.NOFOLLOW_LINKS) || Files.exists(named.resolve(name), LinkOption.NOFOLLOW_LINKS);
   }
 
   /** Reads the file. Exceptions say why it must not be used. */
   Entry read() throws IOException {
-    if (!Files.isRegularFile(file, LinkOption.NOFOLLOW_LINKS) || isOpenToOthers(file)) {
+    CacheFolder folder = CacheFolder.of(named);
+    Path file = folder.path().resolve(name);
+    if (folder.isPrivate() && !Files.exists(file, LinkOption.NOFOLLOW_LINKS)) {
+      throw new IOException(named.resolve(name) + " is ignored, because other users can write to its folder");
+    }
+    if (!Files.isRegularFile(file, LinkOption.NOFOLLOW_LINKS) || CacheFolder.isOpenToOthers(file)) {
       throw error("it is not a regular file, or other users can write to it");
     }
-    checkFolder();
+    folder.check();
     if (Files.size(file) > 2L * DOCUMENT_BYTES_MAX) {
       throw error("it is too large for a cache file");
     }
@@ -174,10 +178,10 @@ final class CacheFile {
     if (entry.content().json().length() > DOCUMENT_BYTES_MAX) {
       throw error("documents larger than " + DOCUMENT_BYTES_MAX + " bytes are not cached");
     }
-    if (!Files.isDirectory(folder)) {
-      Files.createDirectories(folder, ownerOnly("rwx------"));
-    }
-    checkFolder();
+    CacheFolder folder = CacheFolder.of(named);
+    Path file = folder.path().resolve(name);
+    folder.create();
+    folder.check();
     CacheKey key = CacheKey.readOrCreate(folder);
     ByteArrayOutputStream sealed = new ByteArrayOutputStream();
     sealed.writeBytes(prefix(VERSION_SEALED));
@@ -186,7 +190,7 @@ final class CacheFile {
     } catch (GeneralSecurityException impossible) {
       throw error("the file cannot be encrypted: " + impossible);
     }
-    Path temporary = writeBeside(sealed.toByteArray());
+    Path temporary = writeBeside(file, sealed.toByteArray());
     try {
       try {
         Files.move(temporary, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
@@ -196,13 +200,13 @@ final class CacheFile {
     } finally {
       Files.deleteIfExists(temporary);
     }
-    flushFolder(folder);
+    flushFolder(folder.path());
   }
 
   /** Writes an unfinished file. If its name exists, this class of another class loader may be using it. */
-  private Path writeBeside(byte[] bytes) throws IOException {
+  private Path writeBeside(Path file, byte[] bytes) throws IOException {
     for (int attempts = 0; attempts < UNFINISHED_MAX; attempts++) {
-      Path path = temporary(WRITES.incrementAndGet());
+      Path path = temporary(file, WRITES.incrementAndGet());
       try {
         writeNew(path, bytes);
         return path;
@@ -224,8 +228,8 @@ final class CacheFile {
     }
   }
 
-  Path temporary(long number) {
-    return folder.resolve(file.getFileName() + "." + Host.ID + "-" + ProcessHandle.current().pid() + "-" + number + ".new");
+  static Path temporary(Path file, long number) {
+    return file.resolveSibling(file.getFileName() + "." + Host.ID + "-" + ProcessHandle.current().pid() + "-" + number + ".new");
   }
 
   private byte[] encode(Entry entry) throws IOException {
@@ -254,67 +258,17 @@ final class CacheFile {
   }
 
   private byte[] name() {
-    return file.getFileName().toString().getBytes(StandardCharsets.UTF_8);
+    return name.getBytes(StandardCharsets.UTF_8);
   }
 
   private IOException error(String reason) {
-    return new IOException(file + ": " + reason);
-  }
-
-  private void checkFolder() throws IOException {
-    if (isOpenToOthers(folder)) {
-      throw error(
-          "other users can write to its folder, or own it: run `chmod go-w` and `chown` on it, or select a subfolder that does not exist yet");
-    }
-  }
-
-  private static boolean isOpenToOthers(Path path) throws IOException {
-    if (!hasPermissions(path)) {
-      return false;
-    }
-    if (isForeign(path)) {
-      return true;
-    }
-    Set<PosixFilePermission> found = Files.getPosixFilePermissions(path);
-    return found.contains(PosixFilePermission.GROUP_WRITE) || found.contains(PosixFilePermission.OTHERS_WRITE);
-  }
-
-  /** Whether the file belongs to another user than this one and root. False if the system does not tell who this one is. */
-  private static boolean isForeign(Path path) throws IOException {
-    Path process = Path.of("/proc/self/status");
-    if (!path.getFileSystem().supportedFileAttributeViews().contains("unix") || !Files.isReadable(process)) {
-      return false;
-    }
-    String owner = Files.getAttribute(path, "unix:uid").toString();
-    // The line has the real user, and then the effective one.
-    List<String> lines = Files.readAllLines(process);
-    String own = lines.stream().filter(line -> line.startsWith("Uid:")).map(line -> line.split("\\s+")[2]).findFirst().orElse("");
-    return !own.isEmpty() && isForeign(owner, own);
-  }
-
-  /** Root can have a reason to use a folder of another user, such as one of the host in a container. */
-  static boolean isForeign(String owner, String own) {
-    return !own.equals("0") && !owner.equals("0") && !owner.equals(own);
-  }
-
-  private static boolean hasPermissions(Path path) {
-    return path.getFileSystem().supportedFileAttributeViews().contains("posix");
-  }
-
-  private FileAttribute<?>[] ownerOnly(String permissions) {
-    return ownerOnly(folder, permissions);
-  }
-
-  private static FileAttribute<?>[] ownerOnly(Path path, String permissions) {
-    return hasPermissions(path)
-        ? new FileAttribute<?>[] {PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString(permissions))}
-        : new FileAttribute<?>[0];
+    return new IOException(path() + ": " + reason);
   }
 
   /** Creates a file that only its owner can access, and flushes it. */
   static void writeNew(Path path, byte[] bytes) throws IOException {
     Set<StandardOpenOption> options = Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE);
-    try (FileChannel channel = FileChannel.open(path, options, ownerOnly(path, "rw-------"))) {
+    try (FileChannel channel = FileChannel.open(path, options, CacheFolder.ownerOnly(path, "rw-------"))) {
       ByteBuffer left = ByteBuffer.wrap(bytes);
       while (left.hasRemaining()) {
         channel.write(left);
@@ -330,7 +284,7 @@ final class CacheFile {
 
   /** Flushes the names in a folder, so that a renamed file survives a power failure. Windows cannot do this. */
   static void flushFolder(Path folder) throws IOException {
-    if (hasPermissions(folder)) {
+    if (CacheFolder.hasPermissions(folder)) {
       try (FileChannel channel = FileChannel.open(folder, StandardOpenOption.READ)) {
         channel.force(true);
       } catch (NoSuchFileException removed) {

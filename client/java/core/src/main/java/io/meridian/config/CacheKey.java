@@ -17,7 +17,7 @@ import javax.crypto.spec.SecretKeySpec;
  * The key of a cache folder, which all programs that use the folder share.
  *
  * <p>It is beside the folder ({@code FOLDER.key}), so that a copy of the folder does not contain it. If the folder is a volume of its
- * own, or the one above cannot be written, the key is in the folder.
+ * own, or the one above cannot be written or is open to other users, the key is in the folder.
  */
 final class CacheKey {
   private static final int KEY_BYTES = 32;
@@ -32,7 +32,7 @@ final class CacheKey {
   }
 
   /** Returns null if the folder has no key. */
-  static CacheKey read(Path folder) throws IOException {
+  static CacheKey read(CacheFolder folder) throws IOException {
     for (Path path : places(folder)) {
       try {
         byte[] bytes = Files.readAllBytes(path);
@@ -47,7 +47,7 @@ final class CacheKey {
     return null;
   }
 
-  static CacheKey readOrCreate(Path folder) throws IOException {
+  static CacheKey readOrCreate(CacheFolder folder) throws IOException {
     CacheKey known = read(folder);
     if (known != null) {
       return known;
@@ -64,9 +64,10 @@ final class CacheKey {
     throw last;
   }
 
-  private static List<Path> places(Path folder) throws IOException {
+  private static List<Path> places(CacheFolder chosen) throws IOException {
+    Path folder = chosen.path();
     Path inside = folder.resolve("cache.key");
-    if (!Files.isDirectory(folder)) {
+    if (chosen.isPrivate() || !Files.isDirectory(folder)) {
       return List.of(inside);
     }
     Path real = folder.toRealPath();

@@ -11,22 +11,22 @@ final class CacheWriter {
   private record Job(CacheFile file, Content content, Consumer<String> written) {}
 
   private final Members members;
-  private final Worker worker;
+  private final Worker worker = new Worker("meridian-cache", 1);
   private final Map<Path, Job> waiting = new HashMap<>();
 
-  CacheWriter(Members members, Worker worker) {
+  CacheWriter(Members members) {
     this.members = members;
-    this.worker = worker;
   }
 
   /** {@code written} gets the problem, or null after a success. */
   void write(CacheFile file, Content content, Consumer<String> written) {
+    Path path = file.path();
     synchronized (waiting) {
-      if (waiting.put(file.path(), new Job(file, content, written)) != null) {
+      if (waiting.put(path, new Job(file, content, written)) != null) {
         return;
       }
     }
-    worker.add(() -> writeNext(file.path()));
+    worker.add(() -> writeNext(path));
   }
 
   private void writeNext(Path path) {

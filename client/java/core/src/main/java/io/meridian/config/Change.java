@@ -44,6 +44,19 @@ record Change(String document, String id, Content content, MeridianException pro
     return new Change(name, id, content, null, "true".equals(rollout.get("prepare")), Json.number(rollout.get("from_unix_ms")));
   }
 
+  /** The change in the form that the live values of a document expect. */
+  Change forDocument(Document wanted) {
+    if (content != null && wanted.kind() == Document.Kind.SECRET) {
+      return new Change(document, id, Secret.normalised(content, wanted.name()), null, false, 0);
+    }
+    if (content == null || wanted.kind() == Document.Kind.PLAIN || Json.membersOrNone(content.json()).containsKey("flagd")) {
+      return this;
+    }
+    // Older members and agents send the plain document in place of the definitions of flags. The next stream asks again.
+    MeridianException old = new MeridianException(MeridianException.UPGRADE_NEEDED, "the member or the agent is older", "", 403, null);
+    return new Change(document, "", null, old, false, 0);
+  }
+
   private static MeridianException problem(String name, Map<String, String> data) {
     String code = Json.text(data.get("problem"));
     String message = Json.text(data.get("message"));

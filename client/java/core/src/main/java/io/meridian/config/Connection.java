@@ -41,6 +41,10 @@ final class Connection implements Closeable {
   private final InputStream input;
   private final OutputStream output;
   private volatile long deadlineNanos;
+
+  /** If positive, the time limit of each read, in place of the deadline. */
+  private volatile long silenceMillis;
+
   private long idleSinceNanos;
   private Body body;
 
@@ -101,12 +105,18 @@ final class Connection implements Closeable {
   /** Limits the time for all following reads. */
   void limit(long millis) {
     deadlineNanos = System.nanoTime() + millis * 1_000_000;
+    silenceMillis = 0;
+  }
+
+  /** Limits the time without data. What has arrived while the program was paused is read without waiting. */
+  void limitSilence(long millis) {
+    silenceMillis = millis;
   }
 
   /** Sends a request and reads the head of the answer. Headers end with a line break. */
   Head send(String method, String path, String headers, byte[] content) throws IOException {
     body = null;
-    StringBuilder head = new StringBuilder(method).append(' ').append(path).append(" HTTP/1.1\r\n");
+    StringBuilder head = new StringBuilder(method).append(' ').append(endpoint.getRawPath()).append(path).append(" HTTP/1.1\r\n");
     head.append("Host: ").append(endpoint.getRawAuthority()).append("\r\n").append(headers);
     if (content.length > 0 || !method.equals("GET")) {
       head.append("Content-Length: ").append(content.length).append("\r\n");
@@ -200,7 +210,7 @@ final class Connection implements Closeable {
 
     @Override
     public int read(byte[] target, int offset, int length) throws IOException {
-      long millis = (deadlineNanos - System.nanoTime()) / 1_000_000;
+      long millis = silenceMillis > 0 ? silenceMillis : (deadlineNanos - System.nanoTime()) / 1_000_000;
       if (millis <= 0) {
         throw new SocketTimeoutException("no answer in time");
       }
@@ -245,6 +255,9 @@ final class Connection implements Closeable {
 
     @Override
     public int read(byte[] target, int offset, int length) throws IOException {
+      if (length == 0) {
+        return 0;
+      }
       if (left == 0 && !hasEnded) {
         nextChunk();
       }

@@ -23,6 +23,10 @@ record Content(
     return json.getBytes(StandardCharsets.UTF_8);
   }
 
+  Content at(long otherRevision, long otherReadRevision) {
+    return new Content(json, otherRevision, otherReadRevision, digest, isMasked, binary, rollout);
+  }
+
   /** Identifies the content on this client. */
   String sum() {
     return java.util.HexFormat.of().formatHex(sha256(bytes()));

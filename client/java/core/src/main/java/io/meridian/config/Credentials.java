@@ -1,7 +1,6 @@
 package io.meridian.config;
 
 import java.io.IOException;
-import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -25,7 +24,6 @@ final class Credentials {
   record Snapshot(String token, SSLContext tls, long generation) {}
 
   private final Settings settings;
-  private final Logger logger;
   private final List<Path> files;
   private List<String> stamps = List.of();
   private List<byte[]> contents = List.of();
@@ -35,9 +33,8 @@ final class Credentials {
   /** The last one in the log. */
   private String problem = "";
 
-  Credentials(Settings settings, Logger logger) {
+  Credentials(Settings settings) {
     this.settings = settings;
-    this.logger = logger;
     files = Arrays.asList(settings.tokenFile(), settings.caCert(), settings.cert(), settings.key());
   }
 
@@ -60,7 +57,7 @@ final class Credentials {
       }
       // The next request tries again, also if only the permissions of a file change.
       if (!problem.equals(before)) {
-        logger.log(Level.WARNING, "{0}; the known ones stay in use", problem);
+        Log.write(Level.WARNING, problem + "; the known ones stay in use");
       }
     }
     return known;
@@ -69,6 +66,16 @@ final class Credentials {
   /** Lets the files be read again although they do not seem to have changed: a member has rejected the credentials. */
   synchronized void expire() {
     isExpired = true;
+  }
+
+  /** Names the token in the error of a member that has rejected it. The agent describes problems with its own one. */
+  MeridianException explain(MeridianException error) {
+    boolean hasToken = settings.tokenFile() != null || !settings.token().isEmpty();
+    if (error.status() != 401 || !hasToken || error.code().equals("AGENT_CREDENTIAL")) {
+      return error;
+    }
+    String token = settings.tokenFile() == null ? "the token" : "the token in " + settings.tokenFile();
+    return new MeridianException(error.code(), token + " was rejected; it may have expired", error.hint(), 401, error);
   }
 
   private static String stamp(Path file) {

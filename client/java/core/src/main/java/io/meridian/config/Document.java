@@ -9,14 +9,32 @@ import java.util.Map;
 
 /** A configuration document, resolved for one instance. */
 public final class Document {
+  /** What a stream of documents can carry. */
+  enum Kind {
+    PLAIN,
+    /** The document {@code flags}, converted for evaluation in the program. */
+    FLAGS,
+    SECRET
+  }
+
+  /** The answer to a single read. */
+  record Read(Content content, Source source) {}
+
+  static final String FLAGS = "flags";
+
+  /** The application of secrets in streams and in the cache. */
+  static final String SECRETS = "$secret";
+
   private final MeridianClient client;
+  private final Kind kind;
   private final String application;
   private final String name;
   private final Target target;
   private final Path cache;
 
-  Document(MeridianClient client, String application, String name, Target target, Path cache) {
+  Document(MeridianClient client, Kind kind, String application, String name, Target target, Path cache) {
     this.client = client;
+    this.kind = kind;
     this.application = application;
     this.name = name;
     this.target = target;
@@ -56,20 +74,31 @@ public final class Document {
    * @throws MeridianException if there is no valid document
    */
   public <T> T get(Parser<T> parser) {
-    Content found = fetch(Members.REQUEST_MILLIS);
+    Content found = fetch(Members.REQUEST_MILLIS).content();
     try {
       return parser.parse(found.bytes());
     } catch (Exception error) {
-      String path = InvalidDocumentException.of(error).path();
-      String place = path.isEmpty() ? "" : " at " + path;
-      throw new MeridianException(MeridianException.INVALID_DOCUMENT, "the program cannot use the document " + this + place);
+      throw InvalidDocumentException.of(error).asErrorOf(this);
     }
   }
 
   /** The name with that of the application, such as {@code checkout/limits}. */
   @Override
   public String toString() {
+    return kind == Kind.SECRET ? "secret " + name : key();
+  }
+
+  /** Identifies the document in a stream. */
+  String key() {
     return application + "/" + name;
+  }
+
+  Kind kind() {
+    return kind;
+  }
+
+  boolean isPlainFlags() {
+    return kind == Kind.PLAIN && name.equals(FLAGS);
   }
 
   MeridianClient client() {
@@ -93,7 +122,7 @@ public final class Document {
     if (cache == null) {
       return null;
     }
-    List<String> place = new ArrayList<>(List.of(application, name));
+    List<String> place = new ArrayList<>(List.of(application, kind == Kind.FLAGS ? "flags.flagd" : name));
     place.addAll(target.parts());
     return new CacheFile(cache, client.settings().tenant(), place);
   }
@@ -118,17 +147,20 @@ public final class Document {
     return URLEncoder.encode(text, StandardCharsets.UTF_8).replace("+", "%20");
   }
 
-  /** Reads the committed document. */
-  Content fetch(long millis) {
-    Members.Answer answer = client.members().send(Members.Request.get(path()), millis);
+  /** Reads the committed document, or the secret. */
+  Read fetch(long millis) {
+    Members.Answer answer = client.members().send(kind == Kind.SECRET ? Secret.request(name) : Request.get(path()), millis);
     Map<String, String> headers = answer.headers();
-    return new Content(
-        Json.compact(answer.body()),
-        Json.number(headers.get("meridian-revision")),
-        Json.number(headers.get("meridian-read-revision")),
-        headers.getOrDefault("meridian-sha256", ""),
-        Json.number(headers.get("meridian-masked")) > 0,
-        Json.items(headers.get("meridian-binary")).stream().map(Json::text).toList(),
-        "");
+    Content content =
+        new Content(
+            Json.compact(answer.body()),
+            Json.number(headers.get("meridian-revision")),
+            Json.number(headers.get("meridian-read-revision")),
+            headers.getOrDefault("meridian-sha256", ""),
+            Json.number(headers.get("meridian-masked")) > 0,
+            Json.items(headers.get("meridian-binary")).stream().map(Json::text).toList(),
+            "");
+    return new Read(kind == Kind.SECRET ? Secret.normalised(content, name) : content,
+        Source.of(headers.getOrDefault("meridian-source", "member"), ""));
   }
 }

@@ -6,10 +6,12 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 
-/** Reads server-sent events. */
+/** Reads server-sent events, or the lines of etcd's gateway. */
 final class Events {
   /** An event; without a name it is a heartbeat. */
   record Event(String name, String id, String data) {}
+
+  static final String MEDIA_TYPE = "text/event-stream";
 
   private static final int EVENT_BYTES_MAX = 128 << 20;
 
@@ -43,7 +45,7 @@ final class Events {
     return new Event(name, id, data);
   }
 
-  private String line() throws IOException {
+  String line() throws IOException {
     ByteArrayOutputStream line = new ByteArrayOutputStream();
     while (true) {
       int start = at;

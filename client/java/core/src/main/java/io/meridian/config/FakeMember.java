@@ -7,10 +7,12 @@ import java.util.Base64;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Supplier;
 
 /**
- * A member for unit tests, with documents, secrets, flags and errors. It listens on a free port of this host, and has no environments,
- * history or permissions. Tests of code that only uses a value need {@link Live#local}.
+ * A member for unit tests, with documents, secrets, flags, keys and errors. It listens on a free port of this host, and has no environments
+ * or permissions. Tests write keys with a client. Tests of code that only uses a value need {@link Live#local}.
  *
  * <pre>{@code
  * try (var member = new FakeMember(); var client = member.client()) {
@@ -22,7 +24,7 @@ import java.util.Map;
  * <p>As with a real member, live values change a moment after a method has returned. It is safe for use by several threads.
  */
 public final class FakeMember implements AutoCloseable {
-  private record Stored(String text, long version) {}
+  private record Stored(String text, long revision) {}
 
   private record Answer(int status, String headers, String body) {
     static Answer of(int status, Map<String, ?> fields) {
@@ -36,10 +38,15 @@ public final class FakeMember implements AutoCloseable {
 
   private static final String DOCUMENTS = "/v1/config/";
   private static final String FLAGS = "/ofrep/v1/evaluate/flags/";
+  private static final String HEARTBEAT = "Meridian-Heartbeat-Ms: 1000\r\n";
+
+  /** Lets the client ask for every evaluation. */
+  private static final Stored NO_DEFINITIONS = new Stored("{\"flagd\":{},\"remote\":true}", 1);
 
   private final FakeServer server = new FakeServer();
   private final Map<String, Stored> documents = new HashMap<>();
-  private final Map<String, Stored> secrets = new HashMap<>();
+  private final Map<String, Long> secretVersions = new HashMap<>();
+  private final FakeKeys keys = new FakeKeys();
   private final Map<String, String> flags = new HashMap<>();
   private String report = "";
   private long revision;
@@ -102,7 +109,9 @@ public final class FakeMember implements AutoCloseable {
    * @param value its text
    */
   public synchronized void setSecret(String name, String value) {
-    secrets.merge(name, new Stored(value, 1), (old, first) -> new Stored(value, old.version() + 1));
+    String encoded = Base64.getEncoder().encodeToString(value.getBytes(StandardCharsets.UTF_8));
+    long version = secretVersions.merge(name, 1L, Long::sum);
+    setDocument(Document.SECRETS + "/" + name, Json.write(Map.of("name", name, "value", encoded, "version", version)));
   }
 
   /**
@@ -113,6 +122,17 @@ public final class FakeMember implements AutoCloseable {
    */
   public synchronized void setFlag(String name, Object value) {
     flags.put(name, Json.write(Map.of("key", name, "value", value, "reason", "STATIC")));
+  }
+
+  /** Ends all leases, as if their time had passed. Clients notice it at their next renewal. */
+  public synchronized void expireLeases() {
+    keys.expireLeases();
+    notifyAll();
+  }
+
+  /** Forgets the history of keys, so that a watch which starts again has to list them. */
+  public synchronized void compactKeys() {
+    keys.compact();
   }
 
   /**
@@ -142,17 +162,43 @@ public final class FakeMember implements AutoCloseable {
     server.close();
   }
 
-  private void answer(FakeServer.Request request, OutputStream output) throws IOException, InterruptedException {
+  private void answer(FakeServer.Request request, OutputStream output) throws IOException {
     Answer answer = answerOrStream(request);
     if (answer != null) {
       FakeServer.send(output, answer.status(), answer.headers(), answer.body());
       return;
     }
-    FakeServer.send(output, 200, "Content-Type: text/event-stream\r\n", "");
+    if (request.path().equals("/v3/watch")) {
+      streamKeys(Json.members(Json.members(request.body()).get("create_request")), output);
+      return;
+    }
+    FakeServer.send(output, 200, "Content-Type: text/event-stream\r\n" + HEARTBEAT, "");
     List<String> wanted = Json.items(Json.members(request.body()).get("documents"));
     Map<String, Long> sent = new HashMap<>();
-    for (String round = nextRound(wanted, sent); round != null; round = nextRound(wanted, sent)) {
-      output.write(round.getBytes(StandardCharsets.UTF_8));
+    stream(output, () -> nextRound(wanted, sent, request.asksForFlags()), ":\n\n");
+  }
+
+  private void streamKeys(Map<String, String> watch, OutputStream output) throws IOException {
+    AtomicLong start = new AtomicLong(Json.number(watch.get("start_revision")));
+    String created;
+    synchronized (this) {
+      created = keys.created(start.get());
+    }
+    FakeServer.send(output, 200, HEARTBEAT, created);
+    stream(output, () -> keys.events(watch, start.getAndSet(keys.revision() + 1)), "\n");
+  }
+
+  /** Writes changes until the member fails. {@code changes} is called with the lock, and returns an empty text if there are none. */
+  private void stream(OutputStream output, Supplier<String> changes, String heartbeat) throws IOException {
+    while (!Thread.currentThread().isInterrupted()) {
+      StringBuilder next = new StringBuilder();
+      synchronized (this) {
+        Deadline.after(1_000).await(this, () -> failure != null || !next.isEmpty() || !next.append(changes.get()).isEmpty());
+        if (failure != null) {
+          return;
+        }
+      }
+      output.write((next.isEmpty() ? heartbeat : next.toString()).getBytes(StandardCharsets.UTF_8));
     }
   }
 
@@ -161,8 +207,12 @@ public final class FakeMember implements AutoCloseable {
     String path = request.path();
     if (failure != null) {
       return failure;
-    } else if (path.equals(DOCUMENTS + "watch")) {
+    } else if (path.equals(DOCUMENTS + "watch") || path.equals("/v3/watch")) {
       return null;
+    } else if (path.startsWith("/v3/")) {
+      Map<String, Object> fields = keys.answer(path.substring("/v3/".length()), Json.members(request.body()));
+      notifyAll();
+      return fields == null ? Answer.problem(404, "LEASE_NOT_FOUND") : Answer.of(200, fields);
     } else if (path.startsWith(DOCUMENTS)) {
       return document(path.substring(DOCUMENTS.length()));
     } else if (path.equals("/v1/secrets/get")) {
@@ -172,6 +222,8 @@ public final class FakeMember implements AutoCloseable {
     } else if (path.contains("/instances/")) {
       report = request.body();
       return Answer.of(200, Map.of("interval_seconds", 60, "spread_ms", 1));
+    } else if (path.endsWith("/flag-usage") || path.endsWith("/track")) {
+      return Answer.of(200, Map.of());
     }
     return Answer.problem(404, "NOT_FOUND");
   }
@@ -181,18 +233,13 @@ public final class FakeMember implements AutoCloseable {
     if (found == null) {
       return Answer.problem(404, "CONFIG_NOT_FOUND");
     }
-    String headers = "Meridian-Revision: " + found.version() + "\r\nMeridian-Read-Revision: " + revision + "\r\n";
+    String headers = "Meridian-Revision: " + found.revision() + "\r\nMeridian-Read-Revision: " + revision + "\r\n";
     return new Answer(200, headers, found.text());
   }
 
   private Answer secret(String name) {
-    Stored found = secrets.get(name);
-    if (found == null) {
-      return Answer.problem(404, "SECRET_NOT_FOUND");
-    }
-    String value = Base64.getEncoder().encodeToString(found.text().getBytes(StandardCharsets.UTF_8));
-    // Members write numbers of 64 bits as texts.
-    return Answer.of(200, Map.of("name", name, "value", value, "version", Long.toString(found.version())));
+    Stored found = documents.get(Document.SECRETS + "/" + name);
+    return found == null ? Answer.problem(404, "SECRET_NOT_FOUND") : new Answer(200, "", found.text());
   }
 
   private Answer flag(String name) {
@@ -201,35 +248,31 @@ public final class FakeMember implements AutoCloseable {
   }
 
   /**
-   * Waits for a change, and returns its events; null if the stream ends.
+   * Returns the events of all changes; empty if there are none.
    *
    * @param sent the revision that the stream has of each wanted document, 0 for a missing one
    */
-  private synchronized String nextRound(List<String> wanted, Map<String, Long> sent) throws InterruptedException {
-    while (failure == null) {
-      StringBuilder events = new StringBuilder();
-      for (String item : wanted) {
-        Map<String, String> place = Json.members(item);
-        Stored found = documents.get(Json.text(place.get("application")) + "/" + Json.text(place.get("document")));
-        Long version = found == null ? 0 : found.version();
-        if (!version.equals(sent.put(item, version))) {
-          events.append(event(place, found));
-        }
+  private String nextRound(List<String> wanted, Map<String, Long> sent, boolean asksForFlags) {
+    StringBuilder events = new StringBuilder();
+    for (String item : wanted) {
+      Map<String, String> place = Json.members(item);
+      String name = Json.text(place.get("application")) + "/" + Json.text(place.get("document"));
+      Stored found = asksForFlags && name.endsWith("/flags") ? documents.getOrDefault(name + ".flagd", NO_DEFINITIONS) : documents.get(name);
+      Long version = found == null ? 0 : found.revision();
+      if (!version.equals(sent.put(item, version))) {
+        events.append(event(place, found));
       }
-      if (!events.isEmpty()) {
-        return events + "event: revision\ndata: {\"read_revision\":" + revision + "}\n\n";
-      }
-      wait();
     }
-    return null;
+    return events.isEmpty() ? "" : events + "event: revision\ndata: {\"read_revision\":" + revision + "}\n\n";
   }
 
   private static String event(Map<String, String> place, Stored found) {
     String names = "\"application\":" + place.get("application") + ",\"document\":" + place.get("document");
     if (found == null) {
-      return "event: missing\ndata: {" + names + ",\"problem\":\"CONFIG_NOT_FOUND\",\"status\":404}\n\n";
+      String code = Json.text(place.get("application")).equals(Document.SECRETS) ? "SECRET_NOT_FOUND" : "CONFIG_NOT_FOUND";
+      return "event: missing\ndata: {" + names + ",\"problem\":\"" + code + "\",\"status\":404}\n\n";
     }
-    String version = "\"id\":\"" + found.version() + "-0\",\"revision\":" + found.version();
+    String version = "\"id\":\"" + found.revision() + "-0\",\"revision\":" + found.revision();
     return "event: document\ndata: {" + names + "," + version + ",\"content\":" + found.text() + "}\n\n";
   }
 }

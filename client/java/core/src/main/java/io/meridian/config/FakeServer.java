@@ -27,11 +27,11 @@ import java.util.concurrent.RejectedExecutionException;
  */
 final class FakeServer implements AutoCloseable {
   /** A request. Its path is decoded and has no parameters. */
-  record Request(String path, String body) {}
+  record Request(String path, String body, boolean asksForFlags) {}
 
   /** Writes an answer, which ends with the connection. */
   interface Service {
-    void answer(Request request, OutputStream output) throws IOException, InterruptedException;
+    void answer(Request request, OutputStream output) throws IOException;
   }
 
   private static final String LENGTH = "content-length:";
@@ -77,7 +77,7 @@ final class FakeServer implements AutoCloseable {
     try (connection) {
       connection.setTcpNoDelay(true);
       service.answer(read(new BufferedInputStream(connection.getInputStream())), connection.getOutputStream());
-    } catch (IOException | InterruptedException closed) {
+    } catch (IOException closed) {
       // The client or the test has ended.
     } finally {
       connections.remove(connection);
@@ -87,12 +87,14 @@ final class FakeServer implements AutoCloseable {
   private static Request read(InputStream input) throws IOException {
     String path = URI.create(line(input).split(" ")[1]).getPath();
     int length = 0;
+    boolean asksForFlags = false;
     for (String header = line(input); !header.isEmpty(); header = line(input)) {
+      asksForFlags |= header.startsWith("Meridian-Flags:");
       if (header.toLowerCase(Locale.ROOT).startsWith(LENGTH)) {
         length = Integer.parseInt(header.substring(LENGTH.length()).strip());
       }
     }
-    return new Request(path, new String(input.readNBytes(length), StandardCharsets.UTF_8));
+    return new Request(path, new String(input.readNBytes(length), StandardCharsets.UTF_8), asksForFlags);
   }
 
   private static String line(InputStream input) throws IOException {
@@ -108,7 +110,7 @@ final class FakeServer implements AutoCloseable {
 
   /** Begins an answer. Each of the headers ends with a line break. */
   static void send(OutputStream output, int status, String headers, String body) throws IOException {
-    String answer = "HTTP/1.1 " + status + " \r\nConnection: close\r\n" + headers + "\r\n" + body;
+    String answer = "HTTP/1.1 " + status + " \r\nConnection: close\r\nMeridian-Cluster: 0\r\n" + headers + "\r\n" + body;
     output.write(answer.getBytes(StandardCharsets.UTF_8));
   }
 

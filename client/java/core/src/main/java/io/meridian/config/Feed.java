@@ -7,10 +7,10 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.ThreadLocalRandom;
 
 /**
- * Follows all documents of an instance on one stream, so that their values are of one revision.
+ * Follows all documents of an instance on one stream, so that their values are of one revision. The definitions of flags are one of
+ * these documents. Secrets have a feed of their own.
  *
  * <pre>
  *   member --events--> round of documents --revision--> replace all values --> callbacks
@@ -18,15 +18,12 @@ import java.util.concurrent.ThreadLocalRandom;
  *
  * <p>Older members send one document for each stream. Then each feed has one document.
  */
-final class Feed implements Runnable {
-  /** A stream is dead if three heartbeats are missing. */
+final class Feed extends StreamLoop {
+  /** Three heartbeats of older members. */
   private static final long SILENCE_MILLIS = 45_000;
 
-  private static final long SHORT_PAUSE_AFTER_PERMANENT_ERROR = 2_500;
-  private static final long LONG_PAUSE_AFTER_PERMANENT_ERROR = 7_500;
-
   /** A document with its live values. */
-  static final class Entry {
+  private static final class Entry {
     final Document document;
     final List<Follower<?>> followers = new ArrayList<>();
 
@@ -41,26 +38,16 @@ final class Feed implements Runnable {
     }
   }
 
-  /** The stream has to start again at once. */
-  private static final class Restart extends RuntimeException {
-    private static final long serialVersionUID = 1;
-
-    Restart() {
-      super(null, null, false, false);
-    }
-  }
-
   private final MeridianClient client;
   private final Feeds feeds;
   private final Target target;
+  private final boolean hasSecrets;
   private final boolean isSingle;
 
-  /** Guarded by this object, like the stream. */
+  /** Guarded by this object. */
   private final Map<String, Entry> entries = new LinkedHashMap<>();
 
-  private Members.Stream stream;
   private boolean isRestartRequested;
-  private boolean isRestarting;
 
   /** Used by the thread only. The generation is that of the cluster that answered last. */
   private long generation;
@@ -69,41 +56,38 @@ final class Feed implements Runnable {
   private long readRevision;
   private long restores;
 
-  Feed(MeridianClient client, Feeds feeds, Target target, boolean isSingle) {
+  Feed(MeridianClient client, Feeds feeds, Document first, boolean isSingle) {
+    super(client.members());
     this.client = client;
     this.feeds = feeds;
-    this.target = target;
     this.isSingle = isSingle;
-    generation = client.members().epoch.generation();
-    isKnown = client.members().epoch.cluster() != 0;
+    target = first.target();
+    hasSecrets = first.kind() == Document.Kind.SECRET;
+    generation = members.epoch.generation();
+    isKnown = members.epoch.cluster() != 0;
   }
 
   synchronized int size() {
     return entries.size();
   }
 
-  synchronized void add(Follower<?> follower) {
-    Entry entry = entries.computeIfAbsent(follower.document().toString(), name -> new Entry(follower.document()));
+  /** Adds a live value to the next stream. Returns false if a restart was requested already. */
+  synchronized boolean add(Follower<?> follower) {
+    Entry entry = entries.computeIfAbsent(follower.document().key(), name -> new Entry(follower.document()));
     entry.followers.add(follower);
     // The stream may have sent a newer document after this value was read.
     entry.id = "";
+    return requestRestart();
   }
 
   /** Returns whether the document is not followed any more. */
   synchronized boolean remove(Follower<?> follower) {
-    Entry entry = entries.get(follower.document().toString());
+    Entry entry = entries.get(follower.document().key());
     if (entry == null || !entry.followers.remove(follower) || !entry.followers.isEmpty()) {
       return false;
     }
-    entries.remove(follower.document().toString());
+    entries.remove(follower.document().key());
     return true;
-  }
-
-  /** The live values of each document. */
-  synchronized List<List<Follower<?>>> byDocument() {
-    List<List<Follower<?>>> found = new ArrayList<>();
-    entries.values().forEach(entry -> found.add(List.copyOf(entry.followers)));
-    return found;
   }
 
   /** Returns false if a restart was requested already. */
@@ -120,169 +104,103 @@ final class Feed implements Runnable {
     }
   }
 
-  /** Ends the current stream or pause. */
-  synchronized void restart() {
-    isRestarting = true;
-    if (stream != null) {
-      stream.abort();
-    }
-    notifyAll();
-  }
-
-  private synchronized List<Entry> begin() {
-    isRestarting = false;
-    isRestartRequested = false;
-    return List.copyOf(entries.values());
-  }
-
-  @Override
-  public void run() {
-    boolean hasNewToken = false;
-    // Streams that have failed since a member has sent something, and that have ended since one has lasted.
-    int failures = 0;
-    int ended = 0;
-    while (!feeds.isUnused(this)) {
-      Round round = new Round(this);
-      long pause = 0;
-      try {
-        stream(begin(), round);
-      } catch (Restart now) {
-        failures = 0;
-      } catch (IOException | RuntimeException error) {
-        MeridianException problem = problem(error);
-        if (round.hasWorked) {
-          failures = 0;
-          hasNewToken = false;
-        }
-        if (round.hasLasted()) {
-          ended = 0;
-        }
-        if (isRestarting()) {
-          continue;
-        } else if (problem.status() == 401 && !hasNewToken) {
-          hasNewToken = true;
-          client.members().credentials.expire();
-        } else if (problem.isLasting()) {
-          lost(problem);
-          pause = ThreadLocalRandom.current().nextLong(SHORT_PAUSE_AFTER_PERMANENT_ERROR, LONG_PAUSE_AFTER_PERMANENT_ERROR);
-        } else {
-          pause = Members.pauseMillis(ended++) + problem.requestedPauseMillis();
-          // The end of one stream is no news: another member may continue it.
-          if (++failures > 1) {
-            lost(client.members().unavailable(problem));
-          }
-        }
-      }
-      pause(pause);
-    }
-  }
-
-  private static MeridianException problem(Exception error) {
-    return error instanceof MeridianException known
-        ? known
-        : new MeridianException(MeridianException.UNAVAILABLE, "the stream has ended: " + error, error);
-  }
-
   /** Whether documents were added after the stream began. A round without them would show two revisions at once. */
   private synchronized boolean isIncomplete() {
     return isRestartRequested;
   }
 
-  private synchronized boolean isRestarting() {
-    return isRestarting;
+  @Override
+  boolean isOver() {
+    return feeds.isUnused(this);
   }
 
-  /** Waits, unless a restart ends the pause. */
-  synchronized void pause(long millis) {
-    long deadline = System.nanoTime() + millis * 1_000_000;
-    for (long left = millis; left > 0 && !isRestarting; left = (deadline - System.nanoTime()) / 1_000_000) {
-      try {
-        wait(left);
-      } catch (InterruptedException unexpected) {
+  @Override
+  void follow() throws IOException {
+    Request request;
+    boolean isResumed;
+    synchronized (this) {
+      isRestartRequested = false;
+      if (entries.isEmpty()) {
         return;
       }
+      request = request();
+      isResumed = request.headers().containsKey("Last-Event-ID");
     }
-  }
-
-  /** Follows the documents at one member. Ends with an exception. */
-  private void stream(List<Entry> documents, Round round) throws IOException {
-    Members members = client.members();
-    try (Members.Stream opened = open(documents)) {
-      synchronized (this) {
-        stream = opened;
-        if (isRestarting) {
-          throw new Restart();
-        }
-      }
-      round.stream = opened;
-      if (isSingle && !documents.get(0).id.isEmpty()) {
-        // There is no event if the document has not changed.
-        connected();
-      }
-      Events events = new Events(opened.body);
-      while (true) {
-        opened.limit(SILENCE_MILLIS);
-        Events.Event event;
-        try {
-          event = events.next();
-        } catch (IOException ended) {
-          if (!isRestarting()) {
-            opened.leave();
-          }
-          throw ended;
-        }
-        if (!event.name().isEmpty()) {
-          round.add(event);
-        } else if (opened.isReplaced()) {
-          throw new Restart();
-        }
-        round.works();
-      }
-    } finally {
-      synchronized (this) {
-        stream = null;
-      }
-    }
-  }
-
-  private Members.Stream open(List<Entry> documents) {
     try {
-      return client.members().open(request(documents), Members.ATTEMPT_MILLIS);
+      read(request, SILENCE_MILLIS, stream -> readEvents(stream, isResumed));
     } catch (MeridianException error) {
-      if (isSingle || error.status() != 404 && error.status() != 405) {
-        throw error;
-      }
-      client.log(Level.DEBUG, "the members are older and send one document for each stream");
-      List<Follower<?>> all = followers(false);
-      synchronized (this) {
-        entries.clear();
-      }
-      feeds.split(all);
-      throw new Restart();
+      throw handle(error);
     }
+  }
+
+  private void readEvents(Members.Stream stream, boolean isResumed) throws IOException {
+    if (isResumed) {
+      // A stream with one document has no event if that has not changed.
+      connected(Source.MEMBER);
+    }
+    Round round = new Round(this, stream);
+    Events events = new Events(stream.body);
+    while (true) {
+      Events.Event event = events.next();
+      if (!event.name().isEmpty()) {
+        round.add(event);
+      } else if (stream.isReplaced()) {
+        throw new Restart();
+      }
+      works();
+    }
+  }
+
+  /** Returns the exception that ends a stream after an error of the member. */
+  private RuntimeException handle(MeridianException error) {
+    boolean lacksPath = error.status() == 404 || error.status() == 405;
+    if (error.isLasting() && isIncomplete()) {
+      // The error need not apply to the documents that were added meanwhile.
+      return new Restart();
+    } else if (error.code().equals("NOT_SERVED")) {
+      return size() > 1 ? isolateUnserved(error) : error;
+    } else if (hasSecrets && error.code().equals("CONFIG_NAME")) {
+      String problem = "following secrets needs members and agents of version 0.2";
+      return new MeridianException(MeridianException.UPGRADE_NEEDED, problem, "upgrade them, or use secretGet", error.status(), error);
+    } else if (hasSecrets || isSingle || !lacksPath) {
+      return error;
+    }
+    Log.write(Level.DEBUG, "the members are older and send one document for each stream");
+    feeds.split(this);
+    return new Restart();
+  }
+
+  /** An agent refuses the whole stream for one document that it does not serve. The others continue without that one. */
+  private Restart isolateUnserved(MeridianException error) {
+    List<Follower<?>> all = followers(false);
+    List<Follower<?>> named = all.stream().filter(follower -> error.problem().endsWith(" " + follower.document())).toList();
+    feeds.isolate(this, named.isEmpty() ? all : named);
+    return new Restart();
   }
 
   /** Asks for all documents that have changed since the last stream. */
-  private Members.Request request(List<Entry> documents) {
-    Map<String, String> headers = new HashMap<>();
-    headers.put("Accept", "text/event-stream");
-    headers.put("Grpc-Metadata-Hasleader", "true");
+  private Request request() {
+    Request request = (isSingle ? requestOne() : requestAll()).with("Accept", Events.MEDIA_TYPE);
+    if (entries.values().stream().anyMatch(entry -> entry.document.kind() == Document.Kind.FLAGS)) {
+      request = request.with("Meridian-Flags", "flagd");
+    }
     Settings settings = client.settings();
-    if (!settings.instance().isEmpty()) {
-      headers.put("Meridian-Instance", settings.instance());
-      if (!settings.isCommittedOnly()) {
-        headers.put("Meridian-Process", Long.toString(client.process()));
-      }
+    if (hasSecrets || settings.instance().isEmpty()) {
+      return request;
     }
-    if (isSingle) {
-      Entry only = documents.get(0);
-      if (!only.id.isEmpty()) {
-        headers.put("Last-Event-ID", only.id);
-      }
-      return new Members.Request("GET", only.document.path(), headers, new byte[0]);
-    }
+    request = request.with("Meridian-Instance", settings.instance());
+    return settings.isCommittedOnly() ? request : request.with(Reporter.PROCESS, client.process());
+  }
+
+  private Request requestOne() {
+    Entry only = entries.values().iterator().next();
+    Request request = Request.get(only.document.path());
+    return only.id.isEmpty() ? request : request.with("Last-Event-ID", only.id);
+  }
+
+  private Request requestAll() {
     List<Map<String, String>> wanted = new ArrayList<>();
-    for (Entry entry : documents) {
+    for (Entry entry : entries.values()) {
       Map<String, String> fields = new LinkedHashMap<>();
       fields.put("application", entry.document.application());
       fields.put("document", entry.document.name());
@@ -291,14 +209,12 @@ final class Feed implements Runnable {
       }
       wanted.add(fields);
     }
-    Members.Request request =
-        Members.Request.json("POST", "/v1/config/watch", Map.of("target", target.json(), "documents", wanted));
-    headers.putAll(request.headers());
-    return new Members.Request(request.method(), request.path(), headers, request.body());
+    return Request.json(
+        "POST", "/v1/config/watch", hasSecrets ? Map.of("documents", wanted) : Map.of("target", target.json(), "documents", wanted));
   }
 
   /** The live values of all documents, or only of those that exist. */
-  private synchronized List<Follower<?>> followers(boolean areExisting) {
+  synchronized List<Follower<?>> followers(boolean areExisting) {
     List<Follower<?>> found = new ArrayList<>();
     for (Entry entry : entries.values()) {
       if (entry.problem == null || !areExisting) {
@@ -308,21 +224,13 @@ final class Feed implements Runnable {
     return found;
   }
 
-  private void connected() {
-    followers(true).forEach(Follower::connected);
+  void connected(Source source) {
+    followers(true).forEach(follower -> follower.connected(source));
   }
 
-  private void lost(MeridianException why) {
+  @Override
+  void lost(MeridianException why) {
     followers(false).forEach(follower -> follower.lost(why));
-  }
-
-  /** Shows whether the agent follows the documents itself. */
-  void showSource(boolean isAway) {
-    if (isAway) {
-      lost(new MeridianException(MeridianException.UNAVAILABLE, "no member answers the agent"));
-    } else {
-      connected();
-    }
   }
 
   boolean isSingle() {
@@ -334,7 +242,7 @@ final class Feed implements Runnable {
   }
 
   /** Replaces all values of one revision, and then lets the callbacks run. */
-  void complete(Round round, List<Change> changes, boolean isFirst, long foundRevision) {
+  void complete(Round round, List<Change> changes, long foundRevision) {
     if (isIncomplete()) {
       throw new Restart();
     }
@@ -342,15 +250,13 @@ final class Feed implements Runnable {
     boolean isRestored = isKnown && round.stream.generation != generation;
     generation = round.stream.generation;
     isKnown = true;
-    if (isOlder && !isFirst) {
-      round.stream.leave();
+    if (isOlder && !round.isFirst()) {
       throw new MeridianException(MeridianException.UNAVAILABLE, "the member is behind an earlier answer");
     }
     if (isOlder || isRestored) {
       restores++;
       if (feeds.isNews(generation)) {
-        client.log(
-            Level.WARNING, "the cluster went back to an older state, as after a backup was restored; live values follow it");
+        Log.write(Level.WARNING, "the cluster went back to an older state, as after a backup was restored; live values follow it");
       }
     }
     readRevision = foundRevision;
@@ -358,22 +264,23 @@ final class Feed implements Runnable {
     for (Change change : changes) {
       apply(change, changed);
     }
-    if (isFirst && !isSingle) {
+    if (round.isFirst() && !isSingle) {
       clearProblems(changes);
     }
-    if (!round.isAway) {
-      connected();
-    }
     client.show(changed);
+    connected(round.source());
+    changed.forEach(Follower::notifyCallbacks);
   }
 
-  private void apply(Change change, List<Follower<?>> changed) {
+  private void apply(Change received, List<Follower<?>> changed) {
     List<Follower<?>> followers;
+    Change change;
     synchronized (this) {
-      Entry entry = entries.get(change.document());
+      Entry entry = entries.get(received.document());
       if (entry == null) {
         return;
       }
+      change = received.forDocument(entry.document);
       followers = List.copyOf(entry.followers);
       if (!change.isPrepared()) {
         entry.id = change.id();

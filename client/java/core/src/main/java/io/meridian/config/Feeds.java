@@ -1,13 +1,19 @@
 package io.meridian.config;
 
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/** The streams of a client: one for each instance for which documents are resolved. */
+/** The streams of documents of a client: one for each instance for which documents are resolved, and one for all secrets. */
 final class Feeds {
+  /**
+   * Identifies a feed.
+   *
+   * @param part empty for the main feed of the target
+   */
+  private record Key(Target target, String part) {}
+
   /** How many documents one stream can have, as members allow. */
   private static final int DOCUMENTS_MAX = 4_096;
 
@@ -15,9 +21,7 @@ final class Feeds {
   private static final long RESTART_MILLIS = 100;
 
   private final MeridianClient client;
-  private final Worker restarts;
-  private final Map<List<String>, Feed> feeds = new HashMap<>();
-  private final List<Thread> threads = new ArrayList<>();
+  private final Map<Key, Feed> feeds = new HashMap<>();
 
   /** Whether members are too old to send several documents on one stream. */
   private boolean areSingle;
@@ -27,65 +31,85 @@ final class Feeds {
 
   Feeds(MeridianClient client) {
     this.client = client;
-    restarts = new Worker("meridian-restart", System.getLogger("meridian"));
   }
 
   synchronized void follow(Follower<?> follower) {
+    follow(follower, key(follower.document()));
+  }
+
+  private void follow(Follower<?> follower, Key key) {
     if (isClosed) {
-      throw new MeridianException(MeridianException.CLOSED, "the client is closed");
+      throw MeridianException.closed();
     }
     Document document = follower.document();
-    List<String> key = new ArrayList<>(document.target().parts());
-    if (areSingle) {
-      key.addAll(Arrays.asList(null, document.toString()));
-    }
     Feed feed = feeds.get(key);
     if (feed == null) {
-      feed = new Feed(client, this, document.target(), areSingle);
+      feed = new Feed(client, this, document, areSingle && document.kind() != Document.Kind.SECRET);
       feeds.put(key, feed);
-      Thread thread = new Thread(feed, "meridian-stream");
-      thread.setDaemon(true);
-      threads.removeIf(other -> !other.isAlive());
-      threads.add(thread);
       feed.add(follower);
-      thread.start();
+      client.threads().create("meridian-stream", feed).start();
       return;
     }
     if (feed.size() >= DOCUMENTS_MAX) {
-      String problem = "a client follows at most " + DOCUMENTS_MAX + " documents of one instance";
+      String problem = "a client follows at most " + DOCUMENTS_MAX + " documents of one instance, and as many secrets";
       throw MeridianException.invalidSettings(problem, null);
     }
-    feed.add(follower);
-    restartSoon(feed);
+    List<Follower<?>> displaced = new ArrayList<>();
+    if (document.kind() == Document.Kind.FLAGS) {
+      feed.followers(false).stream().filter(other -> other.document().isPlainFlags()).forEach(displaced::add);
+      displaced.forEach(feed::remove);
+    }
+    boolean isFirstRequest = feed.add(follower);
+    displaced.forEach(this::follow);
+    if (document.kind() != Document.Kind.PLAIN) {
+      // The program waits for this stream.
+      feed.restartIfRequested();
+    } else if (isFirstRequest) {
+      client.timers().after(RESTART_MILLIS, feed::restartIfRequested);
+    }
+  }
+
+  private Key key(Document document) {
+    if (document.kind() == Document.Kind.SECRET) {
+      return new Key(Target.NONE, "secrets");
+    } else if (areSingle) {
+      return ownKey(document);
+    }
+    Key main = new Key(document.target(), "");
+    // A stream that asks for definitions gets them in place of every document with the name `flags`.
+    boolean collides =
+        document.isPlainFlags()
+            && feeds.containsKey(main)
+            && feeds.get(main).followers(false).stream().anyMatch(other -> other.document().kind() == Document.Kind.FLAGS);
+    return collides ? ownKey(document) : main;
+  }
+
+  private static Key ownKey(Document document) {
+    return new Key(document.target(), document.kind() + " " + document.key());
   }
 
   synchronized void unfollow(Follower<?> follower) {
     for (Feed feed : feeds.values()) {
-      if (feed.remove(follower)) {
-        restartSoon(feed);
+      if (feed.remove(follower) && feed.requestRestart()) {
+        client.timers().after(RESTART_MILLIS, feed::restartIfRequested);
       }
     }
   }
 
-  private void restartSoon(Feed feed) {
-    if (feed.requestRestart()) {
-      restarts.add(
-          () -> {
-            try {
-              Thread.sleep(RESTART_MILLIS);
-            } catch (InterruptedException closed) {
-              return;
-            }
-            feed.restartIfRequested();
-          });
-    }
+  /** Gives each document of a feed a stream of its own, because members are too old for one with all of them. */
+  synchronized void split(Feed feed) {
+    areSingle = true;
+    isolate(feed, feed.followers(false));
   }
 
-  /** Gives each document of a feed a stream of its own, because members are too old for one with all of them. */
-  synchronized void split(List<Follower<?>> followers) {
-    areSingle = true;
-    if (!isClosed) {
-      followers.forEach(this::follow);
+  /** Moves live values from a feed to feeds with only their document. */
+  synchronized void isolate(Feed feed, List<Follower<?>> followers) {
+    // One of them may have been closed meanwhile.
+    for (Follower<?> follower : feed.followers(false)) {
+      if (followers.contains(follower) && !isClosed) {
+        feed.remove(follower);
+        follow(follower, ownKey(follower.document()));
+      }
     }
   }
 
@@ -105,40 +129,18 @@ final class Feeds {
     return isNew;
   }
 
-  /** The live values of each document. */
-  synchronized List<List<Follower<?>>> byDocument() {
-    List<List<Follower<?>>> found = new ArrayList<>();
-    feeds.values().forEach(feed -> found.addAll(feed.byDocument()));
+  synchronized List<Follower<?>> followers() {
+    List<Follower<?>> found = new ArrayList<>();
+    feeds.values().forEach(feed -> found.addAll(feed.followers(false)));
     return found;
   }
 
   void close() {
-    restarts.close(2 * RESTART_MILLIS);
     List<Feed> open;
     synchronized (this) {
       isClosed = true;
       open = List.copyOf(feeds.values());
     }
     open.forEach(Feed::restart);
-  }
-
-  /** Waits for the threads. A parser of the program can be slow. */
-  void join(long millis) {
-    List<Thread> running;
-    synchronized (this) {
-      running = List.copyOf(threads);
-    }
-    long deadline = System.nanoTime() + millis * 1_000_000;
-    for (Thread thread : running) {
-      long left = (deadline - System.nanoTime()) / 1_000_000;
-      if (left > 0 && thread != Thread.currentThread()) {
-        try {
-          thread.join(left);
-        } catch (InterruptedException interrupted) {
-          Thread.currentThread().interrupt();
-          return;
-        }
-      }
-    }
   }
 }

@@ -7,7 +7,7 @@ import java.util.Map;
  *
  * @param value Map, List, String, BigDecimal or Boolean; null if the program has to use its default
  * @param variant the name of the variant; empty if there is none
- * @param reason such as {@code TARGETING_MATCH}
+ * @param reason such as {@code TARGETING_MATCH}, or {@code STALE} for the last result during an outage
  * @param metadata of the flag
  */
 public record Flag(Object value, String variant, String reason, Map<String, Object> metadata) {
@@ -20,5 +20,11 @@ public record Flag(Object value, String variant, String reason, Map<String, Obje
         Json.text(answer.get("variant")),
         Json.text(answer.get("reason")),
         metadata == null || !metadata.startsWith("{") ? Map.of() : (Map<String, Object>) Json.tree(metadata));
+  }
+
+  /** The flag with a copy of a value that the caller could change. */
+  Flag forCaller() {
+    boolean isImmutable = value == null || value instanceof Boolean || value instanceof String || value instanceof Number;
+    return isImmutable ? this : new Flag(Json.tree(Json.write(value)), variant, reason, metadata);
   }
 }

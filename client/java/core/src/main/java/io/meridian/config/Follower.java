@@ -1,9 +1,7 @@
 package io.meridian.config;
 
 import java.io.IOException;
-import java.lang.System.Logger.Level;
 import java.util.List;
-import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Applies the contents of one document to one live value.
@@ -11,21 +9,20 @@ import java.util.concurrent.atomic.AtomicBoolean;
  * @param <T> the type of the value
  */
 final class Follower<T> {
-  /** How long opening waits for a member if there is a cached value or a default. */
-  private static final long START_MILLIS = 2_000;
-
   private final MeridianClient client;
   private final Document document;
   private final Parser<T> parser;
   private final Live<T> live;
+  private final Lane callbacks;
 
   /** Null without a cache. */
   private final CacheFile file;
 
-  /** Whether the callbacks will run soon. */
-  private final AtomicBoolean isQueued = new AtomicBoolean();
+  /** Guarded by this object, like all that follows. */
+  private final Condition condition;
 
-  private volatile Status status = Status.INITIAL;
+  private final DocumentReport report = new DocumentReport();
+  private DocumentReport.Entry reported;
 
   /** These belong to the last received content. Revisions of different restores cannot be compared. */
   private long restores;
@@ -36,14 +33,20 @@ final class Follower<T> {
   private String used = "";
 
   private String rejected = "";
-  private DocumentReport report = DocumentReport.NONE;
 
-  Follower(Document document, Parser<T> parser, Live<T> live) {
+  /** Whether a content has arrived, and whether a member has said what there is. */
+  private boolean hasReceived;
+
+  private boolean isAnswered;
+
+  Follower(Document document, Parser<T> parser, Live<T> live, Condition.Observer observer) {
     this.client = document.client();
     this.document = document;
     this.parser = parser;
     this.live = live;
     file = document.cacheFile();
+    condition = new Condition(document, observer);
+    callbacks = client.callbacks().lane(this::runCallbacks);
   }
 
   Document document() {
@@ -51,120 +54,108 @@ final class Follower<T> {
   }
 
   Status status() {
-    return status;
+    return condition.status();
   }
 
-  synchronized DocumentReport report() {
-    return report;
+  /** Null if members must not get a report: for secrets, and for definitions of flags unless the member sends them. */
+  synchronized DocumentReport.Entry report() {
+    boolean isRefused = condition.problem() != null && condition.problem().status() == 403;
+    boolean isReported = document.kind() == Document.Kind.PLAIN || document.kind() == Document.Kind.FLAGS && hasReceived && !isRefused;
+    return isReported ? report.entry(document) : null;
   }
 
-  void log(Level level, String text) {
-    client.log(level, document + ": " + text);
-  }
-
-  /** Gets the first value, and follows the document from then on. */
-  void open(boolean hasDefault) {
-    boolean hasCached = file != null && file.exists();
-    try {
-      readFirst(hasDefault || hasCached);
-    } catch (MeridianException error) {
-      substitute(error, hasDefault, hasCached);
+  private void reportIfChanged() {
+    DocumentReport.Entry entry = report();
+    if (entry != null && !entry.equals(reported)) {
+      client.reports().changed();
     }
-    client.follow(this);
-    client.reports().changed();
-  }
-
-  /** Lets the value start without a valid document, or throws the error if that is not possible. */
-  private void substitute(MeridianException error, boolean hasDefault, boolean hasCached) {
-    boolean isInvalid = error.code().equals(MeridianException.INVALID_DOCUMENT);
-    if (error.code().equals(MeridianException.INVALID_SETTINGS) || error.code().equals(MeridianException.CLOSED)) {
-      throw error;
-    }
-    if (error.status() == 404 && hasDefault) {
-      missing(error, 0, 0);
-      return;
-    }
-    if (error.isLasting()) {
-      throw error;
-    }
-    if (!(hasCached && useCached(isInvalid)) && !hasDefault) {
-      if (isInvalid || !hasCached) {
-        throw error;
-      }
-      // The cached value cannot be used, so only a member can help.
-      readFirst(false);
-      return;
-    }
-    if (!isInvalid) {
-      synchronized (this) {
-        status = status.withTrouble(error);
-      }
-      log(Level.WARNING, "starts without a member, " + status.state() + ": " + error.getMessage());
-    }
-  }
-
-  /**
-   * Asks members for the document. If another value is available, it waits only briefly: all documents of a program together wait once.
-   */
-  private void readFirst(boolean hasAlternative) {
-    refresh(hasAlternative ? Math.max(1, START_MILLIS - client.members().silentMillis()) : Members.REQUEST_MILLIS);
+    reported = entry;
   }
 
   /** Reads the document, and fails if the program cannot use it. */
   void refresh(long millis) {
-    Content found = document.fetch(millis);
-    long known;
+    long before;
     synchronized (this) {
-      known = restores;
+      before = readRevision;
     }
-    connected();
-    if (accept(found, known)) {
-      // At once: the stream may reject a newer document before the next line.
-      client.show(List.of(this));
-    }
-    if (status.rejected().isPresent()) {
-      String path = status.rejected().get().path();
-      String place = path.isEmpty() ? "" : " at " + path;
-      throw new MeridianException(MeridianException.INVALID_DOCUMENT, "the program cannot use the document " + document + place);
+    Document.Read found = document.fetch(millis);
+    MeridianException rejection;
+    synchronized (this) {
+      // The answer for a secret has no revision. If the stream has sent a content meanwhile, that may be the newer one.
+      if (document.kind() == Document.Kind.PLAIN) {
+        accept(found.content(), restores);
+      } else if (readRevision == before) {
+        accept(found.content().at(live.revision(), readRevision), restores);
+      }
+      rejection = condition.rejection();
     }
     // Also if the stream has accepted the same document, and not shown it yet.
     client.show(List.of(this));
+    connected(found.source());
+    notifyCallbacks();
+    if (rejection != null) {
+      throw rejection.again();
+    }
+  }
+
+  /** Waits for the first answer on the stream. Returns why there is no valid content, or null. */
+  synchronized MeridianException awaitAnswer(long millis) {
+    boolean isInTime = Deadline.after(millis).await(this, () -> isAnswered);
+    if (condition.problem() == null && !isInTime) {
+      String problem = "no stream within " + millis + " ms";
+      MeridianException late = client.members().unavailable(new MeridianException(MeridianException.UNAVAILABLE, problem));
+      condition.lost(late);
+    }
+    return condition.problem() == null ? condition.rejection() : condition.problem();
+  }
+
+  private void answered() {
+    isAnswered = true;
+    notifyAll();
+  }
+
+  synchronized void opened() {
+    condition.opened();
+    reportIfChanged();
+  }
+
+  boolean hasCached() {
+    return file != null && file.exists();
   }
 
   /** Uses the cached value, if it is valid and belongs to the same cluster as the members that answer. */
-  private boolean useCached(boolean isConnected) {
+  boolean useCached() {
     try {
       CacheFile.Entry entry = file.read();
       long cluster = client.members().epoch.cluster();
       if (cluster != 0 && entry.cluster() != 0 && cluster != entry.cluster()) {
         throw new IOException(file.path() + ": it belongs to another cluster");
       }
-      T value = parse(entry.content());
-      synchronized (this) {
-        live.accept(value, entry.content().revision());
-        live.show();
-        used = entry.content().sum();
-        report = DocumentReport.applied(entry.content());
-        status = status.withValue(entry.content().revision(), "").withState(isConnected ? State.CONNECTED : State.FROM_CACHE);
-      }
+      showCached(parse(entry.content()), entry.content());
       return true;
     } catch (IOException error) {
-      setCacheTrouble(String.valueOf(error.getMessage()));
+      setCacheProblem(String.valueOf(error.getMessage()));
     } catch (InvalidDocumentException invalid) {
-      setCacheTrouble(file.path() + ": the program cannot use it, at \"" + invalid.path() + "\"");
+      setCacheProblem(file.path() + ": the program cannot use it, at \"" + invalid.path() + "\"");
     }
     return false;
   }
 
-  private void setCacheTrouble(String problem) {
-    boolean isNew;
-    synchronized (this) {
-      isNew = problem != null && status.cacheTrouble().isEmpty();
-      status = status.withCacheTrouble(problem);
+  private synchronized void showCached(T value, Content content) {
+    // The stream may have been faster than the disk.
+    if (!condition.hasContent()) {
+      DocumentReport.Use use = report.accept(content, true);
+      report.apply(use);
+      status().rejected().filter(any -> condition.rejection() != null).ifPresent(last -> report.reject(last.revision(), last.path()));
+      live.accept(value, content.revision(), use);
+      used = content.sum();
+      condition.cached(content);
     }
-    if (isNew) {
-      log(Level.WARNING, "the cache cannot be used: " + problem);
-    }
+    live.show();
+  }
+
+  private synchronized void setCacheProblem(String problem) {
+    condition.setCacheProblem(problem);
   }
 
   private T parse(Content found) throws InvalidDocumentException {
@@ -176,7 +167,7 @@ final class Follower<T> {
       if (value != null) {
         return value;
       }
-    } catch (Exception | StackOverflowError error) {
+    } catch (Exception | StackOverflowError | AssertionError | LinkageError error) {
       throw InvalidDocumentException.of(error);
     }
     throw new InvalidDocumentException("", "the parser returned null");
@@ -190,87 +181,78 @@ final class Follower<T> {
     }
     restores = foundRestores;
     readRevision = found.readRevision();
+    boolean isFirst = !hasReceived;
+    hasReceived = true;
     String sum = found.sum();
     boolean isSame = sum.equals(used);
     if (isSame) {
+      report.accept(found, false);
       live.restamp(found.revision());
+    } else if (condition.rejection() != null && sum.equals(rejected)) {
+      return false;
     } else {
-      if (status.rejected().isPresent() && sum.equals(rejected)) {
-        return false;
-      }
       try {
-        live.accept(parse(found), found.revision());
+        live.accept(parse(found), found.revision(), report.accept(found, true));
       } catch (InvalidDocumentException invalid) {
-        rejected = sum;
-        reject(found.revision(), invalid);
+        reject(found, invalid);
         return false;
       }
     }
-    boolean wasRollout = status.rollout().isPresent();
+    boolean wasRollout = status().rollout().isPresent();
     used = sum;
-    status = status.withValue(found.revision(), found.rollout());
-    DocumentReport before = report;
-    report = DocumentReport.applied(found);
-    if (!report.isSameAs(before)) {
-      client.reports().changed();
-    }
+    condition.accepted(found);
+    reportIfChanged();
     // A program that starts without a member must not use the values of an aborted rollout.
-    if (file != null && found.rollout().isEmpty() && !found.isMasked() && (!isSame || wasRollout || !file.exists())) {
-      client.cache().write(file, found, this::setCacheTrouble);
+    if (file != null && found.rollout().isEmpty() && !found.isMasked() && (!isSame || isFirst || wasRollout || !file.exists())) {
+      client.cache().write(file, found, this::setCacheProblem);
     }
     return !isSame;
   }
 
-  private void reject(long revision, InvalidDocumentException invalid) {
-    status = status.withRejected(new Rejected(revision, invalid.path(), String.valueOf(invalid.getMessage())));
-    report = report.rejected(revision, invalid.path());
-    client.reports().changed();
-    // The reason can contain a value.
-    log(Level.WARNING, "revision " + revision + " was rejected at \"" + invalid.path() + "\"; the last good value stays");
+  private void reject(Content found, InvalidDocumentException invalid) {
+    rejected = found.sum();
+    condition.rejected(found.revision(), invalid);
+    report.reject(found.revision(), invalid.path());
+    reportIfChanged();
   }
 
   /** Checks a document that all instances will use at the same time. */
   synchronized void prepare(Content found) {
     try {
       parse(found);
-      report = report.prepared(found.revision());
-      client.reports().changed();
+      report.prepare(found.revision());
+      reportIfChanged();
     } catch (InvalidDocumentException invalid) {
-      reject(found.revision(), invalid);
+      reject(found, invalid);
     }
   }
 
   /** Records that there is no document. */
   synchronized void missing(MeridianException why, long foundReadRevision, long foundRestores) {
-    boolean isNew = isOther(why);
     restores = foundRestores;
     readRevision = foundReadRevision;
-    status = status.withState(State.CONNECTED).withTrouble(why);
-    if (isNew) {
-      status = status.withRejected(new Rejected(foundReadRevision, "", why.getMessage()));
-      log(Level.WARNING, "the document does not exist; the last value stays: " + why.getMessage());
-    }
+    condition.missing(why, foundReadRevision);
+    answered();
   }
 
   /** Records that the value follows its document. */
-  synchronized void connected() {
-    if (status.trouble().isPresent()) {
-      log(Level.INFO, "the document is followed again");
+  synchronized void connected(Source source) {
+    // Otherwise the document, or the reason why there is none, is still to come.
+    if (hasReceived) {
+      if (condition.connected(source) && report() != null) {
+        // A member that was restarted has no reports.
+        client.reports().changed();
+      }
+      answered();
     }
-    status = status.withState(State.CONNECTED).withTrouble(null);
   }
 
   /** Records why the document cannot be followed. */
   synchronized void lost(MeridianException why) {
-    boolean isNew = isOther(why);
-    status = status.withState(status.state() == State.CONNECTED ? State.STALE : status.state()).withTrouble(why);
-    if (isNew) {
-      log(Level.WARNING, "the document cannot be followed; the last value stays: " + why.getMessage());
+    condition.lost(why);
+    if (why.isLasting()) {
+      answered();
     }
-  }
-
-  private boolean isOther(MeridianException why) {
-    return status.trouble().isEmpty() || !status.trouble().get().code().equals(why.code());
   }
 
   /** Replaces the value by the accepted one. */
@@ -278,18 +260,46 @@ final class Follower<T> {
     live.show();
   }
 
-  /** Returns the callbacks as a task, or null if it waits already: a slow callback gets only the newest value. */
-  Runnable callbacks() {
-    if (isQueued.getAndSet(true)) {
-      return null;
+  /** Lets the callbacks run for the shown value. A slow callback gets only the newest one. */
+  synchronized void notifyCallbacks() {
+    if (live.hasCallbacks() || !callbacks.isIdle()) {
+      callbacks.request();
+    } else {
+      applied(live.current().use());
     }
-    return () -> {
-      isQueued.set(false);
-      live.notifyCallbacks(() -> client.shown(live));
-    };
+  }
+
+  private void runCallbacks() {
+    Live.Current<T> now = client.shown(live);
+    live.callAll(
+        now,
+        callback -> {
+          MeridianException failure = client.callbacks().call(document, callback, slow -> failed(now.use(), slow, false));
+          if (failure != null) {
+            failed(now.use(), failure, true);
+          }
+        });
+    applied(now.use());
+  }
+
+  private synchronized void failed(DocumentReport.Use use, MeridianException why, boolean isFinal) {
+    report.fail(use, isFinal);
+    condition.setCallbackProblem(why);
+    reportIfChanged();
+  }
+
+  /** The use is null for a default. */
+  private synchronized void applied(DocumentReport.Use use) {
+    if (use != null && report.apply(use)) {
+      condition.setCallbackProblem(null);
+      reportIfChanged();
+    }
   }
 
   void close() {
-    client.unfollow(this);
+    client.feeds().unfollow(this);
+    if (report() != null) {
+      client.reports().changed();
+    }
   }
 }

@@ -1,31 +1,46 @@
 package io.meridian.config;
 
-import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
-import java.util.function.Supplier;
-import java.util.stream.Stream;
 
 /**
- * A document as a value of the program's own type, which follows the document. If a new document does not fit the type, the last good
- * value stays.
+ * A document as a value of the program's own type, or a secret, which follows all changes. If a new document does not fit the type, the
+ * last good value stays.
  *
  * @param <T> the type of the value, which should be immutable
  */
 public final class Live<T> implements AutoCloseable {
-  private static final int STACK_LINES = 20;
-
-  private record Current<T>(T value, long revision) {}
+  /**
+   * A value.
+   *
+   * @param number rises with each value
+   * @param use null for a default and for local values
+   */
+  record Current<T>(T value, long revision, long number, DocumentReport.Use use) {
+    Current<T> at(long otherRevision) {
+      return new Current<>(value, otherRevision, number, use);
+    }
+  }
 
   private static final class Callback<T> {
     final Consumer<? super T> function;
-    T seen;
+    private Current<T> seen;
 
-    Callback(Consumer<? super T> function, T seen) {
+    Callback(Consumer<? super T> function, Current<T> seen) {
       this.function = function;
       this.seen = seen;
+    }
+
+    /** Returns whether the function has to be called with a value. */
+    synchronized boolean advance(Current<T> now) {
+      if (now.number() <= seen.number()) {
+        return false;
+      }
+      boolean isOther = now.value() != seen.value();
+      seen = now;
+      return isOther;
     }
   }
 
@@ -39,7 +54,7 @@ public final class Live<T> implements AutoCloseable {
   private Follower<T> follower;
 
   private Live(T value) {
-    current = new Current<>(value, 0);
+    current = new Current<>(value, 0, 0, null);
   }
 
   /**
@@ -53,9 +68,13 @@ public final class Live<T> implements AutoCloseable {
   }
 
   static <T> Live<T> open(Document document, Parser<T> parser, T fallback) {
+    return open(document, parser, fallback, (state, problem) -> {});
+  }
+
+  static <T> Live<T> open(Document document, Parser<T> parser, T fallback, Condition.Observer observer) {
     Live<T> live = new Live<>(fallback);
-    live.follower = new Follower<>(document, parser, live);
-    live.follower.open(fallback != null);
+    live.follower = new Follower<>(document, parser, live, observer);
+    new Opening(live.follower, fallback != null).open();
     return live;
   }
 
@@ -76,14 +95,15 @@ public final class Live<T> implements AutoCloseable {
 
   /**
    * Calls a function after each change of the value. If several changes arrive while a callback runs, the next call has the last value.
-   * All callbacks of a client run one after another, on one thread. Add a callback before the first {@link #get}, so that no change is
-   * missed in between.
+   * The callbacks of one live value run one after another; those of different values run at the same time, on threads of the client. Add
+   * a callback before the first {@link #get}, so that no change is missed in between.
    *
-   * @param function is called with the new value; its exceptions are logged
+   * @param function is called with the new value. If it throws or runs for ten seconds, the instance is reported as failed, which aborts
+   *     a rollout
    * @return ends the calls
    */
   public Runnable onChange(Consumer<? super T> function) {
-    Callback<T> added = new Callback<>(function, get());
+    Callback<T> added = new Callback<>(function, current);
     callbacks.add(added);
     return () -> callbacks.remove(added);
   }
@@ -98,8 +118,8 @@ public final class Live<T> implements AutoCloseable {
     if (follower != null) {
       throw new IllegalStateException("setLocal works only for values of Live.local");
     }
-    current = new Current<>(value, revision() + 1);
-    notifyCallbacks(this::get);
+    current = new Current<>(value, revision() + 1, revision() + 1, null);
+    callAll(current, Runnable::run);
   }
 
   /**
@@ -123,16 +143,20 @@ public final class Live<T> implements AutoCloseable {
     }
   }
 
-  void accept(T value, long revision) {
-    next = new Current<>(value, revision);
+  Current<T> current() {
+    return current;
+  }
+
+  void accept(T value, long revision, DocumentReport.Use use) {
+    next = new Current<>(value, revision, current.number() + 1, use);
   }
 
   /** Changes the revision of the last accepted value. */
   void restamp(long revision) {
     if (next == null) {
-      current = new Current<>(get(), revision);
+      current = current.at(revision);
     } else {
-      next = new Current<>(next.value(), revision);
+      next = next.at(revision);
     }
   }
 
@@ -144,32 +168,16 @@ public final class Live<T> implements AutoCloseable {
     }
   }
 
-  /** Calls all callbacks that have not seen the newest value. */
-  void notifyCallbacks(Supplier<T> newest) {
-    for (Callback<T> callback : callbacks) {
-      T now = newest.get();
-      synchronized (callback) {
-        if (callback.seen == now) {
-          continue;
-        }
-        callback.seen = now;
-      }
-      if (follower == null) {
-        callback.function.accept(now);
-      } else {
-        call(callback.function, now);
-      }
-    }
+  boolean hasCallbacks() {
+    return !callbacks.isEmpty();
   }
 
-  private void call(Consumer<? super T> function, T now) {
-    try {
-      function.accept(now);
-    } catch (RuntimeException | Error error) {
-      // The message can contain a value, so only the places are logged.
-      StringBuilder text = new StringBuilder("a callback failed: " + error.getClass().getName());
-      Stream.of(error.getStackTrace()).limit(STACK_LINES).forEach(place -> text.append("\n\tat ").append(place));
-      follower.log(Level.ERROR, text.toString());
+  /** Passes each callback that has not seen a value to the caller, which runs it. */
+  void callAll(Current<T> now, Consumer<Runnable> caller) {
+    for (Callback<T> callback : callbacks) {
+      if (callback.advance(now)) {
+        caller.accept(() -> callback.function.accept(now.value()));
+      }
     }
   }
 

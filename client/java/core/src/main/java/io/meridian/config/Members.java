@@ -1,35 +1,35 @@
 package io.meridian.config;
 
-import java.io.ByteArrayOutputStream;
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.net.ProtocolException;
 import java.net.SocketTimeoutException;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
-import java.util.ArrayDeque;
-import java.util.Deque;
-import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.stream.Collectors;
 
 /** Sends requests to one member at a time, and to the next one after a failure. */
 final class Members implements AutoCloseable {
-  /** A request that can be sent again to another member. */
-  record Request(String method, String path, Map<String, String> headers, byte[] body) {
-    static Request get(String path) {
-      return new Request("GET", path, Map.of(), new byte[0]);
-    }
-
-    static Request json(String method, String path, Object body) {
-      byte[] text = Json.write(body).getBytes(StandardCharsets.UTF_8);
-      return new Request(method, path, Map.of("Content-Type", "application/json"), text);
+  /**
+   * A complete answer.
+   *
+   * @param generation that of the cluster
+   * @param sent when the successful attempt began
+   */
+  record Answer(Map<String, String> headers, String body, long generation, Deadline sent) {
+    Map<String, String> fields() {
+      try {
+        return Json.members(body);
+      } catch (IllegalArgumentException invalid) {
+        throw new MeridianException(MeridianException.UNAVAILABLE, "the answer of the member cannot be read", invalid);
+      }
     }
   }
-
-  /** A complete answer. */
-  record Answer(Map<String, String> headers, String body) {}
 
   /** The time limit of a request with all its attempts. */
   static final long REQUEST_MILLIS = 10_000;
@@ -42,22 +42,21 @@ final class Members implements AutoCloseable {
 
   private static final long LONGEST_PAUSE_MILLIS = 2_000;
   private static final int BODY_BYTES_MAX = 128 << 20;
-  private static final int IDLE_MAX = 8;
+  private static final String HEARTBEAT = "meridian-heartbeat-ms";
 
   final Credentials credentials;
   final EpochCheck epoch = new EpochCheck();
+  final Rotation rotation;
   private final Settings settings;
-  private final Deque<Connection> idle = new ArrayDeque<>();
-  private final Set<Connection> open = new HashSet<>();
-  private int preferred;
-  private long silentSinceNanos;
-  private boolean isSilent;
-  private boolean isClosed;
+  private final ConnectionPool pool = new ConnectionPool();
+
+  /** Streams of older members, which would notice late that their member is frozen. */
+  private final Set<Stream> withoutHeartbeats = ConcurrentHashMap.newKeySet();
 
   Members(Settings settings, Credentials credentials) {
     this.settings = settings;
     this.credentials = credentials;
-    preferred = ThreadLocalRandom.current().nextInt(settings.endpoints().size());
+    rotation = new Rotation(settings.endpoints().size());
   }
 
   /** A successful response of one member, whose body is read by the caller. */
@@ -71,21 +70,30 @@ final class Members implements AutoCloseable {
     private final Connection connection;
     private final int member;
 
-    private Stream(Connection connection, Connection.Head head, long generation, int member) {
+    private Stream(Connection connection, Connection.Head head, InputStream body, long generation, int member) {
       this.connection = connection;
+      this.body = body;
       this.generation = generation;
       this.member = member;
       headers = head.headers();
-      body = connection.body();
     }
 
-    /** Limits the time for the next reads. */
-    void limit(long millis) {
-      connection.limit(millis);
+    /** The interval that the member has confirmed; zero for older members. */
+    long heartbeatMillis() {
+      return Math.max(0, Math.min(Json.number(headers.get(HEARTBEAT)), 15_000));
+    }
+
+    /** Lets reads fail after three missing heartbeats, or after the given silence of an older member. */
+    void expectHeartbeats(long otherwiseMillis) {
+      connection.limitSilence(heartbeatMillis() > 0 ? 3 * heartbeatMillis() : otherwiseMillis);
+      if (heartbeatMillis() == 0 && count() > 1) {
+        withoutHeartbeats.add(this);
+      }
     }
 
     /** Reads the whole body. */
-    String text() {
+    String text(long millis) {
+      connection.limit(millis);
       try {
         return Members.text(body);
       } catch (IOException error) {
@@ -101,7 +109,7 @@ final class Members implements AutoCloseable {
 
     /** Lets the next request go to another member. */
     void leave() {
-      Members.this.leave(member);
+      rotation.leave(member);
     }
 
     /** Whether the stream has to start again, with a new token or certificate, or at a restored cluster. */
@@ -111,73 +119,19 @@ final class Members implements AutoCloseable {
 
     @Override
     public void close() {
-      release(connection);
+      withoutHeartbeats.remove(this);
+      pool.release(connection);
     }
   }
 
-  private synchronized int preferred() {
-    if (!isSilent) {
-      isSilent = true;
-      silentSinceNanos = System.nanoTime();
-    }
-    return preferred;
+  int count() {
+    return settings.endpoints().size();
   }
 
-  private synchronized void leave(int failed) {
-    if (preferred == failed) {
-      preferred = (failed + 1) % settings.endpoints().size();
-    }
-  }
-
-  private synchronized void answered() {
-    isSilent = false;
-  }
-
-  /** How long requests have been waiting for any member. */
-  synchronized long silentMillis() {
-    return isSilent ? (System.nanoTime() - silentSinceNanos) / 1_000_000 : 0;
-  }
-
-  private Connection connection(URI endpoint, Credentials.Snapshot used, boolean isNew, long millis) throws IOException {
-    synchronized (this) {
-      if (isClosed) {
-        throw new MeridianException(MeridianException.CLOSED, "the client is closed");
-      }
-      while (!isNew && !idle.isEmpty()) {
-        Connection found = idle.pop();
-        if (found.endpoint.equals(endpoint) && found.credentials == used.generation() && !found.isIdleTooLong()) {
-          found.limit(millis);
-          return found;
-        }
-        open.remove(found);
-        found.close();
-      }
-    }
-    Connection opened = new Connection(endpoint, used.tls(), used.generation(), millis);
-    synchronized (this) {
-      open.add(opened);
-      if (isClosed) {
-        opened.close();
-      }
-    }
-    return opened;
-  }
-
-  private synchronized void forgetIdle() {
-    for (Connection one : idle) {
-      open.remove(one);
-      one.close();
-    }
-    idle.clear();
-  }
-
-  private synchronized void release(Connection connection) {
-    if (connection.isReusable() && idle.size() < IDLE_MAX && !isClosed) {
-      idle.push(connection);
-    } else {
-      open.remove(connection);
-      connection.close();
-    }
+  /** Like {@link #open}, for a response that lasts. */
+  Stream follow(Request request, long millis) {
+    // A member without a leader cannot know what has changed.
+    return open(request.with(HEARTBEAT, "1000").with("Grpc-Metadata-Hasleader", "true"), millis);
   }
 
   /**
@@ -186,8 +140,35 @@ final class Members implements AutoCloseable {
    */
   Stream open(Request request, long millis) {
     Credentials.Snapshot used = credentials.current();
-    int member = preferred();
+    int member = rotation.choose(request.repetition() == Request.Repetition.URGENT);
     URI endpoint = settings.endpoints().get(member);
+    String headers = headers(request, used);
+    for (boolean isNew = false; ; isNew = true) {
+      Connection connection = null;
+      try {
+        connection = pool.take(endpoint, used, isNew, millis);
+        Connection.Head head = connection.send(request.method(), request.path(), headers, request.body());
+        return accepted(request, connection, head, member);
+      } catch (IOException error) {
+        if (error instanceof SocketTimeoutException) {
+          // The others to the same host would not answer either.
+          pool.forgetIdle();
+        }
+        if (connection != null) {
+          pool.discard(connection);
+        }
+        // The member may have closed an idle connection meanwhile. But a silent one would use the time for the others.
+        boolean isFinal = error instanceof SocketTimeoutException || error instanceof ProtocolException;
+        if (isNew || isFinal || connection == null || !connection.wasUsed()) {
+          rotation.leave(member);
+          withoutHeartbeats.stream().filter(stream -> stream.member == member).forEach(Stream::abort);
+          throw new MeridianException(MeridianException.UNAVAILABLE, endpoint + " does not answer: " + error, error);
+        }
+      }
+    }
+  }
+
+  private String headers(Request request, Credentials.Snapshot used) {
     StringBuilder headers = new StringBuilder("User-Agent: meridian-java/").append(MeridianClient.VERSION).append("\r\n");
     request.headers().forEach((name, value) -> headers.append(name).append(": ").append(value).append("\r\n"));
     if (!used.token().isEmpty()) {
@@ -199,94 +180,84 @@ final class Members implements AutoCloseable {
     if (settings.allowsMasked()) {
       headers.append("Meridian-Masks: true\r\n");
     }
-    headers.append(epoch.headers());
-    for (boolean isNew = false; ; isNew = true) {
-      Connection connection = null;
-      try {
-        connection = connection(endpoint, used, isNew, millis);
-        Connection.Head head = connection.send(request.method(), request.path(), headers.toString(), request.body());
-        return accepted(connection, head, member);
-      } catch (IOException error) {
-        if (error instanceof SocketTimeoutException) {
-          // The others to the same host would not answer either.
-          forgetIdle();
-        }
-        // A silent member would use the time for the others.
-        boolean wasIdle = connection != null && connection.wasUsed() && !(error instanceof SocketTimeoutException);
-        if (connection != null) {
-          release(connection);
-        }
-        // The member may have closed an idle connection meanwhile.
-        if (!wasIdle || isNew) {
-          leave(member);
-          throw new MeridianException(MeridianException.UNAVAILABLE, endpoint + " does not answer: " + error, error);
-        }
-      }
-    }
+    return headers.append(epoch.headers()).toString();
   }
 
-  private Stream accepted(Connection connection, Connection.Head head, int member) throws IOException {
+  /** Throws a {@link ProtocolException} if the answer is not Meridian's. That includes redirects, which the token must not follow. */
+  private Stream accepted(Request request, Connection connection, Connection.Head head, int member) throws IOException {
+    InputStream body = connection.body();
+    if (!Answers.hasOwnHeader(head) && !(request.isForEvents() && Answers.isEventStream(head))) {
+      String text = text(body);
+      if (!Answers.hasOwnForm(request, head, text)) {
+        throw new ProtocolException("the answer with status " + head.status() + " is not from Meridian");
+      }
+      body = new ByteArrayInputStream(text.getBytes(StandardCharsets.UTF_8));
+    }
     try {
       long generation = epoch.check(head.headers().get(EpochCheck.EPOCH), head.headers().get(EpochCheck.CLUSTER));
-      // A redirect is the answer of a proxy or a login page. The token must not follow it.
       if (head.status() >= 300) {
-        throw MeridianException.ofAnswer(head.status(), text(connection.body())).withRetryAfter(head.headers().get("retry-after"));
+        throw credentials.explain(Answers.error(head.status(), head.headers(), Json.membersOrNone(text(body))));
       }
-      answered();
-      return new Stream(connection, head, generation, member);
+      rotation.answered();
+      return new Stream(connection, head, body, generation, member);
     } catch (MeridianException error) {
-      release(connection);
-      if (error.isLasting()) {
-        answered();
-      } else {
-        leave(member);
+      pool.release(connection);
+      if (error.isLasting() || error.status() == 429) {
+        rotation.answered();
+      }
+      if (!error.isLasting()) {
+        rotation.refused(member, error, head.headers().get("retry-after"));
+        rotation.leave(member);
       }
       throw error;
     }
   }
 
   private static String text(InputStream body) throws IOException {
-    ByteArrayOutputStream text = new ByteArrayOutputStream();
-    byte[] part = new byte[16 << 10];
-    for (int count = body.read(part, 0, part.length); count >= 0; count = body.read(part, 0, part.length)) {
-      text.write(part, 0, count);
-      if (text.size() > BODY_BYTES_MAX) {
-        throw new IOException("the answer has more than " + BODY_BYTES_MAX + " bytes");
-      }
+    byte[] bytes = body.readNBytes(BODY_BYTES_MAX + 1);
+    if (bytes.length > BODY_BYTES_MAX) {
+      throw new IOException("the answer has more than " + BODY_BYTES_MAX + " bytes");
     }
-    return text.toString(StandardCharsets.UTF_8);
+    return new String(bytes, StandardCharsets.UTF_8);
   }
 
-  /** Sends a request until a member answers it. All requests of this client can be repeated. */
+  /** Sends a request until a member answers it. */
   Answer send(Request request, long millis) {
-    long deadline = System.nanoTime() + millis * 1_000_000;
+    Deadline deadline = Deadline.after(millis);
     boolean hasNewToken = false;
-    int count = settings.endpoints().size();
+    boolean mayBeApplied = false;
     for (int failures = 1; ; failures++) {
-      long left = (deadline - System.nanoTime()) / 1_000_000;
-      // Leaves time to ask another member, also if the caller has little of it.
-      long limit = count > 1 && left >= SHORTEST_ATTEMPT_MILLIS ? left / 2 : left;
-      try (Stream found = open(request, Math.max(1, Math.min(ATTEMPT_MILLIS, limit)))) {
-        // A large document on a slow network needs longer than an attempt.
-        found.limit(Math.max(1, (deadline - System.nanoTime()) / 1_000_000));
-        return new Answer(found.headers, found.text());
+      try {
+        return attempt(request, deadline);
       } catch (MeridianException error) {
         if (error.status() == 401 && !hasNewToken) {
           hasNewToken = true;
           credentials.expire();
           continue;
         }
-        boolean isOwn = error.code().equals(MeridianException.INVALID_SETTINGS) || error.code().equals(MeridianException.CLOSED);
-        // Every other member is asked once before the first pause, unless the member asks for one.
-        long pause = error.requestedPauseMillis() + (failures < count ? 0 : pauseMillis(failures - count));
-        left = (deadline - System.nanoTime()) / 1_000_000;
-        if (isOwn || error.isLasting()) {
+        if (error.isOwn() || error.isLasting()) {
           throw error;
         }
-        if (left <= pause || !pause(pause)) {
-          throw unavailable(error);
+        mayBeApplied |= request.isWrite() && error.status() != 429;
+        long requested = request.repetition() == Request.Repetition.URGENT ? 0 : rotation.requestedPauseMillis();
+        // Every other member is asked once before the first pause, unless members ask for one.
+        long pause = requested + (failures < count() ? 0 : pauseMillis(failures - count()));
+        boolean isLast = request.repetition() == Request.Repetition.IMMEDIATE && (requested > 0 || failures >= count());
+        if (isLast || deadline.leftMillis() <= pause || !pause(pause)) {
+          throw mayBeApplied ? unavailable(error).withUnknownOutcome() : unavailable(error);
         }
       }
+    }
+  }
+
+  private Answer attempt(Request request, Deadline deadline) {
+    Deadline sent = Deadline.after(0);
+    long left = deadline.leftMillis();
+    // Leaves time to ask another member, also if the caller has little of it.
+    long limit = count() > 1 && left >= SHORTEST_ATTEMPT_MILLIS ? left / 2 : left;
+    try (Stream found = open(request, Math.max(1, Math.min(ATTEMPT_MILLIS, limit)))) {
+      // A large document on a slow network needs longer than an attempt.
+      return new Answer(found.headers, found.text(Math.max(1, deadline.leftMillis())), found.generation, sent);
     }
   }
 
@@ -298,7 +269,7 @@ final class Members implements AutoCloseable {
     String addresses = settings.endpoints().stream().map(URI::toString).collect(Collectors.joining(", "));
     return new MeridianException(
         MeridianException.UNAVAILABLE,
-        "no member answered at " + addresses + "; the last error: " + (last.getCause() == null ? last.getMessage() : last.getCause()),
+        "no member answered at " + addresses + "; the last error: " + (last.getCause() == null ? last.problem() : last.getCause()),
         "check the addresses in MERIDIAN_ENDPOINTS, and that a member or `meridian agent` runs there",
         0,
         last.getCause());
@@ -321,12 +292,8 @@ final class Members implements AutoCloseable {
     }
   }
 
-  /** Closes all connections, also those that are being read. */
   @Override
-  public synchronized void close() {
-    isClosed = true;
-    open.forEach(Connection::close);
-    open.clear();
-    idle.clear();
+  public void close() {
+    pool.close();
   }
 }

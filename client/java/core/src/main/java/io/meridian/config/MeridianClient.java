@@ -1,18 +1,16 @@
 package io.meridian.config;
 
-import java.lang.System.Logger;
-import java.lang.System.Logger.Level;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Base64;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
+import java.util.TreeMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Reads live configuration, secrets and feature flags from {@code meridian agent} on the same host, or from the members of a cluster.
+ * Live configuration, secrets, feature flags and keys, from {@code meridian agent} on the same host or from the members of a cluster.
  *
  * <pre>{@code
  * try (var client = MeridianClient.connect()) {
@@ -31,29 +29,31 @@ public final class MeridianClient implements AutoCloseable {
 
   private static final long CLOSE_MILLIS = 2_000;
 
-  private final Logger logger = System.getLogger("meridian");
   private final Settings settings;
   private final Members members;
-  private final Feeds feeds;
-  private final Reporter reports;
   private final CacheWriter cache;
-  private final Worker callbacks = new Worker("meridian-callbacks", logger);
+  private final KeyTasks keyTasks;
+  private final Threads threads = new Threads();
+  private final Timers timers = new Timers(threads);
+  private final Callbacks callbacks = new Callbacks(timers);
+  private final Feeds feeds = new Feeds(this);
+  private final Reporter reports = new Reporter(this);
+  private final FlagSets flags = new FlagSets(this);
 
   /** Held while the values of one revision are replaced, so that a callback does not begin with a part of them. */
   private final Object showing = new Object();
 
   private final AtomicLong requests = new AtomicLong();
   private final AtomicLong failures = new AtomicLong();
-  private final long process = ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);
+  private final String process = Long.toString(ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE));
 
   private MeridianClient(Builder options) {
     settings = Settings.of(options, System::getenv);
-    Credentials credentials = new Credentials(settings, logger);
+    Credentials credentials = new Credentials(settings);
     credentials.current();
     members = new Members(settings, credentials);
-    cache = new CacheWriter(members, new Worker("meridian-cache", logger));
-    feeds = new Feeds(this);
-    reports = new Reporter(this);
+    cache = new CacheWriter(members);
+    keyTasks = new KeyTasks(members, threads);
   }
 
   /**
@@ -72,12 +72,20 @@ public final class MeridianClient implements AutoCloseable {
   }
 
   /**
-   * Selects the configuration of an application.
+   * Selects the configuration of an application. Environment, region and cache are those of the variables {@code MERIDIAN_ENVIRONMENT},
+   * {@code MERIDIAN_REGION} and {@code MERIDIAN_CACHE}, unless the program selects others.
    *
    * @param application its name
+   * @return a {@link ConfigScope}
    */
+  @SuppressWarnings("deprecation")
   public Configuration config(String application) {
-    return new Configuration(this, application, Target.NONE, null);
+    return new Configuration(this, application, settings.target(), settings.cache());
+  }
+
+  /** The keys of the tenant, with watches and leases. */
+  public KeyValues kv() {
+    return new KeyValues(this, KeyValues.KEYS_MAX);
   }
 
   /**
@@ -87,10 +95,42 @@ public final class MeridianClient implements AutoCloseable {
    * @throws MeridianException if the secret does not exist, the caller may not read it, or no member answers
    */
   public Secret secretGet(String name) {
-    Members.Request request = Members.Request.json("POST", "/v1/secrets/get", Map.of("name", name));
-    Map<String, String> answer = Json.membersOrNone(members.send(request, Members.REQUEST_MILLIS).body());
-    byte[] value = Base64.getDecoder().decode(Json.text(answer.get("value")));
-    return new Secret(name, Json.number(answer.get("version")), value);
+    return Secret.of(name, members.send(Secret.request(name), Members.REQUEST_MILLIS).fields());
+  }
+
+  /**
+   * Reads a secret and follows it, with the cache of {@code MERIDIAN_CACHE} if that is set.
+   *
+   * @param name as for {@link #secretGet}
+   * @throws MeridianException if the secret does not exist, the caller may not read it, or neither a member nor the cache has it
+   */
+  public Live<Secret> secretLive(String name) {
+    return secretLive(name, settings.cache());
+  }
+
+  /**
+   * Like {@link #secretLive(String)}, with another cache.
+   *
+   * @param name as for {@link #secretGet}
+   * @param cache keeps the secret encrypted, so that the program can start while no member is reachable; null for no cache
+   */
+  public Live<Secret> secretLive(String name, Path cache) {
+    Document document = new Document(this, Document.Kind.SECRET, Document.SECRETS, name, Target.NONE, cache);
+    return document.live(json -> Secret.of(name, Json.members(new String(json, StandardCharsets.UTF_8))));
+  }
+
+  /** The status of all open documents, secrets, flags and watched keys by name, for health checks. Of equal names, the worse counts. */
+  public Map<String, Status> statuses() {
+    Map<String, Status> found = new TreeMap<>();
+    for (Follower<?> follower : feeds.followers()) {
+      Status status = follower.status();
+      // An application without flags, or with older members, has no problem.
+      if (follower.document().kind() != Document.Kind.FLAGS || !Flags.isRefusal(status.trouble().orElse(null))) {
+        found.merge(follower.document().toString(), status, Status::worse);
+      }
+    }
+    keyTasks.watches().forEach(watch -> found.merge(watch.range.name(), watch.status(), Status::worse));
+    return found;
   }
 
   /**
@@ -106,17 +146,21 @@ public final class MeridianClient implements AutoCloseable {
     }
   }
 
-  /** Ends all live values, which keep their last content. Afterwards the client has no thread and no connection. */
+  /**
+   * Ends all live values, which keep their last content, and revokes all leases. Afterwards the client has no thread and no connection.
+   */
   @Override
   public void close() {
+    keyTasks.close(CLOSE_MILLIS);
     feeds.close();
-    if (!callbacks.close(CLOSE_MILLIS)) {
-      log(Level.WARNING, "the client is closed, but a callback still runs");
-    }
+    callbacks.close(CLOSE_MILLIS);
     cache.close(CLOSE_MILLIS);
+    flags.flush(CLOSE_MILLIS);
     reports.close();
+    timers.close();
     members.close();
-    feeds.join(CLOSE_MILLIS);
+    flags.close(CLOSE_MILLIS);
+    threads.join(CLOSE_MILLIS);
   }
 
   Settings settings() {
@@ -139,8 +183,28 @@ public final class MeridianClient implements AutoCloseable {
     return feeds;
   }
 
-  /** Distinguishes this process from the one before a restart. */
-  long process() {
+  FlagSets flags() {
+    return flags;
+  }
+
+  KeyTasks keyTasks() {
+    return keyTasks;
+  }
+
+  Threads threads() {
+    return threads;
+  }
+
+  Timers timers() {
+    return timers;
+  }
+
+  Callbacks callbacks() {
+    return callbacks;
+  }
+
+  /** Distinguishes this client from the other processes of its instance, and from the one before a restart. */
+  String process() {
     return process;
   }
 
@@ -152,32 +216,18 @@ public final class MeridianClient implements AutoCloseable {
     return failures.get();
   }
 
-  void follow(Follower<?> follower) {
-    feeds.follow(follower);
-  }
-
-  void unfollow(Follower<?> follower) {
-    feeds.unfollow(follower);
-    reports.changed();
-  }
-
-  /** Replaces values together by the accepted ones, and then lets their callbacks run. */
+  /** Replaces values together by the accepted ones. */
   void show(List<Follower<?>> changed) {
     synchronized (showing) {
       changed.forEach(Follower::show);
     }
-    changed.stream().map(Follower::callbacks).filter(Objects::nonNull).forEach(callbacks::add);
   }
 
   /** Returns a value that belongs to a complete revision, like all values that are read after it. */
-  <T> T shown(Live<T> live) {
+  <T> Live.Current<T> shown(Live<T> live) {
     synchronized (showing) {
-      return live.get();
+      return live.current();
     }
-  }
-
-  void log(Level level, String text) {
-    logger.log(level, "meridian: " + text);
   }
 
   /** Options of a client. */
@@ -260,7 +310,7 @@ public final class MeridianClient implements AutoCloseable {
     /**
      * Sets the name under which the program reports which values it uses.
      *
-     * @param name {@code MERIDIAN_INSTANCE}; by default the name of the host. Two processes of one application need different names.
+     * @param name {@code MERIDIAN_INSTANCE}; by default the name of the host. Processes with the same name form one instance.
      *     {@code "-"} turns reports off, and rollouts as well
      */
     public Builder instance(String name) {

@@ -1,6 +1,6 @@
 package io.meridian.config;
 
-import java.util.concurrent.ThreadLocalRandom;
+import java.util.Set;
 
 /** The error of a member, or of the client itself. Its texts contain no values of documents or secrets. */
 public final class MeridianException extends RuntimeException {
@@ -13,65 +13,63 @@ public final class MeridianException extends RuntimeException {
   /** An option or a variable of the environment cannot be used. */
   public static final String INVALID_SETTINGS = "INVALID_SETTINGS";
 
+  /** An argument of a call cannot be used. */
+  public static final String INVALID_ARGUMENT = "INVALID_ARGUMENT";
+
+  /** A callback has failed, or runs for too long. Only in {@link Status#trouble}. */
+  public static final String CALLBACK_FAILED = "CALLBACK_FAILED";
+
+  /** A watched prefix has more keys than {@link KeyValues#keysMax} allows. */
+  public static final String TOO_MANY_KEYS = "TOO_MANY_KEYS";
+
+  /** The member or the agent is too old for a feature. */
+  public static final String UPGRADE_NEEDED = "UPGRADE_NEEDED";
+
   /** The client was closed. */
   public static final String CLOSED = "CLOSED";
 
   private static final long serialVersionUID = 1;
-  private static final long RETRY_AFTER_MILLIS_MAX = 30_000;
+
+  /** Limits that a repetition does not escape, although members answer most of them with status 429. */
+  private static final Set<String> LIMITS = Set.of("QUOTA_EXCEEDED", "NO_SPACE_ALARM", "DISK_FULL", TOO_MANY_KEYS);
 
   private final String code;
+  private final String problem;
   private final String hint;
   private final int status;
-  private long retryAfterMillis;
 
-  MeridianException(String code, String message, String hint, int status, Throwable cause) {
-    super(hint.isEmpty() ? message + " [" + code + "]" : message + " [" + code + "]; " + hint, cause);
+  MeridianException(String code, String problem, String hint, int status, Throwable cause) {
+    super(hint.isEmpty() ? problem + " [" + code + "]" : problem + " [" + code + "]; " + hint, cause);
     this.code = code;
+    this.problem = problem;
     this.hint = hint;
     this.status = status;
   }
 
-  MeridianException(String code, String message, Throwable cause) {
-    this(code, message, "", 0, cause);
+  MeridianException(String code, String problem, Throwable cause) {
+    this(code, problem, "", 0, cause);
   }
 
-  MeridianException(String code, String message) {
-    this(code, message, "", 0, null);
+  MeridianException(String code, String problem) {
+    this(code, problem, "", 0, null);
   }
 
-  static MeridianException invalidSettings(String message, Throwable cause) {
-    return new MeridianException(INVALID_SETTINGS, message, cause);
+  static MeridianException invalidSettings(String problem, Throwable cause) {
+    return new MeridianException(INVALID_SETTINGS, problem, cause);
   }
 
-  /** The error of an unsuccessful answer. Proxies answer with other bodies than members. */
-  static MeridianException ofAnswer(int status, String body) {
-    return ofProblem(status, Json.membersOrNone(body));
+  static MeridianException closed() {
+    return new MeridianException(CLOSED, "the client is closed");
   }
 
-  /** The error in the body of an answer, or in the event {@code end}. */
-  static MeridianException ofProblem(int status, java.util.Map<String, String> problem) {
-    // Flags have the names of OFREP.
-    String code = Json.text(problem.getOrDefault("code", problem.get("errorCode")));
-    String message = Json.text(problem.getOrDefault("message", problem.get("errorDetails")));
+  /** The same error with the stack of the caller. */
+  MeridianException again() {
+    return new MeridianException(code, problem, hint, status, getCause());
+  }
+
+  MeridianException withUnknownOutcome() {
     return new MeridianException(
-        code.isEmpty() ? UNAVAILABLE : code,
-        message.isEmpty() ? "the answer has status " + status : message,
-        Json.text(problem.get("hint")),
-        status,
-        null);
-  }
-
-  /** Takes the time that a busy member asks to wait from the header {@code Retry-After}, which may be null. */
-  MeridianException withRetryAfter(String seconds) {
-    if (status == 429 && seconds != null && seconds.matches("[0-9]{1,9}")) {
-      retryAfterMillis = Math.min(Long.parseLong(seconds) * 1_000, RETRY_AFTER_MILLIS_MAX);
-    }
-    return this;
-  }
-
-  /** That time, and up to half of it more, so that refused programs do not return together. Zero after other errors. */
-  long requestedPauseMillis() {
-    return retryAfterMillis + ThreadLocalRandom.current().nextLong(retryAfterMillis / 2 + 1);
+        code, "the outcome of the write is unknown, so read before you repeat it: " + problem, hint, status, getCause());
   }
 
   /** The stable code, such as {@code CONFIG_NOT_FOUND}. Unlike the message, it does not change. */
@@ -89,8 +87,18 @@ public final class MeridianException extends RuntimeException {
     return status;
   }
 
+  /** The message without code and hint. */
+  String problem() {
+    return problem;
+  }
+
   /** Whether another member would answer the same. */
   boolean isLasting() {
-    return status >= 300 && status < 500 && status != 429 && status != 408;
+    return status >= 300 && status < 500 && status != 429 && status != 408 || LIMITS.contains(code);
+  }
+
+  /** Whether the client cannot send any request. */
+  boolean isOwn() {
+    return code.equals(INVALID_SETTINGS) || code.equals(CLOSED);
   }
 }

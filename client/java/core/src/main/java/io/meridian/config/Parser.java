@@ -1,5 +1,7 @@
 package io.meridian.config;
 
+import java.nio.charset.StandardCharsets;
+
 /**
  * Converts a document to the program's own type, for example {@code new ObjectMapper().readerFor(Limits.class)::readValue}. Every
  * exception rejects the document; the last good value stays.
@@ -16,4 +18,9 @@ public interface Parser<T> {
    *     and Moshi is found in their messages
    */
   T parse(byte[] json) throws Exception;
+
+  /** Returns a parser for programs without a JSON library. Values are Map, List, String, BigDecimal, Boolean or null. */
+  static Parser<Object> tree() {
+    return json -> Json.tree(new String(json, StandardCharsets.UTF_8));
+  }
 }

@@ -7,15 +7,19 @@ import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ThreadLocalRandom;
 
 /**
- * Tells the cluster which documents this instance uses: soon after a change, otherwise every minute. A report has revisions, a hash and
+ * Tells the cluster which documents this process uses: soon after a change, otherwise every minute. A report has revisions, a hash and
  * the path of a problem, but no values.
  */
 final class Reporter implements Runnable {
+  /** The header that distinguishes the processes of an instance. */
+  static final String PROCESS = "Meridian-Process";
+
   /** How many documents a report can have. Those with problems come first. */
   private static final int DOCUMENTS_MAX = 64;
 
@@ -24,12 +28,16 @@ final class Reporter implements Runnable {
 
   private static final long LAST_REPORT_MILLIS = 1_000;
 
+  private static final Comparator<DocumentReport.Entry> WORST_FIRST =
+      Comparator.comparingInt(DocumentReport.Entry::severity).reversed().thenComparingLong(DocumentReport.Entry::revision);
+
   private final MeridianClient client;
+  private final Threads threads = new Threads();
 
   /** The applications that members know. */
   private final Set<String> reported = new HashSet<>();
 
-  private Thread thread;
+  private boolean isStarted;
   private boolean isChanged;
   private boolean isClosed;
   private long number;
@@ -43,10 +51,9 @@ final class Reporter implements Runnable {
   /** Lets a report be sent soon. */
   synchronized void changed() {
     isChanged = true;
-    if (thread == null && !isClosed && !client.settings().instance().isEmpty()) {
-      thread = new Thread(this, "meridian-reports");
-      thread.setDaemon(true);
-      thread.start();
+    if (!isStarted && !isClosed && !client.settings().instance().isEmpty()) {
+      isStarted = true;
+      threads.create("meridian-reports", this).start();
     }
     notifyAll();
   }
@@ -54,68 +61,61 @@ final class Reporter implements Runnable {
   @Override
   public void run() {
     while (waitForChange()) {
-      intervalMillis = FAILURE_MILLIS;
       collect().forEach((application, documents) -> send(application, documents, Members.REQUEST_MILLIS));
     }
   }
 
   /** Returns false when the client is closed. */
   private synchronized boolean waitForChange() {
-    try {
-      long deadline = System.nanoTime() + intervalMillis * 1_000_000;
-      for (long left = intervalMillis; left > 0 && !isChanged && !isClosed; left = (deadline - System.nanoTime()) / 1_000_000) {
-        wait(left);
-      }
-      // Not all instances report at once after a change.
-      deadline = System.nanoTime() + ThreadLocalRandom.current().nextLong(spreadMillis / 2, spreadMillis + 1) * 1_000_000;
-      for (long left = 1; left > 0 && !isClosed; left = (deadline - System.nanoTime()) / 1_000_000) {
-        wait(left);
-      }
-    } catch (InterruptedException unexpected) {
-      return false;
-    }
+    Deadline.after(intervalMillis).await(this, () -> isChanged || isClosed);
+    // Not all instances report at once after a change.
+    Deadline.after(ThreadLocalRandom.current().nextLong(spreadMillis / 2, spreadMillis + 1)).await(this, () -> isClosed);
     isChanged = false;
-    return !isClosed;
+    intervalMillis = FAILURE_MILLIS;
+    return !isClosed && !Thread.currentThread().isInterrupted();
   }
 
   /** The documents of each application, also of those that have none any more. */
-  private Map<String, List<Follower<?>>> collect() {
-    Map<String, List<Follower<?>>> found = new TreeMap<>();
+  private Map<String, List<Map<String, Object>>> collect() {
+    Map<String, List<Map<String, Object>>> found = new TreeMap<>();
     synchronized (this) {
       reported.forEach(application -> found.put(application, new ArrayList<>()));
     }
-    for (List<Follower<?>> followers : client.feeds().byDocument()) {
-      // All of them receive the same content, so one that rejects it stands for them.
-      Follower<?> follower =
-          followers.stream().filter(each -> each.report().rejectedRevision() != 0).findFirst().orElse(followers.get(0));
-      found.computeIfAbsent(follower.document().application(), name -> new ArrayList<>()).add(follower);
+    Set<List<Object>> seen = new HashSet<>();
+    for (DocumentReport.Entry entry :
+        client.feeds().followers().stream().map(Follower::report).filter(Objects::nonNull).sorted(WORST_FIRST).toList()) {
+      Document document = entry.document();
+      List<Map<String, Object>> documents = found.computeIfAbsent(document.application(), name -> new ArrayList<>());
+      // Of several live values of a document, the worst stands for all.
+      if (documents.size() < DOCUMENTS_MAX && seen.add(List.of(document.key(), document.target()))) {
+        documents.add(entry.json());
+      }
     }
     return found;
   }
 
-  private void send(String application, List<Follower<?>> followers, long millis) {
-    List<Map<String, Object>> documents =
-        followers.stream()
-            .sorted(Comparator.comparing((Follower<?> follower) -> follower.report().rejectedRevision() == 0))
-            .limit(DOCUMENTS_MAX)
-            .map(follower -> follower.report().json(follower.document()))
-            .toList();
+  private void send(String application, List<Map<String, Object>> documents, long millis) {
+    Map<String, Object> report = new LinkedHashMap<>();
     synchronized (this) {
+      // A report after the last one would list this process again.
+      if (isClosed && !documents.isEmpty()) {
+        return;
+      }
       number = Math.max(System.currentTimeMillis() * 1_000, number + 1);
+      report.put("number", number);
       if (!documents.isEmpty()) {
         reported.add(application);
       }
     }
-    Map<String, Object> report = new LinkedHashMap<>();
     report.put("documents", documents);
-    report.put("number", number);
     report.put("requests", client.requests());
     report.put("errors", client.failures());
     report.put("takes_part", !client.settings().isCommittedOnly());
     String path =
         "/v1/applications/" + Document.encoded(application) + "/instances/" + Document.encoded(client.settings().instance());
     try {
-      Map<String, String> advice = Json.membersOrNone(client.members().send(Members.Request.json("PUT", path, report), millis).body());
+      Request request = Request.json("PUT", path, report).with(PROCESS, client.process()).expecting("");
+      Map<String, String> advice = Json.membersOrNone(client.members().send(request, millis).body());
       synchronized (this) {
         if (documents.isEmpty()) {
           reported.remove(application);
@@ -126,28 +126,19 @@ final class Reporter implements Runnable {
         }
       }
     } catch (MeridianException error) {
-      client.log(Level.DEBUG, "cannot report which documents this instance uses: " + error.getMessage());
+      Log.write(Level.DEBUG, "cannot report which documents this instance uses: " + error.getMessage());
     }
   }
 
-  /** Tells the cluster that this instance has ended. */
+  /** Tells the cluster that this process has ended. */
   void close() {
-    Thread running;
+    List<String> applications;
     synchronized (this) {
       isClosed = true;
-      running = thread;
+      applications = List.copyOf(reported);
       notifyAll();
     }
-    try {
-      if (running != null) {
-        running.join(LAST_REPORT_MILLIS);
-      }
-    } catch (InterruptedException interrupted) {
-      Thread.currentThread().interrupt();
-      return;
-    }
-    for (String application : List.copyOf(reported)) {
-      send(application, List.of(), LAST_REPORT_MILLIS);
-    }
+    threads.join(LAST_REPORT_MILLIS);
+    applications.forEach(application -> send(application, List.of(), LAST_REPORT_MILLIS));
   }
 }

@@ -4,41 +4,28 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
-/** Collects the documents of one revision. */
+/** Collects the documents of one revision, from the events of one stream. */
 final class Round {
   /** The longest wait for a synchronised switch. The clock of this host may be wrong. */
   private static final long SWITCH_MILLIS_MAX = 10_000;
 
-  private static final long LASTING_NANOS = 5_000_000_000L;
-
-  /** Whether the member has sent anything, and since when. */
-  boolean hasWorked;
-
-  private long workingSinceNanos;
-
-  Members.Stream stream;
+  final Members.Stream stream;
   private final Feed feed;
   private List<Map<String, String>> documents = new ArrayList<>();
   private boolean isFirst = true;
+  private Source source = Source.MEMBER;
 
-  /** Whether the agent sends what it remembers, because no member answers it. */
-  boolean isAway;
-
-  Round(Feed feed) {
+  Round(Feed feed, Members.Stream stream) {
     this.feed = feed;
+    this.stream = stream;
   }
 
-  /** Notes that the member has sent something. */
-  void works() {
-    if (!hasWorked) {
-      hasWorked = true;
-      workingSinceNanos = System.nanoTime();
-    }
+  boolean isFirst() {
+    return isFirst;
   }
 
-  /** Whether the stream has worked long enough for the next pause to be short. */
-  boolean hasLasted() {
-    return hasWorked && System.nanoTime() - workingSinceNanos >= LASTING_NANOS;
+  Source source() {
+    return source;
   }
 
   /** Processes an event. An exception ends the stream. */
@@ -65,15 +52,17 @@ final class Round {
         complete(changes, revision);
       }
       case "source" -> {
-        isAway = !Json.text(data.get("source")).equals("member");
-        feed.showSource(isAway);
+        source = Source.of(Json.text(data.get("source")), Json.text(data.get("message")));
+        // Values are not current before the first documents have arrived.
+        if (!isFirst || source.trouble() != null || feed.isSingle()) {
+          feed.connected(source);
+        }
       }
       case "end" -> {
         if ("true".equals(data.get("retry"))) {
-          stream.leave();
           throw new MeridianException(MeridianException.UNAVAILABLE, "the member ended the stream");
         }
-        throw MeridianException.ofProblem((int) Json.number(data.get("status")), data);
+        throw feed.members.credentials.explain(Answers.error((int) Json.number(data.get("status")), Map.of(), data));
       }
       default -> {
         // An event of a later version.
@@ -88,8 +77,7 @@ final class Round {
     }
     // All instances switch at the same time. Members announce it seconds before.
     feed.pause(Math.min(wait, SWITCH_MILLIS_MAX));
-    boolean wasFirst = isFirst;
+    feed.complete(this, changes, revision);
     isFirst = false;
-    feed.complete(this, changes, wasFirst, revision);
   }
 }

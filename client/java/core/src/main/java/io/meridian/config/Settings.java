@@ -16,6 +16,8 @@ import java.util.function.UnaryOperator;
  * @param caCert null: the authorities of the Java runtime
  * @param cert null: no client certificate
  * @param instance empty if the program does not report what it uses
+ * @param target the default of all configurations
+ * @param cache the default folder; null for none
  */
 record Settings(
     List<URI> endpoints,
@@ -27,7 +29,9 @@ record Settings(
     Path key,
     String instance,
     boolean isCommittedOnly,
-    boolean allowsMasked) {
+    boolean allowsMasked,
+    Target target,
+    Path cache) {
 
   private static final int INSTANCE_LENGTH_MAX = 253;
 
@@ -73,7 +77,9 @@ record Settings(
         key,
         instanceName(instance.isEmpty() ? hostName(variables) : instance),
         options.isCommittedOnly,
-        options.allowsMasked);
+        options.allowsMasked,
+        new Target(variable.apply("ENVIRONMENT"), variable.apply("REGION"), Target.NONE.labels()),
+        path(variable.apply("CACHE")));
   }
 
   private static Path path(String text) {
@@ -81,6 +87,10 @@ record Settings(
   }
 
   private static URI endpoint(String text) {
+    if (text.startsWith("unix:")) {
+      String problem = "the Java SDK cannot use the socket " + text + ": let the agent also listen on an address such as 127.0.0.1:2378";
+      throw MeridianException.invalidSettings(problem, null);
+    }
     String full = text.contains("://") ? text : "http://" + text;
     try {
       URI uri = new URI(full.endsWith("/") ? full.substring(0, full.length() - 1) : full);
@@ -89,7 +99,7 @@ record Settings(
         throw MeridianException.invalidSettings("an endpoint cannot contain a user: use a token or a client certificate", null);
       }
       boolean isKnown = "http".equals(uri.getScheme()) || "https".equals(uri.getScheme());
-      if (isKnown && uri.getHost() != null && uri.getPath().isEmpty() && uri.getQuery() == null) {
+      if (isKnown && uri.getHost() != null && uri.getQuery() == null && uri.getFragment() == null) {
         return uri;
       }
     } catch (URISyntaxException invalid) {

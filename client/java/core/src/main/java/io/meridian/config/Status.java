@@ -10,7 +10,7 @@ import java.util.Optional;
  * @param since the time of the last change of the state
  * @param revision the revision of the value in use; zero for a default
  * @param rejected the last received document, if the program cannot use it
- * @param trouble why the document does not exist or cannot be followed
+ * @param trouble why the document does not exist or cannot be followed, or why its callbacks have not succeeded
  * @param cacheTrouble why the cached value was not used, or cannot be written
  * @param rollout the change that the value belongs to, if it is being rolled out and not committed yet
  */
@@ -23,7 +23,14 @@ public record Status(
     Optional<String> cacheTrouble,
     Optional<String> rollout) {
 
-  static final Status INITIAL = local(0);
+  /** Whether the value follows all changes, and the program uses the newest one without a problem. */
+  public boolean isHealthy() {
+    return state == State.CONNECTED && rejected.isEmpty() && trouble.isEmpty();
+  }
+
+  Status worse(Status other) {
+    return isHealthy() ? other : this;
+  }
 
   static Status local(long revision) {
     return new Status(
@@ -44,6 +51,10 @@ public record Status(
 
   Status withRejected(Rejected other) {
     return new Status(state, since, revision, Optional.of(other), trouble, cacheTrouble, rollout);
+  }
+
+  Status withRevision(long other) {
+    return new Status(state, since, other, rejected, trouble, cacheTrouble, rollout);
   }
 
   Status withValue(long newRevision, String newRollout) {

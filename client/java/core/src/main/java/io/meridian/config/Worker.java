@@ -1,68 +1,70 @@
 package io.meridian.config;
 
-import java.lang.System.Logger;
-import java.lang.System.Logger.Level;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.ThreadPoolExecutor;
-import java.util.concurrent.TimeUnit;
+import java.util.ArrayDeque;
+import java.util.Deque;
 
-/** Runs short tasks one after another, on a thread that exists only while there are tasks. */
+/** Runs tasks on a limited number of threads, which exist only while there are tasks. With one thread, tasks run in order. */
 final class Worker {
-  private final Logger logger;
-  private final ThreadPoolExecutor executor;
-  private volatile Thread thread;
+  private static final long IDLE_MILLIS = 1_000;
 
-  Worker(String name, Logger logger) {
-    this.logger = logger;
-    executor =
-        new ThreadPoolExecutor(
-            1,
-            1,
-            1,
-            TimeUnit.SECONDS,
-            new LinkedBlockingQueue<>(),
-            task -> {
-              thread = new Thread(task, name);
-              thread.setDaemon(true);
-              return thread;
-            });
-    executor.allowCoreThreadTimeOut(true);
+  private final String name;
+  private final int threadsMax;
+  private final Threads threads = new Threads();
+  private final Deque<Runnable> tasks = new ArrayDeque<>();
+  private int started;
+  private int busy;
+  private boolean isClosed;
+
+  Worker(String name, int threadsMax) {
+    this.name = name;
+    this.threadsMax = threadsMax;
   }
 
-  /** Adds a task. Callers make sure that few are waiting: at most one for each live value. */
-  void add(Runnable task) {
-    try {
-      executor.execute(
-          () -> {
-            try {
-              task.run();
-            } catch (RuntimeException | Error error) {
-              logger.log(Level.ERROR, "meridian: an internal task failed: {0}", error.getClass().getName());
-            }
-          });
-    } catch (RejectedExecutionException closed) {
-      // The client is closed.
+  /** Adds a task, unless the worker is closed. Callers make sure that few are waiting: at most one for each live value. */
+  synchronized void add(Runnable task) {
+    if (isClosed) {
+      return;
     }
+    tasks.add(task);
+    notify();
+    if (tasks.size() > started - busy && started < threadsMax) {
+      threads.create(name, this::work).start();
+      started++;
+    }
+  }
+
+  private void work() {
+    for (Runnable task = next(false); task != null; task = next(true)) {
+      try {
+        task.run();
+      } catch (RuntimeException | Error error) {
+        Log.failure("an internal task failed", error);
+      }
+      // A callback may have interrupted this thread.
+      Thread.interrupted();
+    }
+  }
+
+  /** Returns null if the thread ends. */
+  private synchronized Runnable next(boolean wasBusy) {
+    if (wasBusy) {
+      busy--;
+    }
+    Deadline.after(IDLE_MILLIS).await(this, () -> isClosed || !tasks.isEmpty());
+    if (tasks.isEmpty()) {
+      started--;
+    } else {
+      busy++;
+    }
+    return tasks.poll();
   }
 
   /** Waits for the running and waiting tasks. Returns false if they need longer. */
   boolean close(long millis) {
-    executor.shutdown();
-    Thread last = thread;
-    if (Thread.currentThread() == last) {
-      return true;
+    synchronized (this) {
+      isClosed = true;
+      notifyAll();
     }
-    try {
-      boolean isFinished = executor.awaitTermination(millis, TimeUnit.MILLISECONDS);
-      if (isFinished && last != null) {
-        // The executor is terminated shortly before its thread ends.
-        last.join(millis);
-      }
-      return isFinished;
-    } catch (InterruptedException interrupted) {
-      Thread.currentThread().interrupt();
-      return false;
-    }
+    return threads.join(millis);
   }
 }

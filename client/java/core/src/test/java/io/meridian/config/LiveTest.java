@@ -14,19 +14,18 @@ import com.fasterxml.jackson.databind.ObjectReader;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
-import java.util.function.BooleanSupplier;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-class LiveTest {
+class LiveTest extends FakeMemberTest {
   record Limits(@JsonProperty(value = "max_items", required = true) int maxItems, List<String> countries) {}
 
   private static final ObjectReader READER =
@@ -34,29 +33,8 @@ class LiveTest {
 
   private static final Parser<Limits> LIMITS = READER::readValue;
 
-  private FakeMember member;
-  private MeridianClient client;
-
-  @BeforeEach
-  void start() {
-    member = new FakeMember();
-    client = member.client();
-  }
-
-  @AfterEach
-  void stop() {
-    client.close();
-    member.close();
-  }
-
   private Document document(String name) {
     return client.config("shop").document(name);
-  }
-
-  private static void eventually(String what, BooleanSupplier condition) throws InterruptedException {
-    for (long end = System.nanoTime() + 10_000_000_000L; !condition.getAsBoolean(); Thread.sleep(1)) {
-      assertTrue(System.nanoTime() < end, "not within 10 s: " + what);
-    }
   }
 
   @Test
@@ -88,6 +66,7 @@ class LiveTest {
       assertEquals(1, live.get().maxItems());
       MeridianException error = assertThrows(MeridianException.class, () -> document("limits").live(LIMITS));
       assertEquals(MeridianException.INVALID_DOCUMENT, error.code());
+      assertTrue(error.getMessage().contains("at /max_items: expected "), error.getMessage());
       assertFalse(error.getMessage().contains("confidential"), error.getMessage());
       member.setDocument("shop/limits", "{\"max_items\": 1}");
       eventually("nothing is rejected", () -> live.status().rejected().isEmpty());
@@ -122,7 +101,7 @@ class LiveTest {
 
   @Test
   void aWaitingCallbackSeesNoPartOfTheNextRevision() throws Exception {
-    member.setDocuments(Map.of("shop/first", "0", "shop/a", "0", "shop/b", "0"));
+    member.setDocuments(Map.of("shop/a", "0", "shop/b", "0"));
     CountDownLatch isParsing = new CountDownLatch(1);
     Parser<Integer> number = json -> Integer.valueOf(new String(json, StandardCharsets.UTF_8));
     Parser<Integer> slow =
@@ -134,22 +113,53 @@ class LiveTest {
           }
           return value;
         };
-    Live<Integer> first = document("first").live(number);
     Live<Integer> a = document("a").live(number);
     Live<Integer> b = document("b").live(slow);
     CountDownLatch hasBegun = new CountDownLatch(1);
-    first.onChange(
+    a.onChange(
         now -> {
           hasBegun.countDown();
           assertDoesNotThrow(() -> isParsing.await(10, TimeUnit.SECONDS));
         });
     BlockingQueue<List<Integer>> seen = new LinkedBlockingQueue<>();
     a.onChange(now -> seen.add(List.of(now, b.get())));
-    member.setDocuments(Map.of("shop/first", "1", "shop/a", "1", "shop/b", "1"));
+    member.setDocuments(Map.of("shop/a", "1", "shop/b", "1"));
     assertTrue(hasBegun.await(10, TimeUnit.SECONDS));
     member.setDocuments(Map.of("shop/a", "2", "shop/b", "2"));
-    assertEquals(List.of(1, 1), seen.poll(10, TimeUnit.SECONDS));
-    assertEquals(List.of(2, 2), seen.poll(10, TimeUnit.SECONDS));
+    assertEquals(1, next(seen).get(0));
+    assertEquals(List.of(2, 2), next(seen));
+  }
+
+  @Test
+  void contentIsAppliedOnlyAfterItsCallbacks() throws Exception {
+    member.setDocuments(Map.of("shop/slow", "1", "shop/failing", "1"));
+    Live<String> slow = document("slow").live(String::new);
+    Live<String> failing = document("failing").live(String::new);
+    CompletableFuture<Void> mayReturn = new CompletableFuture<>();
+    slow.onChange(now -> mayReturn.join());
+    failing.onChange(now -> assertFalse(now.equals("2")));
+    member.setDocuments(Map.of("shop/slow", "2", "shop/failing", "2"));
+    eventually("the failure is reported", () -> member.report().contains("\"rejected_revision\":2,\"place\":\"callback\""));
+    assertTrue(member.report().contains("\"status\":\"applied\",\"revision\":1"), member.report());
+    failing.refresh(Duration.ofSeconds(10));
+    mayReturn.complete(null);
+    eventually("the slow callback has returned", () -> member.report().contains("\"status\":\"applied\",\"revision\":2"));
+    assertEquals(MeridianException.CALLBACK_FAILED, failing.status().trouble().orElseThrow().code());
+    member.setDocument("shop/failing", "3");
+    eventually("a later content succeeds", () -> failing.status().isHealthy() && !member.report().contains("failed"));
+  }
+
+  @Test
+  void aSecretIsFollowed() throws Exception {
+    assertEquals("SECRET_NOT_FOUND", assertThrows(MeridianException.class, () -> client.secretLive("shop/db")).code());
+    member.setSecret("shop/db", "first");
+    Live<Secret> live = client.secretLive("shop/db");
+    Secret first = live.get();
+    live.refresh(Duration.ofSeconds(10));
+    assertTrue(first == live.get() && live.status().isHealthy());
+    member.setSecret("shop/db", "second");
+    eventually("the secret is new", () -> live.get().text().equals("second") && live.get().version() == 2);
+    assertEquals("", member.report());
   }
 
   @Test
@@ -164,8 +174,8 @@ class LiveTest {
     Live<Limits> live = document.live(LIMITS);
     assertEquals(7, live.get().maxItems());
     assertEquals(State.FROM_CACHE, live.status().state());
-    assertTrue(CacheFile.isForeign("7", "8"));
-    assertFalse(CacheFile.isForeign("7", "7") || CacheFile.isForeign("0", "7") || CacheFile.isForeign("7", "0"));
+    assertTrue(CacheFolder.isForeign("7", "8"));
+    assertFalse(CacheFolder.isForeign("7", "7") || CacheFolder.isForeign("0", "7") || CacheFolder.isForeign("7", "0"));
     Path file;
     try (var files = Files.list(cache)) {
       file = files.findFirst().orElseThrow();
@@ -228,7 +238,7 @@ class LiveTest {
   @Test
   void flagsAndMissingSecrets() {
     member.setFlag("new-basket", true);
-    Configuration shop = client.config("shop").environment("prod");
+    ConfigScope shop = client.config("shop").environment("prod");
     assertEquals(true, shop.evaluate("new-basket", Map.of("targetingKey", "ann")).value());
     assertEquals("FLAG_NOT_FOUND", assertThrows(MeridianException.class, () -> shop.evaluate("other", Map.of())).code());
     assertEquals("SECRET_NOT_FOUND", assertThrows(MeridianException.class, () -> client.secretGet("shop/db")).code());

@@ -39,18 +39,18 @@ class SettingsTest {
   @Test
   void optionsComeBeforeVariables() {
     Map<String, String> variables = new HashMap<>();
-    variables.put("MERIDIAN_ENDPOINTS", "https://a:1/, b:2");
+    variables.put("MERIDIAN_ENDPOINTS", "https://a:1/meridian/, b:2");
     variables.put("MERIDIAN_TOKEN", "token");
     variables.put("MERIDIAN_INSTANCE", "web 1");
     Settings found = Settings.of(MeridianClient.builder(), variables::get);
-    assertEquals(List.of(URI.create("https://a:1"), URI.create("http://b:2")), found.endpoints());
+    assertEquals(List.of(URI.create("https://a:1/meridian"), URI.create("http://b:2")), found.endpoints());
     assertEquals("token", found.token());
     assertEquals("web-1", found.instance());
     found = Settings.of(MeridianClient.builder().endpoints("http://c").token("other").instance("-"), variables::get);
     assertEquals(List.of(URI.create("http://c")), found.endpoints());
     assertEquals("other", found.token());
     assertEquals("", found.instance());
-    for (String endpoint : List.of("ftp://host", "http://host/path", "http://", "a b")) {
+    for (String endpoint : List.of("ftp://host", "http://host?query", "unix:/run/agent.sock", "http://", "a b")) {
       MeridianClient.Builder options = MeridianClient.builder().endpoints(endpoint);
       assertThrows(MeridianException.class, () -> Settings.of(options, variables::get), endpoint);
     }
@@ -60,8 +60,23 @@ class SettingsTest {
   }
 
   @Test
+  void exceptionsFromTheProxyHaveRangesAndPorts() {
+    Map<String, String> variables =
+        Map.of("HTTPS_PROXY", "proxy.test:3128",
+            "no_proxy", "10.0.0.0/8, fd00::/8,192.0.2.7,[2001:db8::1]:2379,.port.test:443,1.2.3.4/99,x/8");
+    for (String direct : List.of("10.255.2.3:1", "[fd12::1]", "192.0.2.7", "[2001:db8:0::1]:2379", "a.port.test", "port.test:443")) {
+      assertNull(Proxies.of(URI.create("https://" + direct), variables::get), direct);
+    }
+    for (String proxied :
+        List.of("11.0.0.1", "[fe00::1]", "192.0.2.70", "[2001:db8::1]:1", "port.test:2379", "export.test", "1.2.3.4", "127.a.test")) {
+      assertEquals("proxy.test", Proxies.of(URI.create("https://" + proxied), variables::get).host(), proxied);
+    }
+  }
+
+  @Test
   void proxiesAreForOtherHosts() {
-    Map<String, String> variables = Map.of("https_proxy", "http://ann:pass%40word@proxy:3128", "http_proxy", "http://proxy:3128", "NO_PROXY", "inner.test,.local");
+    Map<String, String> variables =
+        Map.of("https_proxy", "http://ann:pass%40word@proxy:3128", "http_proxy", "http://proxy:3128", "NO_PROXY", "inner.test,.local");
     Map<String, String> expected =
         Map.of(
             "https://member.test:2379", "proxy",

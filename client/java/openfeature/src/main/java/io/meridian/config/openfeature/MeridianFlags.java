@@ -2,42 +2,102 @@ package io.meridian.config.openfeature;
 
 import dev.openfeature.sdk.ErrorCode;
 import dev.openfeature.sdk.EvaluationContext;
+import dev.openfeature.sdk.EventProvider;
 import dev.openfeature.sdk.FeatureProvider;
 import dev.openfeature.sdk.ImmutableMetadata;
 import dev.openfeature.sdk.Metadata;
 import dev.openfeature.sdk.MutableStructure;
 import dev.openfeature.sdk.ProviderEvaluation;
+import dev.openfeature.sdk.ProviderEvent;
+import dev.openfeature.sdk.ProviderEventDetails;
+import dev.openfeature.sdk.TrackingEventDetails;
 import dev.openfeature.sdk.Value;
-import io.meridian.config.Configuration;
+import io.meridian.config.ConfigScope;
 import io.meridian.config.Flag;
+import io.meridian.config.Flags;
 import io.meridian.config.MeridianException;
 import java.math.BigDecimal;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.function.Function;
 
 /**
- * The provider for OpenFeature. The agent or a member evaluates the flags.
- *
- * <p>The published provider for OFREP has one fixed address and token. This one uses those of the client, also after they have changed,
- * and asks another member if one fails.
+ * The provider for OpenFeature, with the results of {@link Flags}. It emits the events for changed, stale and ready flags, and passes
+ * tracked events on to experiments.
  */
-public final class MeridianFlags implements FeatureProvider {
-  private final Configuration configuration;
+public final class MeridianFlags extends EventProvider {
+  private static final ImmutableMetadata NO_METADATA = ImmutableMetadata.builder().build();
 
-  private MeridianFlags(Configuration configuration) {
-    this.configuration = configuration;
+  private final ConfigScope scope;
+
+  /** Each of them ends a subscription. */
+  private final List<Runnable> subscriptions = new CopyOnWriteArrayList<>();
+
+  private MeridianFlags(ConfigScope scope) {
+    this.scope = scope;
   }
 
   /**
    * Returns a provider for the flags of an application.
    *
-   * @param configuration selects the application and its environment
+   * @param scope selects the application and its environment
    */
-  public static FeatureProvider provider(Configuration configuration) {
-    return new MeridianFlags(configuration);
+  public static FeatureProvider provider(ConfigScope scope) {
+    return new MeridianFlags(scope);
+  }
+
+  /**
+   * The same, for programs that were compiled with version 0.1.
+   *
+   * @param scope selects the application and its environment
+   */
+  @SuppressWarnings("deprecation")
+  public static FeatureProvider provider(io.meridian.config.Configuration scope) {
+    return new MeridianFlags(scope);
+  }
+
+  /** Waits up to two seconds for the definitions. Without members, the provider starts stale. */
+  @Override
+  public void initialize(EvaluationContext context) {
+    Flags flags = scope.flags();
+    subscriptions.add(flags.onChange(names -> send(ProviderEvent.PROVIDER_CONFIGURATION_CHANGED, List.copyOf(names), false)));
+    // OpenFeature emits each event on a thread of its own, so only waiting keeps their order.
+    subscriptions.add(flags.onStale(isStale -> send(isStale ? ProviderEvent.PROVIDER_STALE : ProviderEvent.PROVIDER_READY, null, true)));
+    if (flags.isStale()) {
+      send(ProviderEvent.PROVIDER_STALE, null, false);
+    }
+  }
+
+  private void send(ProviderEvent event, List<String> names, boolean waits) {
+    try {
+      var emitted = emit(event, ProviderEventDetails.builder().flagsChanged(names).build());
+      if (waits) {
+        emitted.await();
+      }
+    } catch (RejectedExecutionException shutDown) {
+      // OpenFeature has shut this provider down, and cannot emit its events any more.
+    }
+  }
+
+  /** Ends the events. The definitions are followed until the client is closed. */
+  @Override
+  public void shutdown() {
+    subscriptions.forEach(Runnable::run);
+    subscriptions.clear();
+    super.shutdown();
+  }
+
+  @Override
+  public void track(String name, EvaluationContext context, TrackingEventDetails details) {
+    Map<String, Object> fields = new HashMap<>();
+    if (details != null) {
+      details.getValue().ifPresent(value -> fields.put("value", value));
+    }
+    scope.flags().track(name, ContextView.of(context), fields);
   }
 
   @Override
@@ -75,7 +135,7 @@ public final class MeridianFlags implements FeatureProvider {
     ProviderEvaluation<T> result = new ProviderEvaluation<>();
     result.setValue(fallback);
     try {
-      Flag flag = configuration.evaluate(name, context == null ? Map.of() : context.asObjectMap());
+      Flag flag = scope.evaluate(name, ContextView.of(context));
       result.setReason(flag.reason());
       result.setVariant(flag.variant().isEmpty() ? null : flag.variant());
       result.setFlagMetadata(metadata(flag.metadata()));
@@ -94,6 +154,9 @@ public final class MeridianFlags implements FeatureProvider {
 
   /** The metadata of OpenFeature has only texts, booleans and numbers. A number gets the smallest type that keeps it. */
   static ImmutableMetadata metadata(Map<String, Object> found) {
+    if (found.isEmpty()) {
+      return NO_METADATA;
+    }
     var metadata = ImmutableMetadata.builder();
     found.forEach((name, value) -> {
       if (value instanceof String text) {

@@ -1,0 +1,143 @@
+package io.meridian.config;
+
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+
+/**
+ * The keys and leases of a {@link FakeMember}, which guards them: the part of etcd's gateway that {@link KeyValues} uses. Keys are texts
+ * with one character for each byte. Leases end only when they are revoked.
+ */
+final class FakeKeys {
+  /** A version of a key; the value is null after a deletion. */
+  private record Version(String key, String value, long revision, long created, long number, long lease) {
+    Map<String, Object> json() {
+      String encoded = KeyRange.encoded(key.getBytes(StandardCharsets.ISO_8859_1));
+      return Map.of(
+          "key", encoded, "value", value == null ? "" : value, "mod_revision", revision,
+              "create_revision", created, "version", number, "lease", lease);
+    }
+  }
+
+  private final List<Version> history = new ArrayList<>();
+  private final Map<Long, Long> leaseSeconds = new HashMap<>();
+  private long revision = 1;
+  private long compacted;
+
+  /** Answers a request to a path below {@code /v3/}. Returns null for an unknown lease. */
+  Map<String, Object> answer(String call, Map<String, String> request) {
+    long lease = Json.number(request.getOrDefault("ID", request.get("lease")));
+    if (call.equals("lease/grant")) {
+      leaseSeconds.put(lease, Json.number(request.get("TTL")));
+    } else if (lease != 0 && !leaseSeconds.containsKey(lease)) {
+      return null;
+    }
+    Map<String, Object> fields =
+        switch (call) {
+          case "kv/range" -> range(request);
+          case "kv/put" -> put(request);
+          case "kv/deleterange" -> Map.of("deleted", delete(find(request, revision)));
+          case "kv/txn" -> compareAndSwap(request);
+          case "lease/revoke" -> revoke(lease);
+          case "lease/keepalive" -> Map.of("result", Map.of("TTL", leaseSeconds.get(lease)));
+          default -> Map.of();
+        };
+    return withHeader(fields);
+  }
+
+  private Map<String, Object> withHeader(Map<String, Object> fields) {
+    Map<String, Object> all = new HashMap<>(fields);
+    all.put("header", Map.of("revision", revision));
+    return all;
+  }
+
+  private static String decoded(String field) {
+    return new String(Base64.getDecoder().decode(Json.text(field)), StandardCharsets.ISO_8859_1);
+  }
+
+  private static boolean contains(Map<String, String> range, String key) {
+    String first = decoded(range.get("key"));
+    String end = decoded(range.get("range_end"));
+    return end.isEmpty() ? key.equals(first) : key.compareTo(first) >= 0 && (end.equals("\0") || key.compareTo(end) < 0);
+  }
+
+  private List<Version> all(long at) {
+    Map<String, Version> found = new TreeMap<>();
+    history.stream().filter(version -> version.revision() <= at).forEach(version -> found.put(version.key(), version));
+    return found.values().stream().filter(version -> version.value() != null).toList();
+  }
+
+  private List<Version> find(Map<String, String> range, long at) {
+    return all(at).stream().filter(version -> contains(range, version.key())).toList();
+  }
+
+  private Map<String, Object> range(Map<String, String> request) {
+    List<Version> found = find(request, request.containsKey("revision") ? Json.number(request.get("revision")) : revision);
+    long limit = request.containsKey("limit") ? Json.number(request.get("limit")) : found.size();
+    return Map.of("kvs", found.stream().limit(limit).map(Version::json).toList(), "count", found.size(), "more", found.size() > limit);
+  }
+
+  private Map<String, Object> put(Map<String, String> request) {
+    Version before = find(request, revision).stream().findFirst().orElse(new Version("", null, 0, revision + 1, 0, 0));
+    String value = Json.text(request.get("value"));
+    history.add(
+        new Version(decoded(request.get("key")), value, ++revision, before.created(), before.number() + 1, Json.number(request.get("lease"))));
+    return Map.of();
+  }
+
+  private int delete(List<Version> found) {
+    revision += found.isEmpty() ? 0 : 1;
+    found.forEach(version -> history.add(new Version(version.key(), null, revision, 0, 0, 0)));
+    return found.size();
+  }
+
+  private Map<String, Object> compareAndSwap(Map<String, String> request) {
+    Map<String, String> comparison = Json.members(Json.items(request.get("compare")).get(0));
+    if (find(comparison, revision).stream().mapToLong(Version::revision).sum() != Json.number(comparison.get("mod_revision"))) {
+      return Map.of();
+    }
+    put(Json.members(Json.members(Json.items(request.get("success")).get(0)).get("request_put")));
+    return Map.of("succeeded", true, "responses", List.of(Map.of(), Map.of("response_range", range(comparison))));
+  }
+
+  private Map<String, Object> revoke(long lease) {
+    leaseSeconds.remove(lease);
+    delete(all(revision).stream().filter(version -> version.lease() == lease).toList());
+    return Map.of();
+  }
+
+  void expireLeases() {
+    List.copyOf(leaseSeconds.keySet()).forEach(this::revoke);
+  }
+
+  void compact() {
+    compacted = revision;
+  }
+
+  long revision() {
+    return revision;
+  }
+
+  /** The first line of a watch. */
+  String created(long start) {
+    return line(start <= compacted ? Map.of("canceled", true, "compact_revision", compacted) : Map.of("created", true));
+  }
+
+  /** The line with all events of a range from a revision on; empty if there are none. */
+  String events(Map<String, String> range, long start) {
+    List<?> events =
+        history.stream()
+            .filter(version -> version.revision() >= start && contains(range, version.key()))
+            .map(version -> Map.of("type", version.value() == null ? "DELETE" : "PUT", "kv", version.json()))
+            .toList();
+    return events.isEmpty() ? "" : line(Map.of("events", events));
+  }
+
+  private String line(Map<String, Object> fields) {
+    return Json.write(Map.of("result", withHeader(fields))) + "\n";
+  }
+}

@@ -1,0 +1,189 @@
+package io.meridian.config;
+
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
+
+/**
+ * The feature flags of an application. Their definitions are followed like a document, with the same stream and cache.
+ *
+ * <p>Flags without rules are evaluated in the program. So are those with rules if {@code meridian-config-evaluator} is on the class path.
+ * All others are asked from a member; during an outage, their last result has the reason {@code STALE}. Safe for use by several threads.
+ */
+public final class Flags {
+  private static final String NOT_FOUND = "FLAG_NOT_FOUND";
+
+  private final MeridianClient client;
+  private final Document document;
+  private final FlagUsage usage;
+  private final RemoteFlags remote;
+  private final Tracking tracking;
+  private final List<Consumer<Boolean>> staleListeners = new CopyOnWriteArrayList<>();
+  private final Lane staleLane;
+
+  /** Set by {@link #open}, before the program gets this object. */
+  private volatile Live<Definitions> definitions;
+
+  /** Why no definitions arrive; otherwise null. */
+  private volatile MeridianException problem;
+
+  private volatile boolean isStale;
+
+  /** What the listeners know. Used by the lane only. */
+  private boolean wasStale;
+
+  Flags(MeridianClient client, String application, Target target, Path cache) {
+    this.client = client;
+    document = new Document(client, Document.Kind.FLAGS, application, Document.FLAGS, target, cache);
+    String environment = target.environment().isEmpty() ? "" : "/" + Document.encoded(target.environment());
+    String protocol = "/flags/" + Document.encoded(application) + environment + "/ofrep/v1";
+    usage = new FlagUsage(client, application, target.environment());
+    remote = new RemoteFlags(client, document, protocol + "/evaluate/flags/");
+    tracking = new Tracking(client, protocol + "/track");
+    staleLane = client.callbacks().lane(this::tellStaleListeners);
+  }
+
+  /** Starts to follow the definitions, unless that was done before. The evaluator may be null. */
+  synchronized void open(FlagEvaluator evaluator) {
+    if (definitions == null) {
+      definitions = Live.open(document, json -> Definitions.parse(json, evaluator, usage), Definitions.NONE, this::observe);
+      usage.start();
+    }
+  }
+
+  /**
+   * Evaluates a flag. Programs usually use OpenFeature, whose provider calls this.
+   *
+   * @param name the name of the flag
+   * @param context attributes of the user; {@code targetingKey} identifies the user. Dates and other objects count as their texts
+   * @throws MeridianException with the code of OpenFeature, such as {@code FLAG_NOT_FOUND}, or if there is no result during an outage
+   */
+  public Flag evaluate(String name, Map<String, ?> context) {
+    Definitions known = definitions.get();
+    MeridianException why = problem;
+    if (known == Definitions.NONE) {
+      return evaluateWithoutDefinitions(name, context, why);
+    } else if (why != null && why.status() == 403) {
+      // The known definitions come from a newer member than this one, or the caller has lost its permission.
+      try {
+        return remote.evaluate(name, context, null);
+      } catch (MeridianException error) {
+        if (error.code().equals(NOT_FOUND)) {
+          throw error;
+        }
+      }
+    }
+    Definitions.Prepared flag = known.find(name);
+    if (flag == null) {
+      throw notFound(name, "");
+    }
+    Definitions.Outcome outcome = flag.evaluate(context);
+    if (outcome == null) {
+      return remote.evaluate(name, context, flag.attributes());
+    }
+    outcome.counter().increment();
+    return outcome.flag().forCaller();
+  }
+
+  private Flag evaluateWithoutDefinitions(String name, Map<String, ?> context, MeridianException why) {
+    String code = why == null ? "" : why.code();
+    if (code.equals("CONFIG_NOT_FOUND")) {
+      throw notFound(name, ": " + why.problem());
+    } else if (code.equals("NOT_SERVED")) {
+      throw why.again();
+    }
+    return remote.evaluate(name, context, null);
+  }
+
+  private MeridianException notFound(String name, String reason) {
+    return new MeridianException(NOT_FOUND, document + " has no flag " + name + reason, "", 404, null);
+  }
+
+  /** The status of the definitions. */
+  public Status status() {
+    return definitions.status();
+  }
+
+  /** Whether results may be outdated, because the definitions cannot be followed. */
+  public boolean isStale() {
+    return isStale;
+  }
+
+  /**
+   * Calls a function after each change of the definitions, as {@link Live#onChange} does.
+   *
+   * @param function gets the names of the flags that may have changed
+   * @return ends the calls
+   */
+  public Runnable onChange(Consumer<Set<String>> function) {
+    AtomicReference<Definitions> seen = new AtomicReference<>(definitions.get());
+    return definitions.onChange(now -> function.accept(now.changedSince(seen.getAndSet(now))));
+  }
+
+  /**
+   * Calls a function when {@link #isStale} changes.
+   *
+   * @param function gets the new value, on a thread of the client
+   * @return ends the calls
+   */
+  public Runnable onStale(Consumer<Boolean> function) {
+    staleListeners.add(function);
+    return () -> staleListeners.remove(function);
+  }
+
+  /**
+   * Records an event for experiments. Events are sent in the background.
+   *
+   * @param name such as {@code purchase}
+   * @param context as for {@link #evaluate}
+   * @param details may have a number with the name {@code value}
+   */
+  public void track(String name, Map<String, ?> context, Map<String, ?> details) {
+    tracking.add(Map.of("name", name, "details", Contexts.attributes(details)), context);
+  }
+
+  /**
+   * Records for experiments that a user has seen the effect of a flag.
+   *
+   * @param flag the name of the flag
+   * @param context as for {@link #evaluate}
+   */
+  public void trackExposure(String flag, Map<String, ?> context) {
+    tracking.add(Map.of("flag", flag), context);
+  }
+
+  /** Whether a member has answered that it sends no definitions. The problem may be null. */
+  static boolean isRefusal(MeridianException problem) {
+    return problem != null && problem.isLasting() && problem.status() != 401;
+  }
+
+  private void observe(State state, MeridianException why) {
+    problem = why;
+    boolean isCutOff = why != null && !isRefusal(why);
+    // An agent without members still evaluates flags, so only the stream's own problems count here.
+    remote.setStreamProblem(isCutOff ? why : null);
+    boolean isStaleNow = why == null ? state == State.STALE || state == State.FROM_CACHE : isCutOff;
+    if (isStaleNow != isStale) {
+      isStale = isStaleNow;
+      staleLane.request();
+    }
+  }
+
+  private void tellStaleListeners() {
+    boolean now = isStale;
+    if (now != wasStale) {
+      wasStale = now;
+      staleListeners.forEach(listener -> client.callbacks().call(document, () -> listener.accept(now)));
+    }
+  }
+
+  /** Sends what members do not have yet. */
+  void flush(Deadline deadline) {
+    tracking.send(deadline);
+    usage.send(deadline);
+  }
+}

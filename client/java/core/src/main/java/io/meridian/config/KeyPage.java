@@ -1,0 +1,40 @@
+package io.meridian.config;
+
+import java.util.List;
+import java.util.Map;
+
+/**
+ * The answer to a linearizable read of keys.
+ *
+ * @param revision that of the store, or the one that was asked for
+ * @param count the number of keys in the whole range
+ */
+record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMore, Origin origin) {
+  /** The history that revisions belong to. After a restore, the same numbers mean other changes. */
+  record Origin(long generation, String cluster) {
+    static Origin of(long generation, Map<String, String> header) {
+      return new Origin(generation, Json.text(header.get("cluster_id")));
+    }
+  }
+
+  static KeyPage read(Members members, KeyRange range, Map<String, ?> options) {
+    Members.Answer answer = members.send(Request.json("POST", "/v3/kv/range", range.json(options)), Members.REQUEST_MILLIS);
+    Map<String, String> fields = answer.fields();
+    Map<String, String> header = Json.membersOrNone(fields.get("header"));
+    return new KeyPage(
+        Json.items(fields.get("kvs")).stream().map(KeyEntry::of).toList(),
+        options.get("revision") instanceof Long asked ? asked : Json.number(header.get("revision")),
+        Json.number(fields.get("count")),
+        "true".equals(fields.get("more")),
+        Origin.of(answer.generation(), header));
+  }
+
+  /** Reads the page after this one, at the same revision. */
+  KeyPage next(Members members, KeyRange range, int size) {
+    KeyPage next = read(members, range.after(entries.get(entries.size() - 1).rawKey), Map.of("limit", size, "revision", revision));
+    if (!next.origin.equals(origin)) {
+      throw new MeridianException("RESTORED", "the cluster was restored between two pages of " + range.name(), "list them again", 0, null);
+    }
+    return next;
+  }
+}

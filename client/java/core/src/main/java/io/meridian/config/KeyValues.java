@@ -1,0 +1,204 @@
+package io.meridian.config;
+
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.Iterator;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+
+/**
+ * The keys of a tenant, which etcd's clients see, too. Keys and values are bytes; texts stand for their UTF-8.
+ *
+ * <p>Reads include all writes that were acknowledged before. A call is repeated at other members for up to ten seconds, and a write is
+ * applied at most once. Errors are {@link MeridianException}s. Safe for use by several threads.
+ */
+public final class KeyValues {
+  static final int KEYS_MAX = 100_000;
+  static final int PAGE_SIZE = 500;
+
+  private final MeridianClient client;
+  private final KeyWrites writes;
+  private final int keysMax;
+
+  KeyValues(MeridianClient client, int keysMax) {
+    this.client = client;
+    this.keysMax = keysMax;
+    writes = new KeyWrites(client.members());
+  }
+
+  private static byte[] bytes(String text) {
+    return text.getBytes(StandardCharsets.UTF_8);
+  }
+
+  private static void require(boolean condition, String problem) {
+    if (!condition) {
+      throw new MeridianException(MeridianException.INVALID_ARGUMENT, problem);
+    }
+  }
+
+  /** Reads a key; empty if it does not exist. */
+  public Optional<KeyEntry> get(String key) {
+    return get(bytes(key));
+  }
+
+  /** Like {@link #get(String)}. */
+  public Optional<KeyEntry> get(byte[] key) {
+    return KeyPage.read(client.members(), KeyRange.of(key), Map.of()).entries().stream().findFirst();
+  }
+
+  /** Writes a key, and returns the revision. */
+  public long put(String key, String value) {
+    return put(bytes(key), bytes(value));
+  }
+
+  /** Like {@link #put(String, String)}. */
+  public long put(byte[] key, byte[] value) {
+    return writes.put(KeyRange.of(key), value, 0);
+  }
+
+  /** Writes a key that is deleted when a lease ends, and returns the revision. */
+  public long put(String key, String value, Lease lease) {
+    return put(bytes(key), bytes(value), lease);
+  }
+
+  /** Like {@link #put(String, String, Lease)}. */
+  public long put(byte[] key, byte[] value, Lease lease) {
+    return writes.put(KeyRange.of(key), value, lease.id());
+  }
+
+  /** Deletes a key, and returns whether it existed. */
+  public boolean delete(String key) {
+    return delete(bytes(key));
+  }
+
+  /** Like {@link #delete(String)}. */
+  public boolean delete(byte[] key) {
+    return writes.delete(KeyRange.of(key)) > 0;
+  }
+
+  /** Deletes all keys with a prefix, which must not be empty, and returns their number. */
+  public long deletePrefix(String prefix) {
+    return deletePrefix(bytes(prefix));
+  }
+
+  /** Like {@link #deletePrefix(String)}. */
+  public long deletePrefix(byte[] prefix) {
+    require(prefix.length > 0, "an empty prefix would delete all keys; name a prefix");
+    return writes.delete(KeyRange.ofPrefix(prefix));
+  }
+
+  /** The keys with a prefix, in order. Each iteration reads pages when it needs them, all at the revision of the first one. */
+  public Iterable<KeyEntry> list(String prefix) {
+    return list(prefix, PAGE_SIZE);
+  }
+
+  /** Like {@link #list(String)}, with the number of keys in a page. */
+  public Iterable<KeyEntry> list(String prefix, int pageSize) {
+    return list(bytes(prefix), pageSize);
+  }
+
+  /** Like {@link #list(String, int)}. */
+  public Iterable<KeyEntry> list(byte[] prefix, int pageSize) {
+    require(pageSize > 0, "a page has at least one key");
+    KeyRange range = KeyRange.ofPrefix(prefix);
+    return () -> pages(range, pageSize);
+  }
+
+  private Iterator<KeyEntry> pages(KeyRange range, int size) {
+    Members members = client.members();
+    KeyPage first = KeyPage.read(members, range, Map.of("limit", size));
+    return Stream.iterate(first, Objects::nonNull, page -> page.hasMore() ? page.next(members, range, size) : null)
+        .flatMap(page -> page.entries().stream())
+        .iterator();
+  }
+
+  /**
+   * Writes a key if it has not changed.
+   *
+   * @param expectedRevision the {@link KeyEntry#revision} that the key must have; zero if it must not exist
+   */
+  public Swap compareAndSwap(String key, long expectedRevision, String value) {
+    return compareAndSwap(bytes(key), expectedRevision, bytes(value));
+  }
+
+  /** Like {@link #compareAndSwap(String, long, String)}. */
+  public Swap compareAndSwap(byte[] key, long expectedRevision, byte[] value) {
+    require(expectedRevision >= 0, "a revision cannot be negative; zero means that the key does not exist");
+    return writes.compareAndSwap(KeyRange.of(key), expectedRevision, value);
+  }
+
+  /** Returns an object whose watches allow another number of keys than 100,000. */
+  public KeyValues keysMax(int limit) {
+    require(limit > 0, "a watch allows at least one key");
+    return new KeyValues(client, limit);
+  }
+
+  /** Reads a key, which need not exist, and follows it. */
+  public LiveKeys watch(String key) {
+    return watch(key, null);
+  }
+
+  /**
+   * Like {@link #watch(String)}, with a callback that misses nothing.
+   *
+   * @param callback gets the first content as a batch with {@code reset}, and then all changes; may be null
+   */
+  public LiveKeys watch(String key, Consumer<KeyBatch> callback) {
+    return watch(bytes(key), callback);
+  }
+
+  /** Like {@link #watch(String, Consumer)}. */
+  public LiveKeys watch(byte[] key, Consumer<KeyBatch> callback) {
+    return KeyFollower.open(client, KeyRange.of(key), keysMax, callback);
+  }
+
+  /** Reads all keys with a prefix, and follows them. */
+  public LiveKeys watchPrefix(String prefix) {
+    return watchPrefix(prefix, null);
+  }
+
+  /**
+   * Like {@link #watchPrefix(String)}, with a callback that misses nothing.
+   *
+   * @param callback gets the first content as a batch with {@code reset}, and then all changes; may be null
+   */
+  public LiveKeys watchPrefix(String prefix, Consumer<KeyBatch> callback) {
+    return watchPrefix(bytes(prefix), callback);
+  }
+
+  /** Like {@link #watchPrefix(String, Consumer)}. */
+  public LiveKeys watchPrefix(byte[] prefix, Consumer<KeyBatch> callback) {
+    return KeyFollower.open(client, KeyRange.ofPrefix(prefix), keysMax, callback);
+  }
+
+  /**
+   * Takes a lease that renews itself.
+   *
+   * @param ttl how long its keys outlive this program; rounded up to seconds
+   */
+  public Lease lease(Duration ttl) {
+    return Lease.grant(client, seconds(ttl));
+  }
+
+  /**
+   * Keeps a key present while this program runs, for example the address of a service.
+   *
+   * @param ttl how long the key outlives this program; rounded up to seconds
+   */
+  public Registration register(String key, String value, Duration ttl) {
+    return register(bytes(key), bytes(value), ttl);
+  }
+
+  /** Like {@link #register(String, String, Duration)}. */
+  public Registration register(byte[] key, byte[] value, Duration ttl) {
+    return Registration.open(client, KeyRange.of(key), value.clone(), seconds(ttl));
+  }
+
+  private static long seconds(Duration ttl) {
+    require(!ttl.isNegative() && !ttl.isZero(), "the time to live of a lease must be positive");
+    return ttl.getSeconds() + (ttl.getNano() > 0 ? 1 : 0);
+  }
+}

@@ -1,0 +1,53 @@
+package io.meridian.config;
+
+/**
+ * A lease that renews itself every third of its time, at any member. Its keys are deleted when it is closed, or when it has not been
+ * renewed for its whole time.
+ */
+public final class Lease implements AutoCloseable {
+  private static final long CLOSE_MILLIS = 5_000;
+
+  private final MeridianClient client;
+  private final LeaseKeeper keeper;
+
+  private Lease(MeridianClient client, LeaseKeeper keeper) {
+    this.client = client;
+    this.keeper = keeper;
+  }
+
+  static Lease grant(MeridianClient client, long seconds) {
+    LeaseKeeper keeper = LeaseKeeper.grant(client, seconds);
+    client.keyTasks().start("meridian-lease", keeper);
+    return new Lease(client, keeper);
+  }
+
+  /** The number that etcd's clients use for the lease. */
+  public long id() {
+    return keeper.id;
+  }
+
+  /** Whether a member has said that the lease has ended, or its time has passed without a renewal. A lost lease stays lost. */
+  public boolean isLost() {
+    return keeper.isLost();
+  }
+
+  /**
+   * Calls a function once when the lease is lost, but not when it is closed.
+   *
+   * @param function runs on a thread of the client, or at once if the lease is lost already; its exceptions are logged
+   */
+  public void onLost(Runnable function) {
+    keeper.lost.thenRun(() -> client.callbacks().call(this, function));
+  }
+
+  /** Revokes the lease, which deletes its keys. If no member answers, the lease ends after its time. */
+  @Override
+  public void close() {
+    keeper.close(Deadline.after(CLOSE_MILLIS));
+  }
+
+  @Override
+  public String toString() {
+    return keeper.toString();
+  }
+}

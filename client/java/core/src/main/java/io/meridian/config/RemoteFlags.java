@@ -1,0 +1,196 @@
+package io.meridian.config;
+
+import java.lang.System.Logger.Level;
+import java.nio.charset.StandardCharsets;
+import java.util.HexFormat;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+
+/**
+ * Asks a member for the results of flags (OFREP), and remembers them for an outage.
+ *
+ * <p>During an outage no evaluation waits: it gets the last result or an error. One request per second in the background finds its end.
+ */
+final class RemoteFlags {
+  /**
+   * Identifies a result.
+   *
+   * @param context a hash, so that its size is limited; empty for a result that all contexts have
+   */
+  private record Key(String flag, String context) {}
+
+  private static final int RESULTS_MAX = 10_000;
+  private static final long REQUEST_MILLIS = 2_000;
+
+  /** The time limit if a last result can be used. */
+  private static final long SHORT_REQUEST_MILLIS = 300;
+
+  private static final long PROBE_PAUSE_MILLIS = 1_000;
+  private static final long QUIET_MILLIS = 10_000;
+
+  private final MeridianClient client;
+  private final Document document;
+  private final String path;
+
+  /** The least recently used comes first. Guarded by this object, like all that follows. */
+  private final Map<Key, Flag> results = new LinkedHashMap<>(16, 0.75f, true);
+
+  /** Null while members answer. */
+  private MeridianException outage;
+
+  private boolean isStreamLost;
+  private boolean isProbing;
+  private boolean isLogged;
+
+  /** At a rate limit, refusals and answers alternate. They count as one outage. */
+  private Deadline quietUntil = Deadline.after(0);
+
+  RemoteFlags(MeridianClient client, Document document, String path) {
+    this.client = client;
+    this.document = document;
+    this.path = path;
+  }
+
+  /** {@code needed} are the attributes that the result depends on; null if that is unknown. */
+  Flag evaluate(String name, Map<String, ?> context, Set<String> needed) {
+    Map<String, Object> attributes = Contexts.attributes(context);
+    Key key = new Key(name, hash(attributes, needed));
+    Request request =
+        Request.json("POST", path + Document.encoded(name), Map.of("context", attributes))
+            .expecting("key").repeated(Request.Repetition.IMMEDIATE);
+    Flag last;
+    MeridianException why;
+    synchronized (this) {
+      last = results.get(new Key(name, ""));
+      last = last == null ? results.get(key) : last;
+      why = outage;
+    }
+    if (why != null) {
+      startProbe(key, request, PROBE_PAUSE_MILLIS);
+    } else {
+      try {
+        return ask(key, request, last == null ? REQUEST_MILLIS : SHORT_REQUEST_MILLIS).forCaller();
+      } catch (MeridianException error) {
+        if (!isOutage(error)) {
+          throw error;
+        }
+        why = error;
+        begin(error, key, request, last != null && error.status() == 0);
+      }
+    }
+    if (last == null) {
+      throw why.again();
+    }
+    return new Flag(last.value(), last.variant(), "STALE", last.metadata()).forCaller();
+  }
+
+  private static String hash(Map<String, Object> attributes, Set<String> needed) {
+    Map<String, Object> read = new TreeMap<>(attributes);
+    if (needed != null) {
+      // The name of an attribute can be a whole path.
+      read.keySet().removeIf(name -> !needed.contains(name.split("\\.", 2)[0]));
+    }
+    return HexFormat.of().formatHex(Content.sha256(Json.write(read).getBytes(StandardCharsets.UTF_8)), 0, 16);
+  }
+
+  private static boolean isOutage(MeridianException error) {
+    int status = error.status();
+    // Status 500 can be the result of one flag.
+    return !error.isOwn() && (status == 0 || status == 401 || status == 408 || status == 429 || status > 500);
+  }
+
+  private Flag ask(Key key, Request request, long millis) {
+    try {
+      Flag flag = Flag.of(client.members().send(request, millis).fields());
+      remember(key, flag);
+      return flag;
+    } catch (IllegalArgumentException invalid) {
+      throw new MeridianException("PARSE_ERROR", "the answer for the flag " + key.flag() + " cannot be read", "", 200, invalid);
+    } catch (MeridianException error) {
+      if (error.code().equals("FLAG_NOT_FOUND")) {
+        forget(key);
+      }
+      throw error;
+    }
+  }
+
+  private synchronized void forget(Key key) {
+    results.remove(key);
+    results.remove(new Key(key.flag(), ""));
+  }
+
+  private synchronized void remember(Key key, Flag flag) {
+    forget(key);
+    isLogged &= outage != null || quietUntil.leftMillis() > 0;
+    boolean isForAll = flag.reason().equals("STATIC") || flag.reason().equals("DISABLED");
+    results.put(isForAll ? new Key(key.flag(), "") : key, flag);
+    if (results.size() > RESULTS_MAX) {
+      results.remove(results.keySet().iterator().next());
+    }
+  }
+
+  /** Begins an outage. If the member may only be slow, the probe decides at once. */
+  private synchronized void begin(MeridianException error, Key key, Request request, boolean mayBeSlow) {
+    if (!mayBeSlow) {
+      log(error);
+    }
+    // During a pause that members have asked for, requests fail at once anyway.
+    if (client.members().rotation.requestedPauseMillis() == 0) {
+      outage = error;
+      startProbe(key, request, mayBeSlow ? 0 : PROBE_PAUSE_MILLIS);
+    }
+  }
+
+  private synchronized void startProbe(Key key, Request request, long delayMillis) {
+    if (!isProbing) {
+      isProbing = true;
+      client.flags().after(delayMillis, () -> probe(key, request));
+    }
+  }
+
+  private void probe(Key key, Request request) {
+    MeridianException failure = null;
+    try {
+      if (hasOutage()) {
+        ask(key, request, REQUEST_MILLIS);
+      }
+    } catch (MeridianException error) {
+      failure = isOutage(error) ? error : null;
+    }
+    synchronized (this) {
+      isProbing = false;
+      if (failure == null) {
+        outage = null;
+        isLogged = false;
+      } else if (outage != null) {
+        outage = failure;
+        log(failure);
+        startProbe(key, request, PROBE_PAUSE_MILLIS);
+      }
+    }
+  }
+
+  private synchronized boolean hasOutage() {
+    return outage != null;
+  }
+
+  private void log(MeridianException error) {
+    // The loss of the stream has its own line.
+    if (!isLogged && !isStreamLost) {
+      Log.write(Level.WARNING, document + ": flags that a member evaluates have their last result or their default: " + error.getMessage());
+    }
+    isLogged = true;
+    quietUntil = Deadline.after(QUIET_MILLIS);
+  }
+
+  /** Begins an outage when the stream is lost, and ends it when the stream is back, which is null. */
+  synchronized void setStreamProblem(MeridianException problem) {
+    if (isStreamLost != (problem != null)) {
+      isStreamLost = problem != null;
+      isLogged &= isStreamLost;
+      outage = problem;
+    }
+  }
+}

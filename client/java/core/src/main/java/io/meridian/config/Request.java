@@ -1,0 +1,62 @@
+package io.meridian.config;
+
+import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.UUID;
+
+/**
+ * A request that can be sent again to another member.
+ *
+ * @param field identifies a successful answer of an older agent, which has no header for this: the name of a field of its JSON; empty
+ *     for any object; null if only the headers count
+ */
+record Request(String method, String path, Map<String, String> headers, byte[] body, String field, Repetition repetition) {
+  /** How a request is repeated after a failure. */
+  enum Repetition {
+    /** Until its time is over. */
+    PATIENT,
+    /** Once at each member, without a pause. */
+    IMMEDIATE,
+    /** Until its time is over, even if members ask for a pause: a lease would be lost. */
+    URGENT
+  }
+
+  private static final String REQUEST_ID = "Meridian-Request-Id";
+
+  static Request get(String path) {
+    return new Request("GET", path, Map.of(), new byte[0], null, Repetition.PATIENT);
+  }
+
+  static Request json(String method, String path, Object body) {
+    byte[] text = Json.write(body).getBytes(StandardCharsets.UTF_8);
+    return new Request(method, path, Map.of("Content-Type", "application/json"), text, null, Repetition.PATIENT);
+  }
+
+  Request with(String name, String value) {
+    Map<String, String> all = new HashMap<>(headers);
+    all.put(name, value);
+    return new Request(method, path, all, body, field, repetition);
+  }
+
+  Request expecting(String name) {
+    return new Request(method, path, headers, body, name, repetition);
+  }
+
+  Request repeated(Repetition other) {
+    return new Request(method, path, headers, body, field, other);
+  }
+
+  /** Lets members apply the request at most once, however often it is sent. */
+  Request asWrite() {
+    return with(REQUEST_ID, UUID.randomUUID().toString());
+  }
+
+  boolean isWrite() {
+    return headers.containsKey(REQUEST_ID);
+  }
+
+  boolean isForEvents() {
+    return Events.MEDIA_TYPE.equals(headers.get("Accept"));
+  }
+}

@@ -1,0 +1,79 @@
+package io.meridian.config;
+
+import java.util.concurrent.ThreadLocalRandom;
+
+/** Chooses the member for the next request: the same one until it fails, and none that has asked for a pause. */
+final class Rotation {
+  private record Refusal(MeridianException error, Deadline end) {}
+
+  private static final long RETRY_AFTER_SECONDS_MAX = 300;
+
+  /** By member; null if it has never asked for a pause. */
+  private final Refusal[] refusals;
+
+  private int preferred;
+  private long silentSinceNanos;
+  private boolean isSilent;
+
+  Rotation(int members) {
+    refusals = new Refusal[members];
+    preferred = ThreadLocalRandom.current().nextInt(members);
+  }
+
+  /** Throws the error of a member if all have asked for a pause, unless the request is urgent. */
+  synchronized int choose(boolean isUrgent) {
+    for (int skipped = 0; !isUrgent && leftMillis(preferred) > 0; skipped++) {
+      if (skipped == refusals.length) {
+        throw refusals[preferred].error().again();
+      }
+      leave(preferred);
+    }
+    if (!isSilent) {
+      isSilent = true;
+      silentSinceNanos = System.nanoTime();
+    }
+    return preferred;
+  }
+
+  synchronized void leave(int failed) {
+    if (preferred == failed) {
+      preferred = (failed + 1) % refusals.length;
+    }
+  }
+
+  /** Follows the header {@code Retry-After}, which may be null. A rate limit applies to all members, and status 503 to one. */
+  synchronized void refused(int member, MeridianException error, String seconds) {
+    if (seconds == null || !seconds.matches("[0-9]{1,9}")) {
+      return;
+    }
+    Deadline end = Deadline.after(Math.min(Long.parseLong(seconds), RETRY_AFTER_SECONDS_MAX) * 1_000 + 1);
+    for (int other = 0; other < refusals.length; other++) {
+      boolean applies = error.status() == 429 || error.status() == 503 && other == member;
+      if (applies && leftMillis(other) < end.leftMillis()) {
+        refusals[other] = new Refusal(error, end);
+      }
+    }
+  }
+
+  /** The time until a member accepts requests, and up to half of it more, so that refused programs do not return together. */
+  synchronized long requestedPauseMillis() {
+    long shortest = Long.MAX_VALUE;
+    for (int member = 0; member < refusals.length; member++) {
+      shortest = Math.min(shortest, leftMillis(member));
+    }
+    return shortest + ThreadLocalRandom.current().nextLong(shortest / 2 + 1);
+  }
+
+  private long leftMillis(int member) {
+    return refusals[member] == null ? 0 : Math.max(0, refusals[member].end().leftMillis());
+  }
+
+  synchronized void answered() {
+    isSilent = false;
+  }
+
+  /** How long requests have been waiting for any member. */
+  synchronized long silentMillis() {
+    return isSilent ? (System.nanoTime() - silentSinceNanos) / 1_000_000 : 0;
+  }
+}

@@ -1,0 +1,99 @@
+package io.meridian.config;
+
+import java.lang.System.Logger.Level;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+
+/** Sends the events of experiments in batches. Each has an id, so members count it once even if it is sent again. */
+final class Tracking {
+  private static final int WAITING_MAX = 10_000;
+  private static final int BATCH_MAX = 500;
+  private static final long DELAY_MILLIS = 1_000;
+
+  private final MeridianClient client;
+  private final String path;
+
+  /** Events stay here until a member has answered. Guarded by this object, like the next two. */
+  private final Deque<Map<String, Object>> waiting = new ArrayDeque<>();
+
+  private boolean isScheduled;
+  private boolean isLogged;
+
+  Tracking(MeridianClient client, String path) {
+    this.client = client;
+    this.path = path;
+  }
+
+  void add(Map<String, ?> fields, Map<String, ?> context) {
+    Map<String, Object> event = new HashMap<>(fields);
+    event.putAll(
+        Map.of("context", Contexts.attributes(context), "id", UUID.randomUUID().toString(), "timestamp", System.currentTimeMillis()));
+    synchronized (this) {
+      if (waiting.size() >= WAITING_MAX) {
+        logLoss(WAITING_MAX + " events are waiting for a member");
+        return;
+      }
+      waiting.add(event);
+      schedule();
+    }
+  }
+
+  private synchronized void schedule() {
+    if (!isScheduled && !waiting.isEmpty()) {
+      isScheduled = true;
+      client.flags().after(DELAY_MILLIS, this::sendAndContinue);
+    }
+  }
+
+  private void sendAndContinue() {
+    send(Deadline.after(Members.REQUEST_MILLIS));
+    synchronized (this) {
+      isScheduled = false;
+      schedule();
+    }
+  }
+
+  void send(Deadline deadline) {
+    for (List<Map<String, Object>> batch = next(); !batch.isEmpty() && deadline.leftMillis() > 0; batch = next()) {
+      MeridianException refusal = null;
+      try {
+        client.members().send(Request.json("POST", path, Map.of("events", batch)).expecting(""), deadline.leftMillis());
+      } catch (MeridianException error) {
+        if (!error.isLasting()) {
+          return;
+        }
+        refusal = error;
+      }
+      finish(batch, refusal);
+    }
+  }
+
+  private synchronized List<Map<String, Object>> next() {
+    return waiting.stream().limit(BATCH_MAX).toList();
+  }
+
+  private synchronized void finish(List<Map<String, Object>> batch, MeridianException refusal) {
+    for (Map<String, Object> event : batch) {
+      // The thread that closes the client may have sent the same batch.
+      if (waiting.peek() == event) {
+        waiting.remove();
+      }
+    }
+    if (refusal == null) {
+      isLogged = false;
+    } else {
+      logLoss(refusal.getMessage());
+    }
+  }
+
+  private void logLoss(String reason) {
+    if (!isLogged) {
+      isLogged = true;
+      Log.write(Level.WARNING, "events of experiments are dropped: " + reason);
+    }
+  }
+}
