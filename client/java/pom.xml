@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Builds the library and its provider for OpenFeature. They do not inherit from this file, so each of them can be installed alone. -->
+<!-- Builds the library and its optional modules. They do not inherit from this file, so each of them can be installed alone. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.meridian</groupId>
@@ -8,7 +8,9 @@
   <packaging>pom</packaging>
   <modules>
     <module>core</module>
+    <module>evaluator</module>
     <module>openfeature</module>
+    <module>spring-boot-starter</module>
   </modules>
   <build>
     <plugins>
@@ -24,6 +26,13 @@
       <id>conformance</id>
       <modules>
         <module>conformance</module>
+      </modules>
+    </profile>
+    <profile>
+      <!-- Compares the speed of flags with LaunchDarkly's SDK. -->
+      <id>benchmark</id>
+      <modules>
+        <module>benchmark</module>
       </modules>
     </profile>
   </profiles>

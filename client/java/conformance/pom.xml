@@ -17,6 +17,17 @@
       <version>0.1.1</version>
     </dependency>
     <dependency>
+      <groupId>io.meridian</groupId>
+      <artifactId>meridian-config-evaluator</artifactId>
+      <version>0.1.1</version>
+    </dependency>
+    <!-- For the checks with Spring Boot, which use the libraries of this build. -->
+    <dependency>
+      <groupId>io.meridian</groupId>
+      <artifactId>meridian-config-spring-boot-starter</artifactId>
+      <version>0.1.1</version>
+    </dependency>
+    <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
       <version>2.21.9</version>

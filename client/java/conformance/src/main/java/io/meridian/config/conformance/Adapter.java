@@ -7,18 +7,13 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.ObjectReader;
 import com.fasterxml.jackson.databind.json.JsonMapper;
 import dev.openfeature.sdk.Client;
-import dev.openfeature.sdk.EvaluationContext;
-import dev.openfeature.sdk.FlagEvaluationDetails;
-import dev.openfeature.sdk.ImmutableContext;
-import dev.openfeature.sdk.OpenFeatureAPI;
-import dev.openfeature.sdk.Value;
-import io.meridian.config.Configuration;
+import io.meridian.config.ConfigScope;
 import io.meridian.config.Live;
 import io.meridian.config.MeridianClient;
 import io.meridian.config.MeridianException;
 import io.meridian.config.Parser;
+import io.meridian.config.Secret;
 import io.meridian.config.Status;
-import io.meridian.config.openfeature.MeridianFlags;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -31,6 +26,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 import java.util.logging.ConsoleHandler;
 import java.util.logging.Handler;
 import java.util.logging.Level;
@@ -53,7 +49,10 @@ public final class Adapter {
 
   record Credentials(String user, String password) {}
 
-  private static final ObjectMapper JSON =
+  /** What callbacks do after they have written their line. */
+  private record Behaviour(long sleepMillis, boolean fails) {}
+
+  static final ObjectMapper JSON =
       JsonMapper.builder()
           .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
           .disable(DeserializationFeature.ACCEPT_FLOAT_AS_INT)
@@ -67,14 +66,17 @@ public final class Adapter {
   private static final Logger LOGGER = Logger.getLogger("meridian");
 
   private final MeridianClient client = MeridianClient.connect();
-  private final Map<String, Live<?>> values = new ConcurrentHashMap<>();
-  private volatile long sleepMillis;
-  private volatile boolean fails;
+  private final Map<String, AutoCloseable> opened = new ConcurrentHashMap<>();
+  private final KeyCommands keys = new KeyCommands(client.kv(), opened, id -> misbehave(id, "keys"));
+  private final FlagCommands flags = new FlagCommands(client);
+
+  /** By the id of a value; the empty one applies to all others. */
+  private final Map<String, Behaviour> behaviours = new ConcurrentHashMap<>(Map.of("", new Behaviour(0, false)));
 
   private Adapter() {}
 
   /** Answers each line of the standard input. */
-  public static void main(String[] arguments) throws IOException {
+  public static void main(String[] arguments) throws Exception {
     listenToLog();
     Adapter adapter = new Adapter();
     BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
@@ -82,9 +84,8 @@ public final class Adapter {
       JsonNode command = JSON.readTree(line);
       Map<String, Object> answer = new LinkedHashMap<>();
       try {
-        adapter.run(command, answer);
+        answer.putAll(adapter.run(command));
       } catch (MeridianException error) {
-        answer.clear();
         answer.put("code", error.code());
         answer.put("message", error.getMessage());
       }
@@ -94,7 +95,7 @@ public final class Adapter {
     adapter.client.close();
   }
 
-  private static synchronized void write(Map<String, Object> line) {
+  static synchronized void write(Map<String, ?> line) {
     try {
       OUTPUT.println(JSON.writeValueAsString(line));
       OUTPUT.flush();
@@ -120,57 +121,62 @@ public final class Adapter {
     LOGGER.addHandler(handler);
   }
 
-  private static String text(JsonNode command, String name) {
+  static String text(JsonNode command, String name) {
     return command.path(name).asText("");
   }
 
-  private Configuration configuration(JsonNode command) {
-    return configuration(client, command);
-  }
-
-  private static Configuration configuration(MeridianClient client, JsonNode command) {
-    Configuration found = client.config(text(command, "application"));
-    found = found.environment(text(command, "environment")).region(text(command, "region"));
+  static ConfigScope scope(MeridianClient client, JsonNode command) {
+    ConfigScope found = client.config(text(command, "application"));
+    found = command.hasNonNull("environment") ? found.environment(text(command, "environment")) : found;
+    found = command.hasNonNull("region") ? found.region(text(command, "region")) : found;
     return command.hasNonNull("cache") ? found.cache(Path.of(text(command, "cache"))) : found;
   }
 
-  private void run(JsonNode command, Map<String, Object> answer) throws IOException {
-    switch (text(command, "command")) {
-      case "open" -> open(command, answer);
-      case "get" -> get(command, answer);
-      case "status" -> status(values.get(text(command, "id")).status(), answer);
+  private Map<String, Object> run(JsonNode command) throws Exception {
+    String id = text(command, "id");
+    String name = text(command, "name");
+    return switch (text(command, "command")) {
+      case "open" -> follow(command, open(command));
+      case "open_secret" ->
+          follow(command, command.hasNonNull("cache") ? client.secretLive(name, Path.of(text(command, "cache"))) : client.secretLive(name));
+      case "get" -> get(live(id), command.path("times").asInt());
+      case "status" -> status(live(id).status());
       case "secret" -> {
-        var secret = client.secretGet(text(command, "name"));
-        answer.put("value", new String(secret.value(), StandardCharsets.UTF_8));
-        answer.put("shown", secret + " " + JSON.writeValueAsString(secret.toString()));
+        Secret secret = client.secretGet(name);
+        yield Map.of("value", secret.text(), "shown", secret.toString());
       }
-      case "flag" -> flag(command, answer);
+      case "flag" -> flags.one(command);
+      case "flags" -> flags.many(command);
       case "callbacks" -> {
-        sleepMillis = Math.round(command.path("sleep").asDouble() * 1_000);
-        fails = command.path("fail").asBoolean();
+        if (id.isEmpty()) {
+          behaviours.keySet().removeIf(other -> !other.isEmpty());
+        }
+        behaviours.put(id, new Behaviour(Math.round(command.path("sleep").asDouble() * 1_000), command.path("fail").asBoolean()));
+        yield Map.of();
       }
       case "cycle" -> {
         for (int time = 0; time < command.get("times").intValue(); time++) {
           try (MeridianClient other = MeridianClient.connect()) {
-            configuration(other, command).document(text(command, "document")).live(JSON::readTree);
+            scope(other, command).document(text(command, "document")).live(JSON::readTree);
           }
         }
-        answer.put("tasks", Thread.getAllStackTraces().size());
+        yield Map.of("tasks", Thread.getAllStackTraces().size());
       }
-      case "clock" -> answer.put("unix_ms", System.currentTimeMillis());
-      case "count" -> answer.put("tasks", Thread.getAllStackTraces().size());
+      case "clock" -> Map.of("unix_ms", System.currentTimeMillis());
+      case "count" -> Map.of("tasks", Thread.getAllStackTraces().size());
       case "close" -> {
-        if (command.hasNonNull("id")) {
-          values.get(text(command, "id")).close();
-        } else {
-          client.close();
-        }
+        (id.isEmpty() ? client : opened.get(id)).close();
+        yield Map.of();
       }
-      default -> answer.put("unsupported", true);
-    }
+      default -> keys.run(command);
+    };
   }
 
-  private void open(JsonNode command, Map<String, Object> answer) throws IOException {
+  private Live<?> live(String id) {
+    return (Live<?>) opened.get(id);
+  }
+
+  private Live<Object> open(JsonNode command) throws IOException {
     ObjectReader reader =
         switch (text(command, "type")) {
           case "limits" -> JSON.readerFor(Limits.class);
@@ -179,77 +185,64 @@ public final class Adapter {
           default -> JSON.readerFor(JsonNode.class);
         };
     Parser<Object> parser = reader::readValue;
-    var document = configuration(command).document(text(command, "document"));
+    var document = scope(client, command).document(text(command, "document"));
     Object fallback = command.hasNonNull("default") ? reader.readValue(command.get("default")) : null;
-    Live<Object> live = fallback == null ? document.live(parser) : document.live(parser, fallback);
-    String id = text(command, "id");
-    String beside = text(command, "beside");
-    live.onChange(
-        now -> {
-          Map<String, Object> event = new HashMap<>(Map.of("event", "changed", "id", id, "value", now, "revision", live.revision()));
-          if (!beside.isEmpty()) {
-            event.put("beside", values.get(beside).get());
-          }
-          write(event);
-          sleep(sleepMillis);
-          if (fails) {
-            throw new IllegalStateException("the callback fails with " + now);
-          }
-        });
-    values.put(id, live);
-    answer.put("state", live.status().state().name().toLowerCase(Locale.ROOT).replace('_', '-'));
+    return fallback == null ? document.live(parser) : document.live(parser, fallback);
   }
 
-  private static void sleep(long millis) {
+  private Map<String, Object> follow(JsonNode command, Live<?> live) {
+    String id = text(command, "id");
+    Map<String, Supplier<Object>> others = new HashMap<>();
+    if (command.hasNonNull("beside")) {
+      others.put("beside", () -> live(text(command, "beside")).get());
+    }
+    if (command.hasNonNull("beside_flag")) {
+      Client provider = flags.opened(command);
+      others.put("beside_flag", () -> provider.getBooleanValue(text(command, "beside_flag"), false));
+    }
+    live.onChange(
+        now -> {
+          Map<String, Object> event = new HashMap<>(Map.of("event", "changed", "id", id, "value", shown(now), "revision", live.revision()));
+          others.forEach((field, other) -> event.put(field, other.get()));
+          write(event);
+          misbehave(id, shown(now));
+        });
+    opened.put(id, live);
+    return Map.of("state", status(live.status()).get("state"));
+  }
+
+  private static Object shown(Object value) {
+    return value instanceof Secret secret ? secret.text() : value;
+  }
+
+  private void misbehave(String id, Object value) {
+    Behaviour behaviour = behaviours.getOrDefault(id, behaviours.get(""));
     try {
-      Thread.sleep(millis);
+      Thread.sleep(behaviour.sleepMillis());
     } catch (InterruptedException interrupted) {
       Thread.currentThread().interrupt();
     }
+    if (behaviour.fails()) {
+      throw new IllegalStateException("the callback fails with " + value);
+    }
   }
 
-  private void get(JsonNode command, Map<String, Object> answer) {
-    Live<?> live = values.get(text(command, "id"));
+  private static Map<String, Object> get(Live<?> live, int times) {
     long start = System.nanoTime();
-    for (int time = 0; time < command.path("times").asInt(); time++) {
+    for (int time = 0; time < times; time++) {
       live.get();
     }
-    answer.put("seconds", (System.nanoTime() - start) / 1e9);
-    answer.put("value", live.get());
-    answer.put("revision", live.revision());
+    return Map.of("seconds", (System.nanoTime() - start) / 1e9, "value", shown(live.get()), "revision", live.revision());
   }
 
-  private static void status(Status status, Map<String, Object> answer) {
+  static Map<String, Object> status(Status status) {
+    Map<String, Object> answer = new HashMap<>();
     answer.put("state", status.state().name().toLowerCase(Locale.ROOT).replace('_', '-'));
     answer.put("revision", status.revision());
     answer.put("rejected", status.rejected().map(it -> Map.of("revision", it.revision(), "path", it.path())).orElse(null));
     answer.put("rollout", status.rollout().orElse(null));
     answer.put("trouble", status.trouble().map(Throwable::getMessage).orElse(null));
     answer.put("cache_trouble", status.cacheTrouble().orElse(null));
-  }
-
-  private void flag(JsonNode command, Map<String, Object> answer) throws IOException {
-    OpenFeatureAPI api = OpenFeatureAPI.getInstance();
-    String domain = text(command, "application") + "/" + text(command, "environment");
-    api.setProviderAndWait(domain, MeridianFlags.provider(configuration(command)));
-    Client flags = api.getClient(domain);
-    Map<String, Value> attributes = new HashMap<>();
-    command.path("context").fields().forEachRemaining(field -> attributes.put(field.getKey(), new Value(field.getValue().asText())));
-    Value user = attributes.remove("targetingKey");
-    EvaluationContext context =
-        user == null ? new ImmutableContext(attributes) : new ImmutableContext(user.asString(), attributes);
-    String name = text(command, "name");
-    JsonNode fallback = command.path("default");
-    FlagEvaluationDetails<?> found =
-        switch (text(command, "type")) {
-          case "boolean" -> flags.getBooleanDetails(name, fallback.asBoolean(), context);
-          case "string" -> flags.getStringDetails(name, fallback.asText(), context);
-          case "number" -> flags.getDoubleDetails(name, fallback.asDouble(), context);
-          default -> flags.getObjectDetails(name, new Value(), context);
-        };
-    Object value = found.getValue();
-    answer.put("value", value instanceof Value object ? object.asStructure().asObjectMap() : value);
-    answer.put("reason", found.getReason());
-    answer.put("error", found.getErrorCode() == null ? null : found.getErrorCode().name());
+    return answer;
   }
 }

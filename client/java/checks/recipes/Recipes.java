@@ -1,0 +1,78 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.etcd.jetcd.ByteSequence;
+import io.etcd.jetcd.Client;
+import io.meridian.config.MeridianClient;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** Three programs run the recipe of the page at once. Each must get the lock and the leadership, and have them alone. */
+public final class Recipes {
+  private static final int PROGRAMS = 3;
+
+  /** Work that two programs must never do at the same time. */
+  private static final class Exclusive {
+    final AtomicInteger running = new AtomicInteger();
+    final AtomicInteger finished = new AtomicInteger();
+
+    void run() throws InterruptedException {
+      boolean isAlone = running.incrementAndGet() == 1;
+      Thread.sleep(500);
+      if (running.getAndDecrement() != 1 || !isAlone) {
+        throw new AssertionError("two programs work at the same time");
+      }
+      finished.incrementAndGet();
+    }
+  }
+
+  private static final Exclusive REPORT = new Exclusive();
+  private static final Exclusive MAIL = new Exclusive();
+
+  private static void writeReport() throws InterruptedException {
+    REPORT.run();
+  }
+
+  private static void lead() throws InterruptedException {
+    // Longer than the lock is held, so that the others campaign meanwhile.
+    MAIL.run();
+    MAIL.run();
+  }
+
+  private static void stopWork() {
+    System.err.println("a lease was lost");
+    System.exit(1);
+  }
+
+  private static void recipe(MeridianClient client, String endpoint, String name) throws Exception {
+    // From the page: Locks and elections
+  }
+
+  public static void main(String[] arguments) throws Exception {
+    String endpoint = System.getenv("MERIDIAN_ENDPOINTS");
+    Callable<Void> program =
+        () -> {
+          try (MeridianClient client = MeridianClient.connect()) {
+            recipe(client, endpoint, Thread.currentThread().getName());
+            return null;
+          }
+        };
+    ExecutorService threads = Executors.newFixedThreadPool(PROGRAMS);
+    try {
+      for (Future<Void> result : threads.invokeAll(Collections.nCopies(PROGRAMS, program))) {
+        result.get();
+      }
+    } finally {
+      threads.shutdown();
+    }
+    try (MeridianClient client = MeridianClient.connect()) {
+      if (REPORT.finished.get() != PROGRAMS || MAIL.finished.get() != 2 * PROGRAMS || client.kv().list("").iterator().hasNext()) {
+        throw new AssertionError("not all programs have done their work and removed their keys");
+      }
+    }
+  }
+}

@@ -1,0 +1,98 @@
+package io.meridian.config.conformance;
+
+import static io.meridian.config.conformance.Adapter.text;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import io.meridian.config.KeyBatch;
+import io.meridian.config.KeyEntry;
+import io.meridian.config.KeyEvent;
+import io.meridian.config.KeySnapshot;
+import io.meridian.config.KeyValues;
+import io.meridian.config.Lease;
+import io.meridian.config.LiveKeys;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Consumer;
+
+/** The commands for keys, watches and leases. */
+final class KeyCommands {
+  private final KeyValues keys;
+
+  /** By their ids, together with the live values. */
+  private final Map<String, AutoCloseable> opened;
+
+  /** Runs at the end of each callback, with the id. */
+  private final Consumer<String> misbehave;
+
+  KeyCommands(KeyValues keys, Map<String, AutoCloseable> opened, Consumer<String> misbehave) {
+    this.keys = keys;
+    this.opened = opened;
+    this.misbehave = misbehave;
+  }
+
+  Map<String, Object> run(JsonNode command) {
+    String id = text(command, "id");
+    String key = text(command, "key");
+    String value = text(command, "value");
+    boolean isPrefix = command.path("prefix").asBoolean();
+    Duration ttl = Duration.ofMillis(Math.round(command.path("ttl").asDouble() * 1_000));
+    return switch (text(command, "command")) {
+      case "kv_get" -> Collections.singletonMap("entry", keys.get(key).map(KeyCommands::entry).orElse(null));
+      case "kv_put" ->
+          Map.of("revision",
+              command.hasNonNull("lease") ? keys.put(key, value, (Lease) opened.get(text(command, "lease"))) : keys.put(key, value));
+      case "kv_delete" -> Map.of("deleted", isPrefix ? keys.deletePrefix(key) : keys.delete(key) ? 1 : 0);
+      case "kv_list" -> {
+        List<Object> entries = new ArrayList<>();
+        keys.list(key, command.path("page").asInt(500)).forEach(found -> entries.add(entry(found)));
+        yield Map.of("entries", entries);
+      }
+      case "kv_swap" -> Map.of("swapped", keys.compareAndSwap(key, command.path("expected").asLong(), value).swapped());
+      case "watch" -> {
+        Consumer<KeyBatch> callback = batch -> write(id, batch);
+        LiveKeys live = isPrefix ? keys.watchPrefix(key, callback) : keys.watch(key, callback);
+        opened.put(id, live);
+        yield Map.of("revision", live.snapshot().revision());
+      }
+      case "keys" -> content((LiveKeys) opened.get(id));
+      case "lease" -> {
+        Lease lease = keys.lease(ttl);
+        lease.onLost(() -> Adapter.write(Map.of("event", "lease_lost", "id", id)));
+        opened.put(id, lease);
+        yield Map.of();
+      }
+      case "register" -> {
+        opened.put(id, keys.register(key, value, ttl));
+        yield Map.of();
+      }
+      default -> Map.of("unsupported", true);
+    };
+  }
+
+  private static Map<String, Object> entry(KeyEntry entry) {
+    return Map.of("key", entry.key(), "value", entry.text(), "revision", entry.revision(), "version", entry.version());
+  }
+
+  private static Map<String, Object> content(LiveKeys live) {
+    Map<String, Object> answer = new HashMap<>(Adapter.status(live.status()));
+    KeySnapshot snapshot = live.snapshot();
+    answer.putAll(Map.of("entries", snapshot.toMap(), "revision", snapshot.revision()));
+    return answer;
+  }
+
+  private void write(String id, KeyBatch batch) {
+    List<Object> events = new ArrayList<>();
+    for (KeyEvent event : batch.events()) {
+      boolean isPut = event.type() == KeyEvent.Type.PUT;
+      Map<String, Object> fields = new HashMap<>(Map.of("type", isPut ? "put" : "delete", "key", event.key(), "revision", event.revision()));
+      fields.put("value", isPut ? event.entry().text() : null);
+      events.add(fields);
+    }
+    Adapter.write(Map.of("event", "keys", "id", id, "revision", batch.revision(), "reset", batch.reset(), "events", events));
+    misbehave.accept(id);
+  }
+}
