@@ -12,8 +12,13 @@ const WRAPPED_MIN: u16 = 24;
 /// Padding and border of each column.
 const FRAME: u16 = 3;
 
+/// Longer lines of a cell are cut, in characters. Every row would be as wide, and wrapping takes the square of the length.
+const LINE_CHARS_MAX: usize = 2_000;
+
 /// Formats a table for a terminal of `width` characters. Without rows, only its header is shown.
 pub(super) fn format(header: &[&str], rows: &[Vec<String>], width: Option<u16>) -> String {
+    let rows = rows.iter().map(|row| row.iter().map(|cell| shorten(cell)).collect());
+    let rows: &[Vec<String>] = &rows.collect::<Vec<_>>();
     let mut table = Table::new();
     table.load_preset(UTF8_FULL_CONDENSED);
     table.set_header(header);
@@ -37,6 +42,14 @@ pub(super) fn format(header: &[&str], rows: &[Vec<String>], width: Option<u16>) 
         column.set_constraint(ColumnConstraint::Absolute(Width::Fixed(with_padding)));
     }
     table.to_string()
+}
+
+fn shorten(cell: &str) -> String {
+    let lines = cell.split('\n').map(|line| match line.char_indices().nth(LINE_CHARS_MAX) {
+        Some((end, _)) => format!("{}… (see -o json)", line.split_at(end).0),
+        None => line.to_owned(),
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 /// Each row as a list of names and values. Empty values are left out.
@@ -85,6 +98,13 @@ mod tests {
             let widest = text.lines().map(|line| line.chars().count()).max();
             assert_eq!(widest, Some(usize::from(width)), "{text}");
         }
+    }
+
+    #[test]
+    fn a_very_long_line_is_cut() {
+        let text = format(&["VALUE"], &[vec![format!("{}\nend", "ä".repeat(1 << 20))]], None);
+        assert_eq!(text.matches('ä').count(), LINE_CHARS_MAX);
+        assert!(text.contains("ä… (see -o json)") && text.contains("end"));
     }
 
     #[test]
