@@ -40,13 +40,16 @@ def old_member(run: Run) -> None:
     keys = Keys(cluster.store, run.application)
     adapter.do("register", id="service", key=keys.name("service"), value="here", ttl=30)
     watch(adapter, keys)
+    # The first batch can come before the stream is open.
+    written = keys.write({"a": "0"})
+    expect_events(adapter, written, 5.0)
     streams = relay.requests("/watch")
     # These members send heartbeats every 15 seconds.
     time.sleep(4.5)
     expect(relay.requests("/watch"), streams, "streams after a time without heartbeats")
     expect(adapter.status()["state"], "connected", "state after this time")
     relay.cut()
-    expect_events(adapter, keys.write({"a": "1"}), 5.0)
+    expect_events(adapter, written + keys.write({"a": "1"}), 5.0)
 
 
 @scenario(96, title="agent of an earlier release", seconds=8)

@@ -113,11 +113,12 @@ def crash_until_aborted(run: Run, start: Callable[[], Callable[[], None]]) -> No
         kill = start()
         time.sleep(_LIFE_SECONDS + 0.5 * (PATIENCE - 1))
         kill()
-        if found := outcome(run):
+        # Two restarts pause a rollout, and further ones abort it.
+        if (found := outcome(run)) not in (None, ("paused", "crash")):
             expect(found, ("aborted", "crashed"), "outcome of the rollout")
             run.notes.append(f"aborted after {crashes + 1} crashes")
             return
-    raise Failed(f"the rollout continues after {_CRASHES_MAX} crashes")
+    raise Failed(f"the rollout is not aborted after {_CRASHES_MAX} crashes: {outcome(run)}")
 
 
 @scenario(82, title="crashing processes abort a rollout", seconds=14, is_costly=True)
