@@ -6,7 +6,6 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Callable
 from dataclasses import asdict, dataclass, is_dataclass
 from pathlib import Path
 from typing import Any
@@ -14,6 +13,10 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).parents[1] / "src"))
 
 import meridian_config as meridian
+
+if os.environ.get("CONFORMANCE_EVALUATOR") == "none":
+    # Importing it now fails.
+    sys.modules["json_logic"] = None  # type: ignore[assignment]
 
 
 @dataclass(frozen=True)
@@ -42,12 +45,21 @@ def check_limits(limits: Limits) -> None:
 
 
 _TYPES: dict[str, Any] = {"limits": Limits, "numbers": Numbers, "credentials": Credentials, "any": Any}
-_output = threading.Lock()
+_output = threading.RLock()
+os.register_at_fork(before=_output.acquire, after_in_parent=_output.release, after_in_child=_output.release)
+
+Order = dict[str, Any]
 
 
 def plain(value: Any) -> Any:
     """A value that is not JSON."""
+    if isinstance(value, meridian.Secret):
+        return value.text()
     return asdict(value) if is_dataclass(value) and not isinstance(value, type) else str(value)
+
+
+def entry_fields(entry: meridian.Entry) -> Order:
+    return {"key": entry.name, "value": entry.text(), "revision": entry.revision, "version": entry.version}
 
 
 def write(**fields: Any) -> None:
@@ -68,40 +80,55 @@ class Adapter:
     def __init__(self) -> None:
         self.client = meridian.Client()
         self.lives: dict[str, meridian.Live[Any]] = {}
-        self.sleep = 0.0
-        self.fails = False
+        self.maps: dict[str, meridian.LiveKeys] = {}
+        self.leases: dict[str, meridian.Lease] = {}
+        self.registrations: dict[str, meridian.Registration] = {}
+        # Clients of OpenFeature by application, environment and cache.
+        self.providers: dict[tuple[object, ...], Any] = {}
+        # The last command `callbacks` for each value; None stands for all.
+        self.behaviour: dict[str | None, Order] = {None: {}}
+        self.parent = os.getpid()
+        # Workers that stay wait until the parent has closed this pipe.
+        self.pipe = os.pipe()
 
-    def open(self, order: dict[str, Any]) -> dict[str, Any]:
-        configuration = self.client.config(
-            order["application"],
-            environment=order.get("environment", ""),
-            region=order.get("region", ""),
-            cache=order.get("cache"),
-        )
-        document = configuration.document(order["document"])
+    def configuration(self, order: Order) -> meridian.Configuration:
+        options = {name: order[name] for name in ("environment", "region", "cache") if name in order}
+        return self.client.config(order["application"], **options)
+
+    def open(self, order: Order) -> Order:
         kind = _TYPES[order["type"]]
         options: dict[str, Any] = {}
         if kind is Limits:
             options["check"] = check_limits
         if "default" in order:
             options["default"] = order["default"] if kind is Any else kind(**order["default"])
-        live: meridian.Live[Any] = document.live(kind, **options)
+        return self.follow(self.configuration(order).document(order["document"]).live(kind, **options), order)
+
+    def open_secret(self, order: Order) -> Order:
+        return self.follow(self.client.secret_live(order["name"], cache=order.get("cache")), order)
+
+    def follow(self, live: meridian.Live[Any], order: Order) -> Order:
+        def changed(value: Any) -> None:
+            more: Order = {} if os.getpid() == self.parent else {"pid": os.getpid()}
+            if order.get("beside"):
+                more["beside"] = self.lives[order["beside"]].get()
+            if order.get("beside_flag"):
+                more["beside_flag"] = self.provider(order).get_boolean_value(order["beside_flag"], False)
+            write(event="changed", id=order["id"], value=value, revision=live.status().revision, **more)
+            self.behave(order["id"], value)
+
         self.lives[order["id"]] = live
-        live.on_change(self.callback(order["id"], live, order.get("beside")))
+        live.on_change(changed)
         return {"state": live.status().state}
 
-    def callback(self, name: str, live: meridian.Live[Any], beside: str | None) -> Callable[[Any], None]:
-        def changed(value: Any) -> None:
-            other = {"beside": self.lives[beside].get()} if beside else {}
-            write(event="changed", id=name, value=value, revision=live.status().revision, **other)
-            if self.sleep:
-                time.sleep(self.sleep)
-            if self.fails:
-                raise RuntimeError(f"the callback fails with {value}")
+    def behave(self, name: str, value: object) -> None:
+        behaviour = self.behaviour.get(name, self.behaviour[None])
+        if behaviour.get("sleep"):
+            time.sleep(behaviour["sleep"])
+        if behaviour.get("fail"):
+            raise RuntimeError(f"the callback fails with {plain(value)}")
 
-        return changed
-
-    def get(self, order: dict[str, Any]) -> dict[str, Any]:
+    def get(self, order: Order) -> Order:
         live = self.lives[order["id"]]
         began = time.perf_counter()
         for _ in range(order.get("times", 1)):
@@ -109,9 +136,9 @@ class Adapter:
         seconds = time.perf_counter() - began
         return {"value": value, "revision": live.status().revision, "seconds": seconds}
 
-    def status(self, order: dict[str, Any]) -> dict[str, Any]:
+    def status(self, order: Order) -> Order:
         status = self.lives[order["id"]].status()
-        rejected = status.rejected and {"revision": status.rejected.revision, "path": status.rejected.path}
+        rejected = status.rejected and {"revision": status.rejected.revision, "path": status.rejected.pointer}
         return {
             "state": status.state,
             "revision": status.revision,
@@ -121,42 +148,103 @@ class Adapter:
             "cache_trouble": status.cache_trouble,
         }
 
-    def secret(self, order: dict[str, Any]) -> dict[str, Any]:
+    def secret(self, order: Order) -> Order:
         secret = self.client.secret_get(order["name"])
         return {"value": secret.text(), "shown": f"{secret} {secret!r}"}
 
-    def flag(self, order: dict[str, Any]) -> dict[str, Any]:
+    def provider(self, order: Order) -> Any:
         from openfeature import api
+
+        key = (order["application"], order.get("environment"), order.get("cache"))
+        if key not in self.providers:
+            api.set_provider_and_wait(self.configuration(order).openfeature_provider(), repr(key))
+            self.providers[key] = api.get_client(repr(key))
+        return self.providers[key]
+
+    def evaluate(self, flags: Any, case: Order) -> Order:
         from openfeature.evaluation_context import EvaluationContext
 
-        configuration = self.client.config(order["application"], environment=order["environment"])
-        api.set_provider(configuration.openfeature_provider())
-        attributes = dict(order.get("context", {}))
+        attributes = dict(case.get("context", {}))
         context = EvaluationContext(attributes.pop("targetingKey", None), attributes)
-        flags = api.get_client()
-        evaluate: Any = {
-            "boolean": flags.get_boolean_details,
-            "string": flags.get_string_details,
-            "number": flags.get_float_details,
-            "object": flags.get_object_details,
-        }[order["type"]]
-        details = evaluate(order["name"], order["default"], context)
-        return {"value": details.value, "reason": details.reason, "error": details.error_code}
+        evaluate = getattr(flags, f"get_{'float' if case['type'] == 'number' else case['type']}_details")
+        began = time.perf_counter()
+        details = evaluate(case["name"], case["default"], context)
+        seconds = time.perf_counter() - began
+        found = {"value": details.value, "variant": details.variant, "reason": details.reason}
+        return found | {"error": details.error_code, "seconds": seconds}
 
-    def callbacks(self, order: dict[str, Any]) -> dict[str, Any]:
-        self.sleep = order.get("sleep", 0.0)
-        self.fails = order.get("fail", False)
+    def flag(self, order: Order) -> Order:
+        return self.evaluate(self.provider(order), order)
+
+    def flags(self, order: Order) -> Order:
+        return {"results": [self.evaluate(self.provider(order), case) for case in order["cases"]]}
+
+    def kv_get(self, order: Order) -> Order:
+        entry = self.client.kv.get(order["key"])
+        return {"entry": entry and entry_fields(entry)}
+
+    def kv_put(self, order: Order) -> Order:
+        lease = self.leases[order["lease"]] if "lease" in order else 0
+        return {"revision": self.client.kv.put(order["key"], order["value"], lease)}
+
+    def kv_delete(self, order: Order) -> Order:
+        delete = self.client.kv.delete_prefix if order.get("prefix") else self.client.kv.delete
+        return {"deleted": delete(order["key"])}
+
+    def kv_list(self, order: Order) -> Order:
+        return {"entries": [entry_fields(entry) for entry in self.client.kv.list(order["key"], order["page"])]}
+
+    def kv_swap(self, order: Order) -> Order:
+        return {"swapped": self.client.kv.compare_and_swap(order["key"], order["expected"], order["value"]).swapped}
+
+    def watch(self, order: Order) -> Order:
+        def changed(batch: meridian.Batch) -> None:
+            events = [
+                {"type": one.type, "key": one.name, "value": one.entry and one.entry.text(), "revision": one.revision}
+                for one in batch.events
+            ]
+            write(event="keys", id=order["id"], revision=batch.revision, reset=batch.reset, events=events)
+            self.behave(order["id"], events)
+
+        watch = self.client.kv.watch_prefix if order.get("prefix") else self.client.kv.watch
+        self.maps[order["id"]] = keys = watch(order["key"], on_change=changed)
+        return {"revision": keys.status().revision}
+
+    def keys(self, order: Order) -> Order:
+        snapshot, status = self.maps[order["id"]].snapshot(), self.maps[order["id"]].status()
+        trouble = status.trouble and str(status.trouble)
+        return {"entries": snapshot.texts(), "revision": snapshot.revision, "state": status.state, "trouble": trouble}
+
+    def lease(self, order: Order) -> Order:
+        self.leases[order["id"]] = lease = self.client.kv.lease(order["ttl"])
+        lease.on_lost(lambda: write(event="lease_lost", id=order["id"]))
         return {}
 
-    def fork(self, order: dict[str, Any]) -> dict[str, Any]:
-        live = self.lives[order["id"]]
+    def register(self, order: Order) -> Order:
+        self.registrations[order["id"]] = self.client.kv.register(order["key"], order["value"], order["ttl"])
+        return {}
+
+    def callbacks(self, order: Order) -> Order:
+        if "id" not in order:
+            self.behaviour = {None: order}
+        self.behaviour[order.get("id")] = order
+        return {}
+
+    def fork(self, order: Order) -> Order:
+        live, pids = self.lives[order["id"]], []
         for number in range(order["workers"]):
-            if os.fork() == 0:
+            if (pid := os.fork()) == 0:
                 try:
-                    self.work(live, number)
+                    self.stay() if order.get("stay") else self.work(live, number)
                 finally:
                     os._exit(0)
-        return {"workers": order["workers"]}
+            pids.append(pid)
+        return {"workers": order["workers"], "pids": pids}
+
+    def stay(self) -> None:
+        os.close(self.pipe[1])
+        os.read(self.pipe[0], 1)
+        self.client.close()
 
     def work(self, live: meridian.Live[Any], number: int) -> None:
         before = live.get()
@@ -166,24 +254,22 @@ class Adapter:
         self.client.close()
         write(event="worker", number=number, value=live.get(), closed=True)
 
-    def cycle(self, order: dict[str, Any]) -> dict[str, Any]:
+    def cycle(self, order: Order) -> Order:
         for _ in range(order["times"]):
             with meridian.Client() as client:
                 configuration = client.config(order["application"], environment=order["environment"])
                 configuration.document(order["document"]).live()
         return self.count(order)
 
-    def count(self, _: dict[str, Any]) -> dict[str, Any]:
+    def count(self, _: Order) -> Order:
         return {"tasks": threading.active_count()}
 
-    def clock(self, _: dict[str, Any]) -> dict[str, Any]:
+    def clock(self, _: Order) -> Order:
         return {"unix_ms": int(time.time() * 1_000)}
 
-    def close(self, order: dict[str, Any]) -> dict[str, Any]:
-        if "id" in order:
-            self.lives[order["id"]].close()
-        else:
-            self.client.close()
+    def close(self, order: Order) -> Order:
+        opened = self.lives | self.maps | self.leases | self.registrations
+        (opened[order["id"]] if "id" in order else self.client).close()
         return {}
 
 

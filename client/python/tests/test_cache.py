@@ -68,6 +68,27 @@ class Cache(unittest.TestCase):
         self.file.write(entry, has_secrets=False)
         self.assertEqual(self.file.read(), entry)
 
+    def test_a_shared_folder_gets_a_private_one_with_the_key(self) -> None:
+        for mode in (0o777, 0o2775):
+            with self.subTest(mode=mode):
+                shared = self.folder / str(mode)
+                shared.mkdir(parents=True)
+                shared.chmod(mode)
+                file = CacheFile(shared, _IDENTITY)
+                self.assertIsNone(file.read())
+                file.write(_ENTRY, has_secrets=False)
+                self.assertEqual(CacheFile(shared, _IDENTITY).read(), _ENTRY)
+                [private] = shared.iterdir()
+                self.assertEqual((private.name, private.stat().st_mode & 0o777), (f"meridian-{os.geteuid()}", 0o700))
+                self.assertEqual(list(self.folder.glob("*.key")), [])
+
+    def test_a_link_is_no_private_folder(self) -> None:
+        self.folder.mkdir()
+        self.folder.chmod(0o777)
+        (self.folder / f"meridian-{os.geteuid()}").symlink_to(self.folder.parent)
+        with self.assertRaisesRegex(CacheError, "link"):
+            self.file.write(_ENTRY, has_secrets=False)
+
     def test_a_folder_of_another_user_is_not_used(self) -> None:
         if os.geteuid() != 0:
             self.skipTest("only root can give files away")

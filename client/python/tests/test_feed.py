@@ -1,120 +1,19 @@
-"""Streams that break or end, with a member that answers as each test says."""
+"""Streams that break or end."""
 
-import json
-import logging
 import os
+import signal
 import tempfile
 import threading
 import time
 import unittest
-from collections.abc import Callable
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any
+
+from scripted import Reply, WithMember, Write, document, eventually, heartbeats, revision
 
 import meridian_config as meridian
 
-Write = Callable[[str], None]
 
-
-class Member(ThreadingHTTPServer):
-    """A member with the document ``checkout/limits``."""
-
-    daemon_threads = True
-
-    def __init__(self, stream: Callable[[int, str, Write], None]) -> None:
-        """``stream`` gets the number of the stream, the id that the client knows, and a function that sends text."""
-        super().__init__(("127.0.0.1", 0), _Answers)
-        self.stream = stream
-        self.streams = 0
-        self.epoch = 0
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    @property
-    def url(self) -> str:
-        return f"http://127.0.0.1:{self.server_port}"
-
-
-class _Answers(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    server: Member
-
-    def log_message(self, *_: Any) -> None:
-        """Requests are not logged."""
-
-    def _send(self, status: int, answer: Any) -> None:
-        text = json.dumps(answer).encode()
-        self.send_response(status)
-        for name, value in {"Content-Length": len(text), "Meridian-Epoch": self.server.epoch}.items():
-            self.send_header(name, str(value))
-        self.end_headers()
-        self.wfile.write(text)
-
-    def do_GET(self) -> None:
-        self._send(200, 1)
-
-    def do_PUT(self) -> None:
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self._send(200, {})
-
-    def do_POST(self) -> None:
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        if self.path != "/v1/config/watch":
-            self._send(404, {"code": "NO_SUCH_PATH", "message": "it does not exist here"})
-            return
-        self.server.streams += 1
-        self.send_response(200)
-        self.send_header("Connection", "close")
-        self.end_headers()
-        try:
-            self.server.stream(self.server.streams, request["documents"][0].get("known", ""), self._write)
-        except OSError:
-            self.close_connection = True
-
-    def _write(self, text: str) -> None:
-        self.wfile.write(text.encode())
-
-
-def document(value: int, **fields: Any) -> str:
-    """The event with a document."""
-    data = {"application": "checkout", "document": "limits", "id": f"{value}-0000000{value}", "content": value} | fields
-    return f"event: document\ndata: {json.dumps(data)}\n\n"
-
-
-def revision(number: int) -> str:
-    """The event that completes a revision."""
-    return f'event: revision\ndata: {{"read_revision":{number}}}\n\n'
-
-
-def heartbeats(write: Write) -> None:
-    """Keeps a stream open."""
-    while True:
-        time.sleep(0.01)
-        write(":\n\n")
-
-
-def eventually(condition: Callable[[], bool]) -> None:
-    """Waits for a condition."""
-    deadline = time.monotonic() + 10
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError
-        time.sleep(0.001)
-
-
-class Streams(unittest.TestCase):
-    def setUp(self) -> None:
-        logging.disable()
-        self.addCleanup(logging.disable, logging.NOTSET)
-
-    def client(self, stream: Callable[[int, str, Write], None]) -> tuple[Member, meridian.Client]:
-        member = Member(stream)
-        self.addCleanup(member.server_close)
-        self.addCleanup(member.shutdown)
-        client = meridian.Client(member.url, instance="")
-        self.addCleanup(client.close)
-        return member, client
-
+class Streams(WithMember):
     def test_an_agent_without_members_is_the_trouble_of_its_values(self) -> None:
         is_back = threading.Event()
 
@@ -183,7 +82,7 @@ class Streams(unittest.TestCase):
         def wait() -> None:
             proceed.wait()
 
-        client._background.submit("busy", wait)
+        client._session.disk.submit("busy", wait)
         with tempfile.TemporaryDirectory() as scratch:
             folder = Path(scratch) / "cache"
             limits = client.config("checkout", cache=folder).document("limits").live(int)
@@ -204,7 +103,7 @@ class Streams(unittest.TestCase):
         limits = client.config("checkout").document("limits").live(int)
         eventually(lambda: limits.get() == 2)
         # The thread of the parent process that would switch later does not exist in the child.
-        client._background.submit("busy", lambda: None)
+        client._session.background.submit("busy", lambda: None)
         child = os.fork()
         if child == 0:
             try:
@@ -214,11 +113,60 @@ class Streams(unittest.TestCase):
                 os._exit(1)
         self.assertEqual(os.waitpid(child, 0)[1], 0)
 
-    def test_an_answer_that_is_not_about_a_flag_is_an_error(self) -> None:
-        _, client = self.client(lambda *_: None)
-        with self.assertRaises(meridian.MeridianError) as caught:
-            client.config("checkout").evaluate_flag("new-basket", {})
-        self.assertEqual(caught.exception.code, "NO_SUCH_PATH")
+    def test_refresh_waits_for_a_new_stream(self) -> None:
+        def stream(number: int, _: str, write: Write) -> None:
+            write(document(min(number + 1, 3)) + revision(number + 1))
+            heartbeats(write)
+
+        member, client = self.client(stream)
+        limits = client.config("checkout").document("limits").live(int)
+        eventually(lambda: limits.get() == 2)
+        self.assertEqual(limits.refresh(), 3)
+        member.replies["/v1/config/watch"] = lambda _: Reply(503, {"code": "NO_LEADER"})
+        with self.assertRaises(meridian.Unavailable):
+            client.refresh(0.1)
+
+    def test_a_name_that_an_agent_does_not_serve_does_not_stop_the_others(self) -> None:
+        def stream(_: int, __: str, write: Write) -> None:
+            write(document(member.streams + 1) + revision(member.streams + 1))
+            heartbeats(write)
+
+        refusal = Reply(404, {"code": "NOT_SERVED", "message": "this agent does not serve checkout/flags"})
+        member, client = self.client(stream)
+        member.replies["/v1/config/watch"] = lambda body: refusal if "flags" in str(body) else None
+        member.replies["/flags/checkout/ofrep/v1/evaluate/flags/basket"] = lambda _: refusal
+        limits = client.config("checkout").document("limits").live(int)
+        eventually(lambda: limits.get() == 2)
+        with self.assertRaisesRegex(meridian.NotFound, "does not serve"):
+            client.config("checkout").evaluate_flag("basket", {})
+        eventually(lambda: limits.get() > 2)
+        self.assertEqual(limits.status().state, meridian.State.CONNECTED)
+
+    def test_members_without_shared_streams_have_one_for_each_document(self) -> None:
+        def stream(_: int, __: str, write: Write) -> None:
+            write('id: 2-2\nevent: document\ndata: {"document":2,"revision":2,"read_revision":2}\n\n')
+            heartbeats(write)
+
+        member, client = self.client(stream)
+        member.replies["/v1/config/watch"] = lambda _: Reply(404, {"code": "NO_SUCH_PATH"})
+        limits = client.config("checkout").document("limits").live(int)
+        eventually(lambda: limits.get() == 2)
+
+    def test_forked_workers_get_names_of_their_own_from_old_members(self) -> None:
+        def stream(_: int, __: str, write: Write) -> None:
+            write(revision(1))
+            heartbeats(write)
+
+        member, client = self.client(stream, instance="web")
+        client.config("checkout").document("limits").live(int)
+        eventually(lambda: "/v1/applications/checkout/instances/web" in member.paths)
+        child = os.fork()
+        if child == 0:
+            time.sleep(10)
+            os._exit(0)
+        self.addCleanup(os.waitpid, child, 0)
+        self.addCleanup(os.kill, child, signal.SIGKILL)
+        eventually(lambda: any("/instances/web." in path for path in member.paths))
 
 
 if __name__ == "__main__":

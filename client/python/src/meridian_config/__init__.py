@@ -1,4 +1,4 @@
-"""Live configuration, secrets and feature flags from Meridian.
+"""Live configuration, secrets, feature flags and keys from Meridian.
 
 with Client() as client:
     limits = client.config("checkout", environment="prod").document("limits").live(Limits)
@@ -6,25 +6,49 @@ with Client() as client:
 """
 
 from .client import Client, Configuration, Document
-from .errors import InvalidDocument, MeridianError, NotFound, PermissionDenied, Unauthenticated, Unavailable
+from .errors import (
+    InvalidArgument,
+    InvalidDocument,
+    MeridianError,
+    NotFound,
+    OutcomeUnknown,
+    PermissionDenied,
+    Unauthenticated,
+    Unavailable,
+)
+from .keys.entry import Batch, Entry, KeyEvent, Snapshot, Swap
+from .keys.lease import Lease, Registration
+from .keys.live import LiveKeys
+from .keys.store import Keys
 from .live import Live, Rejected, State, Status
 from .secret import Secret
 from .testing import FakeClient
 
 __all__ = [
+    "Batch",
     "Client",
     "Configuration",
     "Document",
+    "Entry",
     "FakeClient",
+    "InvalidArgument",
     "InvalidDocument",
+    "KeyEvent",
+    "Keys",
+    "Lease",
     "Live",
+    "LiveKeys",
     "MeridianError",
     "NotFound",
+    "OutcomeUnknown",
     "PermissionDenied",
+    "Registration",
     "Rejected",
     "Secret",
+    "Snapshot",
     "State",
     "Status",
+    "Swap",
     "Unauthenticated",
     "Unavailable",
 ]

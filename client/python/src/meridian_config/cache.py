@@ -1,7 +1,8 @@
 """The last valid documents on disk, in the format of all clients of Meridian (``docs/formats.md``).
 
 Files are encrypted if the package ``cryptography`` is installed (the extra ``crypto``). Without it, documents with secrets are not
-written, and encrypted files cannot be read.
+written, and encrypted files cannot be read. In a folder that others can write to, such as a volume of Kubernetes, the files and their
+key are in a private subfolder.
 """
 
 import contextlib
@@ -58,25 +59,33 @@ class CacheFile:
     """The cache file of a document."""
 
     def __init__(self, folder: str | os.PathLike[str], identity: list[str]) -> None:
-        self._folder = Path(folder)
+        self._given = self._folder = Path(folder)
         parts = [part.encode() for part in identity]
         self._identity = b"".join(struct.pack(">I", len(part)) + part for part in parts)
-        self._path = self._folder / f"{hashlib.sha256(self._identity).hexdigest()[:32]}.last"
+        self._name = f"{hashlib.sha256(self._identity).hexdigest()[:32]}.last"
+        # Imports the cipher now: a fork during an import by another thread leaves the module locked in the child.
+        _cipher(bytes(32))
+
+    @property
+    def _path(self) -> Path:
+        return self._folder / self._name
 
     def read(self) -> Entry | None:
         """The entry, or None if there is none. Raises `CacheError` if the file cannot be used."""
         try:
             return self._read()
         except FileNotFoundError:
+            if self._folder != self._given and os.path.lexists(self._given / self._name):
+                raise CacheError(f"{self._given / self._name}: other users can write to its folder") from None
             return None
         except (OSError, ValueError, CacheError) as error:
             raise CacheError(f"{self._path}: {error}") from None
 
     def _read(self) -> Entry:
+        self._choose_folder(creates=False)
         found = self._path.lstat()
         if not stat.S_ISREG(found.st_mode) or _is_open_to_others(found):
             raise CacheError("it is not a regular file, or other users can write to it")
-        self._check_folder()
         if found.st_size > _FILE_BYTES_MAX:
             raise CacheError("it is too large for a cache file")
         content = self._path.read_bytes()
@@ -108,8 +117,8 @@ class CacheFile:
         content = _encode(entry, self._identity)
         if len(content) > _FILE_BYTES_MAX:
             raise CacheError("the document is too large for the cache")
-        self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        self._check_folder()
+        self._given.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._choose_folder(creates=True)
         if _cipher(bytes(32)) is not None:
             cipher = _cipher(self._key() or self._create_key())
             nonce = secrets.token_bytes(12)
@@ -137,14 +146,23 @@ class CacheFile:
                         path.unlink()
         raise CacheError("the folder has too many unfinished files: remove those with the ending .new")
 
-    def _check_folder(self) -> None:
-        if _is_open_to_others(self._folder.stat()):
-            raise CacheError(
-                "other users can write to its folder, or own it: run `chmod go-w` and `chown` on it, or choose another folder"
-            )
+    def _choose_folder(self, *, creates: bool) -> None:
+        """Chooses the given folder, or the private one in it if others can write to it."""
+        if not _is_open_to_others(self._given.stat()):
+            self._folder = self._given
+            return
+        self._folder = self._given / f"meridian-{_user()}"
+        if creates:
+            with contextlib.suppress(FileExistsError):
+                self._folder.mkdir(mode=0o700)
+        found = self._folder.lstat()
+        if not stat.S_ISDIR(found.st_mode) or found.st_uid != _user() or found.st_mode & 0o022:
+            raise CacheError("its folder is a link, or other users own it or can write to it: remove this folder")
 
     def _key_places(self) -> list[Path]:
         """Beside the folder, so that a copy of the folder does not contain the key; in it, if that is another file system."""
+        if self._folder != self._given:
+            return [self._folder / "cache.key"]
         folder = self._folder.resolve()
         is_beside = folder.parent != folder and folder.parent.stat().st_dev == folder.stat().st_dev
         beside = [folder.parent / f"{folder.name}.key"] if is_beside else []
@@ -178,9 +196,13 @@ class CacheFile:
         raise problem
 
 
+def _user() -> int:
+    return os.geteuid() if hasattr(os, "geteuid") else 0
+
+
 def _is_open_to_others(found: os.stat_result) -> bool:
     """Whether other users than this one and root can change a file or folder."""
-    own = os.geteuid() if hasattr(os, "geteuid") else 0
+    own = _user()
     # Root can have a reason to use a folder of another user, such as one of the host in a container.
     is_foreign = own != 0 and found.st_uid not in (0, own)
     return is_foreign or bool(found.st_mode & 0o022)

@@ -1,5 +1,9 @@
 """Errors of the client."""
 
+import re
+from collections.abc import Mapping
+from typing import Any, Self
+
 
 class MeridianError(Exception):
     """A request failed. ``code`` is stable; the text says what to do next and never contains values."""
@@ -11,9 +15,13 @@ class MeridianError(Exception):
         # The seconds that a busy member asks to wait; zero after other errors.
         self.retry_after = 0.0
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Lets `copy`, `multiprocessing` and Celery recreate the error, whose constructor has keyword arguments."""
+        return type(self).__new__, (type(self), *self.args), self.__dict__
+
 
 class NotFound(MeridianError):
-    """The document or secret does not exist."""
+    """The document, secret or lease does not exist."""
 
 
 class PermissionDenied(MeridianError):
@@ -25,24 +33,58 @@ class Unauthenticated(MeridianError):
 
 
 class Unavailable(MeridianError):
-    """No member answered in time."""
+    """No member answered in time, or the members are too busy."""
+
+
+class OutcomeUnknown(Unavailable):
+    """No member confirmed a write. It may have been applied."""
+
+
+class InvalidArgument(MeridianError, ValueError):
+    """The client rejected an argument. Nothing was sent."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message, code="INVALID_ARGUMENT")
 
 
 class InvalidDocument(MeridianError):
     """The program rejected a document.
 
-    ``path`` is where, such as ``pool.max``; it is empty for the whole document. ``reason`` may contain a value of the document, so be
-    careful where you log it.
+    ``pointer`` is where, such as ``/pool/max``, and ``path`` the same as ``pool.max``; both are empty for the whole document.
+    ``reason`` may contain a value of the document, so be careful where you log it. ``summary`` is the part that contains none.
     """
 
-    def __init__(self, path: str, reason: str, document: str = "the document") -> None:
-        where = f" at {path}" if path else ""
-        super().__init__(f"{document} was rejected{where}", code="INVALID_DOCUMENT")
+    def __init__(
+        self, path: str, reason: str, document: str = "the document", *, pointer: str | None = None, summary: str = ""
+    ) -> None:
         self.path = path
+        self.pointer = _pointer(tuple(re.findall(r"[^.\[\]]+", path))) if pointer is None else pointer
         self.reason = reason
+        self.summary = summary
+        where = f" at {self.pointer}" if self.pointer else ""
+        why = f": {summary}" if summary else ""
+        super().__init__(f"{document} was rejected{where}{why}", code="INVALID_DOCUMENT")
+
+    @classmethod
+    def at(cls, place: tuple[str | int, ...], summary: str, reason: str = "") -> Self:
+        """The error for the field with these names and indexes."""
+        path = "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in place).removeprefix(".")
+        return cls(path, reason or summary, pointer=_pointer(place), summary=summary)
+
+    def of(self, document: str) -> "InvalidDocument":
+        """The same error with the name of the document."""
+        return InvalidDocument(self.path, self.reason, document, pointer=self.pointer, summary=self.summary)
 
 
-_RETRY_AFTER_SECONDS_MAX = 30.0
+def _pointer(place: tuple[str | int, ...]) -> str:
+    return "".join("/" + str(part).replace("~", "~0").replace("/", "~1") for part in place)
+
+
+def closed() -> MeridianError:
+    """The error of a client that is used after ``close``."""
+    return MeridianError("the client is closed", code="CLOSED")
+
+
 _BY_STATUS: dict[int, type[MeridianError]] = {
     401: Unauthenticated,
     403: PermissionDenied,
@@ -52,16 +94,26 @@ _BY_STATUS: dict[int, type[MeridianError]] = {
     503: Unavailable,
     504: Unavailable,
 }
+# For the errors of flags and of etcd's streams, which have no code.
+_CODES = {401: "INVALID_TOKEN", 403: "PERMISSION_DENIED", 429: "TOO_MANY_REQUESTS", 503: "UNAVAILABLE"}
+# etcd's gateway has the status 400 for these.
+_UNAUTHENTICATED = ("AUTH_OLD", "USER_NAME_EMPTY")
+# These have the status 429, but waiting does not help, and reads still work.
+_FULL = ("QUOTA_EXCEEDED", "NO_SPACE_ALARM")
 
 
-def error_of_answer(status: int, answer: object, retry_after: str = "") -> MeridianError:
-    """The error that an answer of a member describes. ``retry_after`` is the header of this name."""
+def error_of_answer(status: int, answer: object, headers: Mapping[str, str] | None = None) -> MeridianError:
+    """The error that an answer of a member describes, in the form of the HTTP API, of OFREP or of etcd's gateway."""
+    headers = headers or {}
     fields = answer if isinstance(answer, dict) else {}
-    code = str(fields.get("code") or f"HTTP_{status}")
-    message = str(fields.get("message") or fields.get("errorDetails") or f"status {status}")
-    hint = fields.get("hint")
-    text = f"{message.removeprefix('meridian: ')}; {hint}" if hint else message.removeprefix("meridian: ")
-    error = _BY_STATUS.get(status, MeridianError)(text, code=code, status=status)
-    if status == 429 and retry_after.isdecimal():
-        error.retry_after = min(float(retry_after), _RETRY_AFTER_SECONDS_MAX)
-    return error
+    if isinstance(fields.get("error"), dict):
+        fields = fields["error"]
+    code = headers.get("grpc-metadata-meridian-code") or fields.get("code")
+    if not code or not isinstance(code, str):
+        code = _CODES.get(status, f"HTTP_{status}")
+    if code in _UNAUTHENTICATED:
+        status = 401
+    message = str(fields.get("message") or fields.get("errorDetails") or f"status {status}").removeprefix("meridian: ")
+    hint = fields.get("hint") or headers.get("grpc-metadata-meridian-hint")
+    kind = MeridianError if code in _FULL else _BY_STATUS.get(status, MeridianError)
+    return kind(f"{message}; {hint}" if hint else message, code=code, status=status)

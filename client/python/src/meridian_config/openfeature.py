@@ -1,121 +1,174 @@
-"""The provider for OpenFeature. A member or the agent evaluates the flags, with the client's endpoints and credentials.
+"""The provider for OpenFeature.
 
 api.set_provider(checkout.openfeature_provider())
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from datetime import datetime
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from openfeature.evaluation_context import EvaluationContext
+from openfeature.event import ProviderEventDetails
 from openfeature.exception import ErrorCode
 from openfeature.flag_evaluation import FlagResolutionDetails, FlagValueType, Reason
 from openfeature.provider import AbstractProvider, Metadata
 
-from .errors import MeridianError
+from .awaiting import in_thread
+from .errors import MeridianError, NotFound, PermissionDenied
+from .flags.context import TARGETING_KEY, Context, to_json
+from .flags.evaluation import Flags, failed
+from .flags.result import NO_VALUE, Result
+
+if TYPE_CHECKING:
+    from openfeature.track import TrackingEventDetails
 
 T = TypeVar("T")
+Structure = Sequence[FlagValueType] | Mapping[str, FlagValueType]
+Given = EvaluationContext | None
+
+_METADATA = Metadata(name="meridian")
+_REASONS: dict[str, str] = {reason.value: reason for reason in Reason}
+# OpenFeature announces that a provider is ready after its initialization, which must not overwrite that it is stale.
+_FIRST_EVENT_SECONDS = 0.1
 
 
 class MeridianProvider(AbstractProvider):
-    """Evaluates the flags of an application."""
+    """Evaluates the flags of an application. `Configuration.openfeature_provider` creates it."""
 
-    def __init__(self, evaluate: Callable[[str, Mapping[str, Any]], dict[str, Any]]) -> None:
+    def __init__(self, evaluate: Flags | Callable[[str, Mapping[str, Any]], dict[str, Any]]) -> None:
+        """A function that returns answers of OFREP is deprecated: such a provider has no events and tracks nothing."""
         super().__init__()
-        self._evaluate = evaluate
+        self._flags = evaluate if isinstance(evaluate, Flags) else None
+        self._evaluate: Callable[[str, Context], Result] = (
+            evaluate.evaluate
+            if isinstance(evaluate, Flags)
+            else lambda name, context: Result.of_answer(evaluate(name, to_json(context)))
+        )
+        self._stop: Callable[[], None] | None = None
+        self._announced = self._flags.definitions.held.value if self._flags else None
+        self._is_stale = False
 
     def get_metadata(self) -> Metadata:
-        return Metadata(name="meridian")
+        return _METADATA
+
+    def initialize(self, evaluation_context: EvaluationContext) -> None:
+        if (flags := self._flags) is not None and self._stop is None:
+            self._is_stale = False
+            self._stop = flags.definitions.listen(lambda: flags.session.callbacks.submit(self, self._announce))
+            flags.session.callbacks.submit(self, self._announce, _FIRST_EVENT_SECONDS)
+
+    def shutdown(self) -> None:
+        """The definitions belong to the client, and end with it."""
+        if self._stop is not None:
+            self._stop()
+            self._stop = None
+
+    def _announce(self) -> None:
+        assert self._flags is not None
+        definitions, trouble = self._flags.definitions.held.value, self._flags.definitions.trouble
+        # Without a document or the permission to follow it, the answers are still current.
+        is_stale = trouble is not None and not isinstance(trouble, NotFound | PermissionDenied)
+        if is_stale != self._is_stale:
+            self._is_stale = is_stale
+            emit = self.emit_provider_stale if is_stale else self.emit_provider_ready
+            emit(ProviderEventDetails(message=str(trouble) if is_stale else None))
+        before, self._announced = self._announced, definitions
+        if definitions is not None and definitions is not before:
+            is_known = before is not None and not before.is_plain and not definitions.is_plain
+            changed = definitions.changed_since(before) if before and is_known else None
+            self.emit_provider_configuration_changed(ProviderEventDetails(flags_changed=changed))
+
+    def track(
+        self,
+        tracking_event_name: str,
+        evaluation_context: Given = None,
+        tracking_event_details: "TrackingEventDetails | None" = None,
+    ) -> None:
+        if self._flags is not None:
+            value = tracking_event_details.value if tracking_event_details else None
+            self._flags.tracking.add_named(tracking_event_name, _attributes(evaluation_context), value)
+
+    def _resolve(self, name: str, default: T, context: Given, kind: type) -> FlagResolutionDetails[T]:
+        try:
+            result = self._evaluate(name, _attributes(context))
+        except MeridianError as error:
+            result = failed(error)
+        return _details(name, default, result, kind)
+
+    async def _resolve_async(self, name: str, default: T, context: Given, kind: type) -> FlagResolutionDetails[T]:
+        if self._flags is None:
+            return await in_thread(lambda: self._resolve(name, default, context, kind))
+        try:
+            result = await self._flags.evaluate_async(name, _attributes(context))
+        except MeridianError as error:
+            result = failed(error)
+        return _details(name, default, result, kind)
 
     def resolve_boolean_details(
-        self, flag_key: str, default_value: bool, evaluation_context: EvaluationContext | None = None
+        self, flag_key: str, default_value: bool, evaluation_context: Given = None
     ) -> FlagResolutionDetails[bool]:
-        return self._resolve(flag_key, default_value, evaluation_context, _boolean)
+        return self._resolve(flag_key, default_value, evaluation_context, bool)
+
+    async def resolve_boolean_details_async(
+        self, flag_key: str, default_value: bool, evaluation_context: Given = None
+    ) -> FlagResolutionDetails[bool]:
+        return await self._resolve_async(flag_key, default_value, evaluation_context, bool)
 
     def resolve_string_details(
-        self, flag_key: str, default_value: str, evaluation_context: EvaluationContext | None = None
+        self, flag_key: str, default_value: str, evaluation_context: Given = None
     ) -> FlagResolutionDetails[str]:
-        return self._resolve(flag_key, default_value, evaluation_context, _text)
+        return self._resolve(flag_key, default_value, evaluation_context, str)
+
+    async def resolve_string_details_async(
+        self, flag_key: str, default_value: str, evaluation_context: Given = None
+    ) -> FlagResolutionDetails[str]:
+        return await self._resolve_async(flag_key, default_value, evaluation_context, str)
 
     def resolve_integer_details(
-        self, flag_key: str, default_value: int, evaluation_context: EvaluationContext | None = None
+        self, flag_key: str, default_value: int, evaluation_context: Given = None
     ) -> FlagResolutionDetails[int]:
-        return self._resolve(flag_key, default_value, evaluation_context, _integer)
+        return self._resolve(flag_key, default_value, evaluation_context, int)
+
+    async def resolve_integer_details_async(
+        self, flag_key: str, default_value: int, evaluation_context: Given = None
+    ) -> FlagResolutionDetails[int]:
+        return await self._resolve_async(flag_key, default_value, evaluation_context, int)
 
     def resolve_float_details(
-        self, flag_key: str, default_value: float, evaluation_context: EvaluationContext | None = None
+        self, flag_key: str, default_value: float, evaluation_context: Given = None
     ) -> FlagResolutionDetails[float]:
-        return self._resolve(flag_key, default_value, evaluation_context, _number)
+        return self._resolve(flag_key, default_value, evaluation_context, float)
+
+    async def resolve_float_details_async(
+        self, flag_key: str, default_value: float, evaluation_context: Given = None
+    ) -> FlagResolutionDetails[float]:
+        return await self._resolve_async(flag_key, default_value, evaluation_context, float)
 
     def resolve_object_details(
-        self,
-        flag_key: str,
-        default_value: Sequence[FlagValueType] | Mapping[str, FlagValueType],
-        evaluation_context: EvaluationContext | None = None,
-    ) -> FlagResolutionDetails[Sequence[FlagValueType] | Mapping[str, FlagValueType]]:
-        return self._resolve(flag_key, default_value, evaluation_context, _structure)
+        self, flag_key: str, default_value: Structure, evaluation_context: Given = None
+    ) -> FlagResolutionDetails[Structure]:
+        return self._resolve(flag_key, default_value, evaluation_context, dict)
 
-    def _resolve(
-        self, name: str, default: T, context: EvaluationContext | None, convert: Callable[[object], T | None]
-    ) -> FlagResolutionDetails[T]:
-        try:
-            answer = self._evaluate(name, _attributes(context))
-        except MeridianError as error:
-            return _problem(default, ErrorCode.GENERAL, str(error))
-        if code := answer.get("errorCode"):
-            known = ErrorCode[code] if code in ErrorCode.__members__ else ErrorCode.GENERAL
-            return _problem(default, known, str(answer.get("errorDetails", "")))
-        reason = str(answer.get("reason") or Reason.UNKNOWN)
-        variant = answer.get("variant")
-        if "value" not in answer:
-            # The flag says that the program should use its own default.
-            return FlagResolutionDetails(default, reason=reason, variant=variant)
-        value = convert(answer["value"])
-        if value is None:
-            return _problem(default, ErrorCode.TYPE_MISMATCH, f"the flag {name!r} has a value of another type")
-        return FlagResolutionDetails(value, reason=reason, variant=variant, flag_metadata=answer.get("metadata") or {})
+    async def resolve_object_details_async(
+        self, flag_key: str, default_value: Structure, evaluation_context: Given = None
+    ) -> FlagResolutionDetails[Structure]:
+        return await self._resolve_async(flag_key, default_value, evaluation_context, dict)
+
+
+def _attributes(context: Given) -> Context:
+    if context is None:
+        return {}
+    return {**context.attributes, TARGETING_KEY: context.targeting_key} if context.targeting_key else context.attributes
+
+
+def _details(name: str, default: T, result: Result, kind: type) -> FlagResolutionDetails[T]:
+    if result.error:
+        return _problem(default, ErrorCode.__members__.get(result.error, ErrorCode.GENERAL), result.details)
+    value = default if result.value is NO_VALUE else result.typed(kind)
+    if value is None and result.value is not NO_VALUE:
+        return _problem(default, ErrorCode.TYPE_MISMATCH, f"the flag {name!r} has a value of another type")
+    reason = _REASONS.get(result.reason, result.reason)
+    return FlagResolutionDetails(value, None, None, reason, result.variant or None, dict(result.metadata))
 
 
 def _problem(default: T, code: ErrorCode, message: str) -> FlagResolutionDetails[T]:
     return FlagResolutionDetails(default, error_code=code, error_message=message, reason=Reason.ERROR)
-
-
-def _attributes(context: EvaluationContext | None) -> dict[str, Any]:
-    if context is None:
-        return {}
-    attributes = {name: _json_value(value) for name, value in context.attributes.items()}
-    if context.targeting_key:
-        attributes["targetingKey"] = context.targeting_key
-    return attributes
-
-
-def _json_value(value: Any) -> Any:
-    if isinstance(value, datetime):
-        return value.isoformat()
-    if isinstance(value, Mapping):
-        return {name: _json_value(inner) for name, inner in value.items()}
-    if isinstance(value, Sequence) and not isinstance(value, str):
-        return [_json_value(inner) for inner in value]
-    return value
-
-
-def _boolean(value: object) -> bool | None:
-    return value if isinstance(value, bool) else None
-
-
-def _text(value: object) -> str | None:
-    return value if isinstance(value, str) else None
-
-
-def _integer(value: object) -> int | None:
-    if isinstance(value, float) and value.is_integer():
-        return int(value)
-    return value if isinstance(value, int) and not isinstance(value, bool) else None
-
-
-def _number(value: object) -> float | None:
-    return float(value) if isinstance(value, int | float) and not isinstance(value, bool) else None
-
-
-def _structure(value: object) -> Sequence[FlagValueType] | Mapping[str, FlagValueType] | None:
-    return value if isinstance(value, dict | list) else None

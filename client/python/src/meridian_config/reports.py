@@ -4,13 +4,17 @@ import logging
 import random
 import threading
 import time
-from collections.abc import Callable, Hashable
-from typing import Any
+from collections.abc import Hashable
+from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
+from .binding import Binding
 from .errors import MeridianError, Unavailable
-from .live import Live
-from .members import Members
+from .members import requested_pause
+from .request import Request
+
+if TYPE_CHECKING:
+    from .session import Session
 
 log = logging.getLogger("meridian")
 
@@ -23,103 +27,136 @@ _TIMEOUT_SECONDS = 5.0
 class Reports:
     """One report for each application, soon after a change and otherwise when members ask for it."""
 
-    def __init__(
-        self,
-        members: Members,
-        instance: str,
-        lives: Callable[[], list[Live[Any]]],
-        later: Callable[[Hashable, Callable[[], None], float], None],
-    ) -> None:
-        self._members = members
-        self._instance = instance
-        self._lives = lives
-        self._later = later
+    def __init__(self, session: "Session") -> None:
+        self._session = session
+        self.instance = session.settings.instance
         self._spread = 0.5
+        self._is_warned = False
+        # Whether the members know only one process for each name.
+        self._needs_own_name = False
+        self._begin_process(0)
+
+    def _begin_process(self, fork: int) -> None:
+        self._fork = fork
         self._number = 0
         self._reported: set[str] = set()
-        self._is_warned = False
-        self._lock = threading.Lock()
+        self._counting = threading.Lock()
         self._requests = [0, 0]
+        # The last report must not overtake another one.
+        self._sending = threading.Lock()
+
+    def after_fork(self, number: int) -> None:
+        self._begin_process(number)
+        self._rename()
+
+    def _rename(self) -> bool:
+        """Gives a forked process a name of its own if the members need it. Returns whether the name has changed."""
+        before = self.instance
+        if self._needs_own_name and self._fork and before:
+            self.instance = f"{self._session.settings.instance}.{self._fork}"
+        return self.instance != before
 
     def count(self, has_failed: bool) -> None:
         """Counts a request of the program, and whether it failed."""
-        with self._lock:
+        with self._counting:
             self._requests[0] += 1
             self._requests[1] += has_failed
 
     def changed(self) -> None:
         """Reports soon. Members ask for a delay, so that not all instances report together."""
-        if self._instance:
-            self._later("report", self._report, self._spread * random.uniform(0.5, 1.0))
+        if self.instance:
+            self._session.background.submit(self, self._report, self._spread * random.uniform(0.5, 1.0))
 
     def _report(self) -> None:
-        pause = _PAUSE_AFTER_ERROR_SECONDS
+        pauses = []
+        with self._sending:
+            for application, body in self._bodies().items():
+                if self._session.is_closed:
+                    return
+                try:
+                    pauses.append(self._send(application, body, _TIMEOUT_SECONDS) * random.uniform(0.9, 1.0))
+                except MeridianError as error:
+                    pauses.append(requested_pause(error) or _PAUSE_AFTER_ERROR_SECONDS)
+                    if isinstance(error, Unavailable) or self._session.is_closed:
+                        break
+                    if not self._is_warned:
+                        self._is_warned = True
+                        log.warning("cannot report which configuration this instance uses: %s", error)
+        if pauses:
+            self._session.background.submit(self, self._report, min(pauses))
+
+    def end(self, timeout: float) -> None:
+        """Removes this process, when the client is closed."""
+        if self._session.members.is_away or not self._sending.acquire(timeout=timeout):
+            return
         try:
-            pause = self._send(_TIMEOUT_SECONDS) or pause
+            for application, body in self._bodies().items():
+                self._send(application, body, timeout)
         except MeridianError as error:
-            if not isinstance(error, Unavailable) and not self._is_warned:
-                self._is_warned = True
-                log.warning("cannot report which configuration this instance uses: %s", error)
-        if self._reported:
-            self._later("report", self._report, pause * random.uniform(0.9, 1.0))
+            log.debug("the instance is not removed from the reports: %s", error)
+        finally:
+            self._sending.release()
 
-    def end(self) -> None:
-        """Removes the instance, when the client is closed."""
-        if self._reported and not self._members.is_away:
-            try:
-                self._send(1.0)
-            except MeridianError as error:
-                log.debug("the instance is not removed from the reports: %s", error)
-
-    def _send(self, timeout: float) -> float | None:
-        documents: dict[str, dict[object, dict[str, Any]]] = {name: {} for name in self._reported}
-        takes_part: dict[str, bool] = {}
-        for live in self._lives():
-            address = live.address
-            if address is None:
+    def _bodies(self) -> dict[str, dict[str, Any]]:
+        documents: dict[str, dict[Hashable, dict[str, Any]]] = {name: {} for name in self._reported}
+        taking_part = set()
+        for binding in self._session.bindings():
+            if binding.source is None or not binding.is_reported():
                 continue
+            address, message = binding.source.address, document_message(binding)
             found = documents.setdefault(address.application, {})
-            message = document_message(live)
             # Of several values of one document, the one with a problem is reported.
-            if address not in found or message["status"] != "applied":
-                found[address] = message
-            takes_part[address.application] = (
-                takes_part.get(address.application, False) or not address.target.committed_only
-            )
+            if (address.document, address.target) not in found or message["status"] != "applied":
+                found[address.document, address.target] = message
+            if not address.target.committed_only:
+                taking_part.add(address.application)
         self._number = max(int(time.time() * 1_000_000), self._number + 1)
-        interval = None
-        for application, found in documents.items():
-            body = {
-                "documents": list(found.values())[:_DOCUMENTS_MAX],
+        return {
+            application: {
+                "documents": sorted(found.values(), key=lambda one: one["status"] == "applied")[:_DOCUMENTS_MAX],
                 "number": self._number,
                 "requests": self._requests[0],
                 "errors": self._requests[1],
-                "takes_part": takes_part.get(application, False),
+                "takes_part": application in taking_part,
             }
-            path = f"/v1/applications/{quote(application, safe='')}/instances/{quote(self._instance, safe='')}"
-            self._reported.add(application)
-            answer = self._members.request("PUT", path, body, timeout=timeout).json()
-            if not found:
-                self._reported.discard(application)
-            interval = float(answer.get("interval_seconds") or 60)
-            self._spread = float(answer.get("spread_ms") or 0) / 1_000
-        return interval
+            for application, found in documents.items()
+        }
+
+    def _send(self, application: str, body: dict[str, Any], timeout: float) -> float:
+        """Returns the seconds until the next report."""
+        path = f"/v1/applications/{quote(application, safe='')}/instances/{quote(self.instance, safe='')}"
+        headers = {"Meridian-Process": str(self._session.process)}
+        self._reported.add(application)
+        answer = self._session.request(Request("PUT", path, body, headers, expects="interval_seconds"), timeout)
+        if not body["documents"]:
+            self._reported.discard(application)
+        self._needs_own_name = answer.headers.get("meridian-processes") != "true"
+        if not self._session.is_closed and self._rename():
+            for feed in self._session.feeds():
+                feed.reconnect()
+        fields = answer.json()
+        self._spread = float(fields.get("spread_ms") or 0) / 1_000
+        return float(fields.get("interval_seconds") or 60)
 
 
-def document_message(live: Live[Any]) -> dict[str, Any]:
+def document_message(binding: Binding[Any]) -> dict[str, Any]:
     """What the report says about a live value."""
-    address, status, content = live.address, live.status(), live._accepted
-    assert address is not None
-    rejected = status.rejected
-    path = rejected.path if rejected else ""
+    assert binding.source is not None
+    used, failure, rejected = binding.outcome()
+    revision = used.content.revision if used.content else 0
+    status, problem_revision, place = "applied", 0, ""
+    if rejected:
+        status, problem_revision, place = "rejected", rejected.revision, rejected.pointer
+    elif failure:
+        status, problem_revision, place = "failed", revision, "callback"
     return {
-        "document": address.document,
-        "target": address.target.message(),
-        "status": "rejected" if rejected else "applied",
-        "revision": content.revision if content else 0,
-        "sha256": content.sha256 if content else "",
-        "rejected_revision": rejected.revision if rejected else 0,
-        "place": path.encode()[:_PLACE_BYTES_MAX].decode(errors="ignore"),
-        "since_unix_ms": live._changed_ms,
-        "prepared_revision": live._prepared_revision,
+        "document": binding.source.address.document,
+        "target": binding.source.address.target.message(),
+        "status": status,
+        "revision": revision,
+        "sha256": used.content.sha256 if used.content else "",
+        "rejected_revision": problem_revision,
+        "place": place.encode()[:_PLACE_BYTES_MAX].decode(errors="ignore"),
+        "since_unix_ms": used.since_ms,
+        "prepared_revision": binding.prepared_revision,
     }

@@ -1,13 +1,18 @@
 """Settings of a client: arguments, otherwise the variables of the command line (``MERIDIAN_ENDPOINTS`` and others)."""
 
+import functools
+import inspect
 import os
 import platform
 import re
 import ssl
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any, TypeVar, cast
 from urllib.parse import urlsplit
+
+F = TypeVar("F", bound=Callable[..., Any])
 
 _DEFAULT_ENDPOINT = "http://127.0.0.1:2379"
 _DEFAULT_PORTS = {"http": 80, "https": 443}
@@ -21,11 +26,17 @@ class Endpoint:
     host: str
     port: int
     is_tls: bool
+    prefix: str = ""
+    """The path below which a gateway serves the API."""
+    socket_path: str = ""
+    """The file of a Unix socket, which replaces host and port."""
 
     @classmethod
     def parse(cls, text: str) -> "Endpoint":
-        address = text.strip() if "://" in text else f"http://{text.strip()}"
-        parts = urlsplit(address)
+        text = text.strip()
+        if text.startswith("unix:/"):
+            return cls("localhost", 80, False, socket_path="/" + text.removeprefix("unix:").lstrip("/"))
+        parts = urlsplit(text if "://" in text else f"http://{text}")
         if parts.username is not None:
             # The message must not contain the password.
             raise ValueError("an endpoint cannot contain a user: use a token or a client certificate")
@@ -33,13 +44,15 @@ class Endpoint:
             port = parts.port if parts.port is not None else _DEFAULT_PORTS.get(parts.scheme, 0)
         except ValueError:
             port = 0
-        if parts.scheme not in ("http", "https") or not parts.hostname or not port or parts.path not in ("", "/"):
-            raise ValueError(f"{text!r} is not an endpoint: expected http://HOST:PORT or https://HOST:PORT")
-        return cls(parts.hostname, port, parts.scheme == "https")
+        if parts.scheme not in ("http", "https") or not parts.hostname or not port or parts.query or parts.fragment:
+            raise ValueError(f"{text!r} is not an endpoint: expected http://HOST:PORT, https://HOST:PORT or unix:/PATH")
+        return cls(parts.hostname, port, parts.scheme == "https", parts.path.rstrip("/"))
 
     def __str__(self) -> str:
+        if self.socket_path:
+            return f"unix:{self.socket_path}"
         host = f"[{self.host}]" if ":" in self.host else self.host
-        return f"{'https' if self.is_tls else 'http'}://{host}:{self.port}"
+        return f"{'https' if self.is_tls else 'http'}://{host}:{self.port}{self.prefix}"
 
 
 @dataclass
@@ -55,6 +68,9 @@ class Settings:
     cacert: str | None
     cert: str | None
     key: str | None
+    environment: str
+    region: str
+    cache: str
     _tls: tuple[object, ssl.SSLContext] | None = field(default=None, repr=False)
 
     @classmethod
@@ -91,6 +107,9 @@ class Settings:
             cacert=choose("cacert"),
             cert=choose("cert"),
             key=choose("key"),
+            environment=os.environ.get("MERIDIAN_ENVIRONMENT", ""),
+            region=os.environ.get("MERIDIAN_REGION", ""),
+            cache=os.environ.get("MERIDIAN_CACHE", ""),
         )
 
     def current_token(self) -> str | None:
@@ -123,3 +142,21 @@ def instance_name(name: str) -> str:
     """The name of an instance, made of a host name. Members accept only letters, digits, ``-``, ``_`` and ``.``."""
     name = re.sub(r"^[^A-Za-z0-9]+", "", name)
     return re.sub(r"[^A-Za-z0-9_.-]", "-", name)[:_NAME_CHARACTERS_MAX]
+
+
+def known_options(method: F) -> F:
+    """Makes the error for a misspelt option name the known ones. A parameter ``**unknown`` would hide it from type checkers."""
+    known = list(inspect.signature(method).parameters)[1:]
+
+    @functools.wraps(method)
+    def checked(*arguments: Any, **options: Any) -> Any:
+        for name in options:
+            if name not in known:
+                raise TypeError(f"{method.__qualname__}() has no option {name!r}; it has {', '.join(known)}")
+        return method(*arguments, **options)
+
+    @functools.wraps(method)
+    async def awaited(*arguments: Any, **options: Any) -> Any:
+        return await checked(*arguments, **options)
+
+    return cast(F, awaited if inspect.iscoroutinefunction(method) else checked)

@@ -3,102 +3,193 @@
     client = FakeClient({"checkout/limits": {"max_items": 2}}, secrets={"checkout/db@prod": "s3cret"})
     client.set_document("checkout/limits", {"max_items": 3})
 
-Documents are converted and checked as those of a cluster, and callbacks have returned when ``set_document`` returns. Documents are the same
-in all environments.
+Documents are converted and checked as those of a cluster, and plain callbacks have returned when ``set_document`` or a write of a key
+returns. Documents are the same in all environments, and flags in all applications.
 """
 
 import base64
+import dataclasses
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Hashable, Mapping
 from typing import Any
 from urllib.parse import unquote
 
+from .address import SECRETS, Content, Kind
+from .binding import Binding
 from .client import Client
 from .errors import MeridianError, NotFound
-from .feed import Address
-from .live import Content, Live
-from .members import Answer
+from .keys.entry import Text, to_bytes
+from .keys.memory import MemoryKeys
+from .keys.watch import Watch
+from .request import Answer, Request
+from .session import Session
+from .settings import Settings
+from .status import State
+from .worker import Worker
 
 
 class FakeClient(Client):
-    """A `Client` with documents, secrets, flags and errors that a test sets."""
+    """A `Client` with documents, secrets, flags, keys and errors that a test sets. ``kv`` writes keys."""
+
+    _session: "_FakeSession"
 
     def __init__(
         self,
         documents: Mapping[str, Any] | None = None,
         *,
-        secrets: Mapping[str, str | bytes] | None = None,
+        secrets: Mapping[str, Text] | None = None,
         flags: Mapping[str, Any] | None = None,
+        keys: Mapping[str, Text] | None = None,
     ) -> None:
         super().__init__("http://127.0.0.1:1", instance="", token="")
-        self._documents = {name: json.dumps(value) for name, value in (documents or {}).items()}
-        self._secrets = dict(secrets or {})
         self._flags = dict(flags or {})
-        self._opened: list[Live[Any]] = []
-        self._failure: MeridianError | None = None
-        self._revision = 1
+        self._versions: dict[str, int] = {}
+        self._set_flags()
+        for name, value in (documents or {}).items():
+            self.set_document(name, value)
+        for name, secret in (secrets or {}).items():
+            self.set_secret(name, secret)
+        for key, text in (keys or {}).items():
+            self.kv.put(key, text)
+
+    def _create_session(self, settings: Settings) -> Session:
+        # Values of a test must not reach the cache of a real program.
+        return _FakeSession(dataclasses.replace(settings, cache=""))
 
     def set_document(self, name: str, value: Any) -> None:
         """Replaces a document, such as ``checkout/limits``."""
-        self._documents[name] = json.dumps(value)
-        self._revision += 1
-        lives = [live for live in self._opened if _name(live.address) == name]
-        changed = [live for live in lives if live._offer(self._content(name))]
-        for live in changed:
-            live._show()
-        for live in changed:
-            self._call_back(live)
+        self._session.set(name, value)
 
-    def set_secret(self, name: str, value: str | bytes) -> None:
+    def set_secret(self, name: str, value: Text) -> None:
         """Replaces a secret."""
-        self._secrets[name] = value
+        version = self._versions[name] = self._versions.get(name, 0) + 1
+        content = base64.b64encode(to_bytes(value)).decode()
+        self._session.set(f"{SECRETS}/{name}", {"name": name, "version": version, "value": content})
 
     def set_flag(self, name: str, value: Any) -> None:
         """Sets the value of a flag for everybody."""
         self._flags[name] = value
+        self._set_flags()
+
+    def _set_flags(self) -> None:
+        flags = {name: {"variants": {"test": value}, "defaultVariant": "test"} for name, value in self._flags.items()}
+        self._session.set(_FLAGS, {"flagd": {"flags": flags}})
 
     def fail_with(self, error: MeridianError | None) -> None:
-        """From now on, requests fail with this error; live values are stale."""
+        """From now on, requests fail with this error, and live values are stale. None ends the failure."""
+        self._session.fail_with(error)
+
+
+_FLAGS = "$flags"
+
+
+class _AtOnce(Worker):
+    """Runs functions in the thread of the test, and never those that are for later."""
+
+    def submit(self, key: Hashable, run: Callable[[], object], delay: float = 0.0) -> None:
+        if delay <= 0:
+            run()
+
+
+class _FakeSession(Session):
+    def __init__(self, settings: Settings) -> None:
+        super().__init__(settings)
+        self._contents: dict[str, Content] = {}
+        self._revision = 0
+        self._opened: list[Binding[Any]] = []
+        self._keys = MemoryKeys()
+        self._is_delivering = False
+        self._failure: MeridianError | None = None
+
+    def _begin_process(self) -> None:
+        super()._begin_process()
+        self.callbacks = self.background = self.evaluations = self.renewals = self.disk = _AtOnce("meridian-test", 1)
+
+    def set(self, name: str, value: Any) -> None:
+        self._revision += 1
+        self._contents[name] = Content(json.dumps(value), self._revision, self._revision)
+        self._offer([binding for binding in self._opened if _name(binding) == name])
+
+    def fail_with(self, error: MeridianError | None) -> None:
         self._failure = error
-        for live in self._opened:
-            if error is None:
-                live._connected()
-            else:
-                live._lost(error)
+        for watch in list(self.watches):
+            watch.map.set_state(State.CONNECTED if error is None else State.STALE, error)
+        if error is None:
+            self._offer(self._opened)
+        else:
+            for binding in self._opened:
+                binding.lost(error)
 
-    def report(self) -> None:
-        """There is no cluster."""
+    def _offer(self, bindings: list[Binding[Any]]) -> None:
+        changed = []
+        for binding in bindings:
+            if (content := self._contents.get(_name(binding))) is None:
+                binding.missing(self._revision, self._missing(_name(binding)))
+            elif binding.offer(content):
+                changed.append(binding)
+            if self._failure is None:
+                binding.connected()
+        self.show(changed)
 
-    def forget(self, live: Live[Any]) -> None:
-        self._opened = [one for one in self._opened if one is not live]
+    def follow(self, binding: Binding[Any], *, is_alone: bool = False) -> None:
+        self.ensure_open()
+        self._opened.append(binding)
+        if self._failure is None:
+            self._offer([binding])
+        else:
+            binding.lost(self._failure)
+            binding.has_answer = True
 
-    def _content(self, name: str) -> Content:
-        return Content(self._documents[name], self._revision, self._revision)
+    def forget(self, binding: Binding[Any]) -> None:
+        self._opened = [one for one in self._opened if one is not binding]
 
-    def _follow(self, live: Live[Any], address: Address) -> None:
-        self._opened.append(live)
+    def watch(self, watch: Watch) -> None:
+        self.watches.add(watch)
+        watch.map.deliver()
 
-    def _request(self, method: str, path: str, body: Any = None, **options: Any) -> Answer:
+    def close(self) -> None:
+        super().close()
+        opened, self._opened = self._opened, []
+        for binding in opened:
+            binding.close()
+
+    def request(self, request: Request, timeout: float | None = None) -> Answer:
         if self._failure is not None:
             raise self._failure
-        parts = [unquote(part) for part in path.partition("?")[0].split("/")]
-        if path.startswith("/v1/config/"):
-            content = self._find("/".join(parts[3:5]), self._documents)
-            return Answer(200, {"meridian-revision": str(self._revision)}, content.encode())
+        path = unquote(request.path.partition("?")[0])
+        if path.startswith("/v3/"):
+            return Answer(200, {}, json.dumps(self._answer_keys(path.removeprefix("/v3/"), request.body)).encode())
         if path == "/v1/secrets/get":
-            value = self._find(body["name"], self._secrets)
-            content = base64.b64encode(value.encode() if isinstance(value, str) else value).decode()
-            return Answer(200, {}, json.dumps({"name": body["name"], "version": 1, "value": content}).encode())
-        answer = {"errorCode": "FLAG_NOT_FOUND", "errorDetails": f"the flag {parts[-1]!r} does not exist"}
-        if parts[-1] in self._flags:
-            answer = {"value": self._flags[parts[-1]], "reason": "STATIC"}
-        return Answer(200, {}, json.dumps(answer).encode())
+            name = f"{SECRETS}/{request.body['name']}"
+        elif path.startswith("/v1/config/"):
+            name = path.removeprefix("/v1/config/")
+        else:
+            # The usage of flags, and events for experiments.
+            return Answer(200, {}, b"{}")
+        if (content := self._contents.get(name)) is None:
+            raise self._missing(name)
+        return Answer(200, {"meridian-revision": str(content.revision)}, content.text.encode())
 
-    def _find(self, name: str, among: Mapping[str, Any]) -> Any:
-        if name not in among:
-            raise NotFound(f"{name!r} does not exist in this FakeClient", code="NOT_FOUND", status=404)
-        return among[name]
+    def _answer_keys(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
+        answer = self._keys.answer(path, body)
+        # A callback can write keys. All watches must get these events after the present ones.
+        if not self._is_delivering:
+            self._is_delivering = True
+            try:
+                while self._keys.events:
+                    events, self._keys.events = self._keys.events, []
+                    for watch in list(self.watches):
+                        watch.apply({"created": True, "events": [event for key, event in events if key in watch.keys]})
+            finally:
+                self._is_delivering = False
+        return answer
+
+    def _missing(self, name: str) -> NotFound:
+        shown = name.removeprefix(f"{SECRETS}/")
+        return NotFound(f"{shown!r} does not exist in this FakeClient", code="NOT_FOUND", status=404)
 
 
-def _name(address: Address | None) -> str:
-    return f"{address.application}/{address.document}" if address else ""
+def _name(binding: Binding[Any]) -> str:
+    assert binding.source is not None
+    address = binding.source.address
+    return _FLAGS if address.kind is Kind.FLAGS else f"{address.application}/{address.document}"

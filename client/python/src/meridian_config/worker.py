@@ -1,26 +1,45 @@
-"""A thread that runs functions one after another, now or later."""
+"""Threads that run functions, now or later."""
 
 import logging
+import math
 import threading
 import time
+import traceback
 from collections.abc import Callable, Hashable
 
 log = logging.getLogger("meridian")
 
-_CLOSE_SECONDS = 5.0
+
+def stack_of(error: BaseException) -> str:
+    """The type of an error and where it was raised. Its message can contain a value."""
+    return f"{type(error).__name__} at\n{''.join(traceback.format_tb(error.__traceback__)).rstrip()}"
+
+
+def join(threads: list[threading.Thread], deadline: float) -> None:
+    """Waits for other threads, at most until a time of the monotonic clock."""
+    for thread in threads:
+        if thread is not threading.current_thread():
+            thread.join(max(0.0, deadline - time.monotonic()))
 
 
 class Worker:
-    """Runs functions in order. The first one starts the thread."""
+    """Runs functions with the same key one after another, and the others side by side.
 
-    def __init__(self, name: str) -> None:
+    A thread ends when it has nothing to do. One stays as long as a function waits for its time.
+    """
+
+    def __init__(self, name: str, threads_max: int) -> None:
         self._name = name
+        self._threads_max = threads_max
         self._condition = threading.Condition()
-        self._pending: dict[Hashable, tuple[float, Callable[[], None]]] = {}
-        self._thread: threading.Thread | None = None
+        self._pending: dict[Hashable, tuple[float, Callable[[], object]]] = {}
+        self._running: set[Hashable] = set()
+        self._threads: list[threading.Thread] = []
+        # The threads that run no function.
+        self._free = 0
         self._is_closed = False
 
-    def submit(self, key: Hashable, run: Callable[[], None], delay: float = 0.0) -> None:
+    def submit(self, key: Hashable, run: Callable[[], object], delay: float = 0.0) -> None:
         """Runs a function. One that waits with the same key is replaced; the earlier of both times counts."""
         due = time.monotonic() + delay
         with self._condition:
@@ -29,40 +48,71 @@ class Worker:
             if key in self._pending:
                 due = min(due, self._pending[key][0])
             self._pending[key] = (due, run)
-            if self._thread is None:
-                self._thread = threading.Thread(target=self._run, name=self._name, daemon=True)
-                self._thread.start()
+            if key not in self._running:
+                self._wake()
+
+    def cancel(self, key: Hashable) -> None:
+        """Removes a function that waits."""
+        with self._condition:
+            if self._pending.pop(key, None) is not None and not self._pending:
+                self._condition.notify()
+
+    def close(self) -> list[Callable[[], object]]:
+        """Starts no more functions, and returns those that were waiting."""
+        with self._condition:
+            self._is_closed = True
+            waiting, self._pending = self._pending, {}
+            self._condition.notify_all()
+        return [run for _, run in waiting.values()]
+
+    def join(self, deadline: float) -> None:
+        """Waits for the functions that run, after `close`."""
+        join(self._threads, deadline)
+
+    def _wake(self) -> None:
+        if self._free:
             self._condition.notify()
+        elif len(self._running) < self._threads_max:
+            thread = threading.Thread(target=self._run, name=self._name, daemon=True)
+            try:
+                thread.start()
+            except RuntimeError as error:
+                # The interpreter is ending, or the process has too many threads. The next function tries again.
+                log.debug("%s: %s", self._name, error)
+                return
+            self._free += 1
+            self._threads = [*(one for one in self._threads if one.is_alive()), thread]
 
     def _run(self) -> None:
-        while (run := self._next()) is not None:
+        while (found := self._next()) is not None:
+            key, run = found
             try:
                 run()
             except Exception as error:
-                # Only the type: the text of an exception in a callback can contain a value.
-                log.error("%s: %s was raised and ignored", self._name, type(error).__name__)
+                log.error("%s: ignored %s", self._name, stack_of(error))
+            finally:
+                with self._condition:
+                    self._running.discard(key)
+                    self._free += 1
 
-    def _next(self) -> Callable[[], None] | None:
+    def _next(self) -> tuple[Hashable, Callable[[], object]] | None:
         with self._condition:
-            while self._pending or not self._is_closed:
-                key = min(self._pending, key=lambda key: self._pending[key][0], default=None)
-                if key is None:
-                    self._condition.wait()
-                    continue
-                wait = self._pending[key][0] - time.monotonic()
-                if wait <= 0:
-                    return self._pending.pop(key)[1]
-                self._condition.wait(wait)
-        return None
-
-    def close(self, finish: str = "") -> None:
-        """Ends the thread and waits for the function that runs, and for those that wait with a key such as ``(finish, ..)``."""
-        with self._condition:
-            self._is_closed = True
-            waiting = {
-                key: run for key, (_, run) in self._pending.items() if isinstance(key, tuple) and key[0] == finish
-            }
-            self._pending = {key: (0.0, run) for key, run in waiting.items()}
-            self._condition.notify()
-        if self._thread is not None and self._thread is not threading.current_thread():
-            self._thread.join(_CLOSE_SECONDS)
+            while True:
+                now, soonest = time.monotonic(), math.inf
+                for key, (due, run) in self._pending.items():
+                    if key in self._running:
+                        continue
+                    if due <= now:
+                        del self._pending[key]
+                        self._running.add(key)
+                        self._free -= 1
+                        if self._pending:
+                            self._wake()
+                        return key, run
+                    soonest = min(soonest, due)
+                if soonest == math.inf or self._free > 1:
+                    self._free -= 1
+                    # The thread that stays may be waiting for a later time.
+                    self._condition.notify()
+                    return None
+                self._condition.wait(soonest - now)

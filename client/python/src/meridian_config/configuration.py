@@ -1,0 +1,75 @@
+"""The documents and flags of an application."""
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from .address import Address, Kind, Target
+from .awaiting import awaitable
+from .document import Document
+from .flags.context import with_text_key
+from .flags.evaluation import Flags
+from .session import Session
+
+if TYPE_CHECKING:
+    from .openfeature import MeridianProvider
+
+T = TypeVar("T")
+
+
+class Configuration:
+    """The documents and flags of an application, as this instance sees them.
+
+    The first use of a flag opens the definitions, which takes up to two seconds if no member answers. A context is a mapping of
+    attributes, in which ``targetingKey`` identifies the user.
+    """
+
+    def __init__(self, session: Session, application: str, target: Target, cache: str) -> None:
+        self._session = session
+        self._application = application
+        self._target = target
+        self._cache = cache
+        self._opened_flags: Flags | None = None
+
+    def document(self, name: str) -> Document:
+        """A document. Nothing is read yet."""
+        return Document(self._session, Address(self._application, name, self._target), self._cache)
+
+    def flag(self, name: str, default: T, context: Mapping[str, Any] | None = None) -> T:
+        """The value of a flag. It is ``default`` if the flag has no value, one of another type, or cannot be evaluated."""
+        return (self._opened_flags or self._flags()).value(name, default, with_text_key(context))
+
+    async def flag_async(self, name: str, default: T, context: Mapping[str, Any] | None = None) -> T:
+        """The awaitable form of `flag`, which does not block if it has to ask a member."""
+        return await self._flags().value_async(name, default, with_text_key(context))
+
+    def evaluate_flag(self, name: str, context: Mapping[str, Any]) -> dict[str, Any]:
+        """Evaluates a flag. The answer has the fields of OFREP. Raises `MeridianError` if it needs a member that does not answer."""
+        return self._flags().evaluate(name, context).answer(name)
+
+    async def evaluate_flag_async(self, name: str, context: Mapping[str, Any]) -> dict[str, Any]:
+        """The awaitable form of `evaluate_flag`."""
+        return (await self._flags().evaluate_async(name, context)).answer(name)
+
+    def expose(self, flag: str, context: Mapping[str, Any]) -> None:
+        """Tells experiments that a user has seen the variant of a flag. Events are sent in the background."""
+        self._flags().tracking.add({"flag": flag}, with_text_key(context))
+
+    def track(self, name: str, context: Mapping[str, Any], value: float | None = None) -> None:
+        """Tells experiments what a user has done, such as ``purchase``."""
+        self._flags().tracking.add_named(name, with_text_key(context), value)
+
+    def openfeature_provider(self) -> "MeridianProvider":
+        """A provider for OpenFeature with the flags of this application. It needs ``meridian-config[openfeature]``."""
+        from .openfeature import MeridianProvider
+
+        # OpenFeature initializes providers in a thread, which does not survive a fork, and has only defaults until then.
+        self._flags().open()
+        return MeridianProvider(self._flags())
+
+    openfeature_provider_async = awaitable(openfeature_provider)
+
+    def _flags(self) -> Flags:
+        if self._opened_flags is None:
+            address = Address(self._application, "flags", self._target, Kind.FLAGS)
+            self._opened_flags = Flags.of(self._session, address, self._cache)
+        return self._opened_flags

@@ -1,0 +1,123 @@
+"""The definitions of the flags of an application, as a member has compiled them for flagd."""
+
+import functools
+import json
+import logging
+from collections.abc import Callable
+from types import ModuleType
+from typing import Any
+
+from ..errors import InvalidDocument
+from .context import Context
+from .result import NO_VALUE, Result
+from .usage import Usage
+
+log = logging.getLogger("meridian")
+
+# Returns None if only a member can evaluate the flag for this context.
+Evaluate = Callable[[Context], Result | None]
+
+
+@functools.cache
+def evaluator() -> ModuleType | None:
+    """The optional module that evaluates rules."""
+    try:
+        from . import logic
+    except ImportError:
+        log.info("flags with rules are evaluated by a member; install meridian-config[flags] to avoid the requests")
+        return None
+    return logic
+
+
+def _ask_member(_: Context) -> None:
+    """For flags that are never evaluated in the program."""
+
+
+class Definitions:
+    """One version of the definitions. Each flag is prepared at its first evaluation."""
+
+    def __init__(self, text: str, usage: Usage) -> None:
+        fields = json.loads(text)
+        # Members and agents of version 0.1 send the document as it was written.
+        self.is_plain = not isinstance(fields, dict) or "flagd" not in fields
+        fields = {"flagd": {}} if self.is_plain else fields
+        if fields["flagd"] is None:
+            raise InvalidDocument.at(
+                tuple(str(fields.get("invalid", "")).split("/")[1:]), "the definitions are invalid"
+            )
+        self._flags: dict[str, Any] = fields["flagd"].get("flags", {})
+        self._evaluators = fields["flagd"].get("$evaluators", {})
+        self._metadata = fields["flagd"].get("metadata", {})
+        self._needs: dict[str, Any] = fields.get("needs", {})
+        self._remote = frozenset(fields.get("remote", ()))
+        self._usage = usage
+        self._prepared: dict[str, Evaluate] = {}
+
+    def evaluate(self, name: str, context: Context) -> Result | None:
+        """None if a member has to be asked."""
+        evaluate = self._prepared.get(name)
+        if evaluate is None:
+            if name not in self._flags and name not in self._remote:
+                return None if self.is_plain else not_found(name)
+            evaluate = self._prepared[name] = self._prepare(name)
+        return evaluate(context)
+
+    def attributes(self, name: str) -> list[str] | None:
+        """The attributes on which the result of a flag depends, if they are known."""
+        return None if name in self._remote else self._needs.get(name, {}).get("attributes")
+
+    def changed_since(self, before: "Definitions") -> list[str]:
+        """The flags whose results may differ."""
+        names = self._flags.keys() | before._flags.keys()
+        if (self._evaluators, self._metadata) == (before._evaluators, before._metadata):
+            names = {name for name in names if self._flags.get(name) != before._flags.get(name)}
+        return sorted(names | self._remote | before._remote)
+
+    def _prepare(self, name: str) -> Evaluate:
+        if name in self._remote:
+            return _ask_member
+        flag = self._flags[name]
+        targeting, default = flag.get("targeting"), flag.get("defaultVariant")
+        if flag.get("state") == "DISABLED":
+            constant = self._result(name, None, "DISABLED")
+        elif not targeting:
+            constant = self._result(name, default, "STATIC" if default else "DEFAULT")
+        elif len(parts := targeting.get("if", ())) == 2 and parts[0] is True and isinstance(parts[1], str):
+            # A rule for everybody, as at the end of a release.
+            constant = self._result(name, parts[1], "TARGETING_MATCH")
+        else:
+            return self._with_rules(name)
+        return lambda _: constant
+
+    def _with_rules(self, name: str) -> Evaluate:
+        flag, logic = self._flags[name], evaluator()
+        try:
+            if logic is None or (self._needs[name].get("hashing") and not logic.hashes_like_members()):
+                return _ask_member
+            variant_of = logic.Rules(flag["targeting"], self._evaluators).variant
+        except Exception as error:
+            log.debug("flag %s is evaluated by a member: preparing it raised %s", name, type(error).__name__)
+            return _ask_member
+        results = {variant: self._result(name, variant, "TARGETING_MATCH") for variant in flag["variants"]}
+        results[None] = self._result(name, flag.get("defaultVariant"), "DEFAULT")
+
+        def evaluate(context: Context) -> Result | None:
+            try:
+                return results[variant_of(context)]
+            except Exception:
+                # An unusual context, or logic of a newer member.
+                return None
+
+        return evaluate
+
+    def _result(self, name: str, variant: str | None, reason: str) -> Result:
+        flag = self._flags[name]
+        value = flag["variants"][variant] if variant else NO_VALUE
+        if type(value) is int and any(isinstance(one, float) for one in flag["variants"].values()):
+            value = float(value)
+        metadata = self._metadata | flag.get("metadata", {})
+        return Result(value, variant or "", reason, metadata, count=self._usage.counter(name, variant or ""))
+
+
+def not_found(name: str) -> Result:
+    return Result(error="FLAG_NOT_FOUND", details=f"there is no flag {name!r}")

@@ -1,0 +1,167 @@
+"""Evaluates the flags of an application: with its definitions if possible, and otherwise at a member."""
+
+import asyncio
+import concurrent.futures
+import logging
+import threading
+import time
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from ..address import Address
+from ..awaiting import in_thread
+from ..errors import MeridianError, PermissionDenied
+from ..opening import Opening, source_of
+from .context import Context
+from .definitions import Definitions, evaluator, not_found
+from .followed import FollowedDefinitions
+from .remote import Question, Remote
+from .result import NO_VALUE, Result
+from .tracking import Tracking
+from .usage import Usage
+
+if TYPE_CHECKING:
+    from ..session import Session
+
+T = TypeVar("T")
+log = logging.getLogger("meridian")
+
+_DENIED_PAUSE_SECONDS = 1.0
+_WARNINGS_MAX = 100
+
+
+class Flags:
+    """The flags of an application for one target. The provider for OpenFeature uses them, too."""
+
+    def __init__(self, session: "Session", address: Address, cache: str) -> None:
+        self.session = session
+        self._usage = usage = Usage(session, address)
+        self._remote = Remote(session, address, usage)
+        self.tracking = Tracking(session, address)
+
+        def parse(text: str) -> Definitions | None:
+            return Definitions(text, usage)
+
+        self.definitions = FollowedDefinitions(source_of(session, address, parse, cache), self._remote)
+        self._is_open = False
+        self._opening = threading.Lock()
+        # Until when the last definitions answer without asking whether the permission is back.
+        self._denied_until = 0.0
+        self._warned: set[str] = set()
+
+    @classmethod
+    def of(cls, session: "Session", address: Address, cache: str) -> "Flags":
+        """The one object of a client for these arguments."""
+        with session.lock:
+            if (address, cache) not in session.flags:
+                session.flags[address, cache] = cls(session, address, cache)
+            return session.flags[address, cache]
+
+    def open(self) -> None:
+        """Waits up to two seconds for the definitions, and then uses the cache. It does not fail for want of members."""
+        with self._opening:
+            if not self._is_open:
+                # The import must not delay a later evaluation.
+                evaluator()
+                Opening(self.definitions, has_default=True, timeout=None).by_stream()
+                self._usage.start()
+                self._is_open = True
+
+    def evaluate(self, name: str, context: Context) -> Result:
+        """Raises `MeridianError` if the flag needs a member that does not answer, and has no last result."""
+        if not self._is_open:
+            self.open()
+        if (result := self._local(name, context)) is not None:
+            return result
+        try:
+            if isinstance(question := self._ask(name, context), Result):
+                return question
+            concurrent.futures.wait([question.answer], question.seconds)
+            return self._remote.conclude(question)
+        except MeridianError as error:
+            return self._after_failure(name, context, error)
+
+    async def evaluate_async(self, name: str, context: Context) -> Result:
+        if not self._is_open:
+            await in_thread(self.open)
+        if (result := self._local(name, context)) is not None:
+            return result
+        try:
+            if isinstance(question := self._ask(name, context), Result):
+                return question
+            await asyncio.wait([asyncio.wrap_future(question.answer)], timeout=question.seconds)
+            return self._remote.conclude(question)
+        except MeridianError as error:
+            return self._after_failure(name, context, error)
+
+    def value(self, name: str, default: T, context: Context) -> T:
+        try:
+            return self._value(name, default, self.evaluate(name, context))
+        except MeridianError as error:
+            return self._value(name, default, failed(error))
+
+    async def value_async(self, name: str, default: T, context: Context) -> T:
+        try:
+            return self._value(name, default, await self.evaluate_async(name, context))
+        except MeridianError as error:
+            return self._value(name, default, failed(error))
+
+    def _value(self, name: str, default: T, result: Result) -> T:
+        value: Any = None if result.value is NO_VALUE else result.typed(type(default))
+        if value is not None:
+            typed: T = value
+            return typed
+        # The caller gets no error, so a misspelt name would go unnoticed.
+        is_wrong = result.error or result.value is not NO_VALUE
+        if is_wrong and name not in self._warned and len(self._warned) < _WARNINGS_MAX:
+            self._warned.add(name)
+            problem = result.details or f"its value is no {type(default).__name__}"
+            log.warning("%s: flag %s has the program's default: %s", self.definitions.name, name, problem)
+        return default
+
+    def _local(self, name: str, context: Context) -> Result | None:
+        followed = self.definitions
+        definitions = followed.held.value
+        if definitions is None:
+            return not_found(name) if followed.is_missing else None
+        # An old member refuses the definitions to a caller for whom it evaluates flags.
+        if followed.is_refused and time.monotonic() >= self._denied_until:
+            return None
+        result = definitions.evaluate(name, context)
+        if result is not None:
+            result.count()
+        return result
+
+    def _ask(self, name: str, context: Context) -> Result | Question:
+        definitions = self.definitions.held.value
+        is_current = definitions is not None and not self.definitions.is_refused
+        return self._remote.ask(name, context, definitions.attributes(name) if definitions and is_current else None)
+
+    def _after_failure(self, name: str, context: Context, error: MeridianError) -> Result:
+        """The last definitions stay if the program loses its permission, as documents do."""
+        definitions = self.definitions.held.value
+        if isinstance(error, PermissionDenied):
+            self._denied_until = time.monotonic() + _DENIED_PAUSE_SECONDS
+        if definitions is None or (result := definitions.evaluate(name, context)) is None:
+            raise error
+        result.count()
+        return result
+
+    def close(self, deadline: float) -> None:
+        """Sends what was counted and tracked."""
+        self._usage.send(max(deadline - time.monotonic(), 0.0))
+        self.tracking.send(max(deadline - time.monotonic(), 0.0))
+
+    def after_fork(self) -> None:
+        self._opening = threading.Lock()
+        self._usage.after_fork()
+        self._remote.after_fork()
+        self.tracking.after_fork()
+
+    def resume(self) -> None:
+        """Starts the reports of a forked process."""
+        if self._is_open:
+            self._usage.start()
+
+
+def failed(error: MeridianError) -> Result:
+    return Result(error="GENERAL", details=str(error))

@@ -1,0 +1,87 @@
+"""Events for experiments, sent in batches."""
+
+import logging
+import math
+import secrets
+import time
+from collections import deque
+from typing import TYPE_CHECKING, Any
+
+from ..address import Address
+from ..errors import MeridianError, Unavailable
+from ..request import Request
+from .context import Context, to_json
+from .remote import ofrep_path
+
+if TYPE_CHECKING:
+    from ..session import Session
+
+log = logging.getLogger("meridian")
+
+_WAITING_MAX = 10_000
+_BATCH_MAX = 200
+_DELAY_SECONDS, _RETRY_SECONDS = 1.0, 5.0
+_TIMEOUT_SECONDS = 10.0
+
+
+class Tracking:
+    """The events that wait for a member. In a long outage, the oldest ones are dropped."""
+
+    def __init__(self, session: "Session", address: Address) -> None:
+        self._session = session
+        self._address = address
+        self._is_warned = False
+        self.after_fork()
+
+    def after_fork(self) -> None:
+        """The parent sends its own events."""
+        self._events: deque[dict[str, Any]] = deque(maxlen=_WAITING_MAX)
+        self._is_due = False
+
+    def add_named(self, name: str, context: Context, value: float | None) -> None:
+        has_value = value is not None and math.isfinite(value)
+        self.add({"name": name} | ({"details": {"value": to_json(value)}} if has_value else {}), context)
+
+    def add(self, event: dict[str, Any], context: Context) -> None:
+        if not self._address.target.environment:
+            self._warn("experiments need an environment")
+            return
+        if len(self._events) == _WAITING_MAX:
+            self._warn(f"more than {_WAITING_MAX} are waiting for a member")
+        # With its id, a repeated event counts once.
+        known = {"id": secrets.token_hex(12), "timestamp": int(time.time() * 1_000), "context": to_json(context)}
+        self._events.append(event | known)
+        self._send_after(_DELAY_SECONDS)
+
+    def _send_after(self, seconds: float) -> None:
+        if not self._is_due:
+            self._is_due = True
+            self._session.background.submit(self, lambda: self.send(_TIMEOUT_SECONDS), seconds)
+
+    def send(self, timeout: float) -> None:
+        self._is_due = False
+        deadline = time.monotonic() + timeout
+        while batch := self._take():
+            request = Request("POST", ofrep_path(self._address, "track"), {"events": batch}, expects="counted")
+            try:
+                self._session.request(request, deadline - time.monotonic())
+            except Unavailable:
+                self._events.extendleft(reversed(batch[: _WAITING_MAX - len(self._events)]))
+                self._send_after(_RETRY_SECONDS)
+                return
+            except MeridianError as error:
+                self._warn(str(error))
+
+    def _take(self) -> list[dict[str, Any]]:
+        batch: list[dict[str, Any]] = []
+        try:
+            while len(batch) < _BATCH_MAX:
+                batch.append(self._events.popleft())
+        except IndexError:
+            return batch
+        return batch
+
+    def _warn(self, problem: str) -> None:
+        if not self._is_warned:
+            self._is_warned = True
+            log.warning("%s: events for experiments are dropped: %s", self._address, problem)

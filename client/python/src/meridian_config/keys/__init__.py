@@ -1,0 +1,1 @@
+"""Plain keys, through etcd's JSON gateway: reads and writes, live maps and leases."""

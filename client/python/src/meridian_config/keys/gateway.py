@@ -1,0 +1,153 @@
+"""The requests of etcd's JSON gateway. Keys and values are Base64, integers are texts, and absent fields are zero."""
+
+import base64
+import re
+import secrets
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from ..errors import InvalidArgument, MeridianError
+from ..request import Answer, Request
+from ..status import Origin
+from .entry import Entry, Text, to_bytes
+
+if TYPE_CHECKING:
+    from ..session import Session
+
+PAGE_SIZE = 1_000
+
+
+def encode(text: Text) -> str:
+    return base64.b64encode(to_bytes(text)).decode()
+
+
+def entry_of(fields: dict[str, Any]) -> Entry:
+    numbers = (int(fields.get(name, 0)) for name in ("mod_revision", "create_revision", "version", "lease"))
+    return Entry(base64.b64decode(fields["key"]), base64.b64decode(fields.get("value", "")), *numbers)
+
+
+def first_entry(answer: dict[str, Any]) -> Entry | None:
+    return entry_of(answer["kvs"][0]) if answer.get("kvs") else None
+
+
+def revision_of(answer: dict[str, Any]) -> int:
+    return int(answer["header"].get("revision", 0))
+
+
+def history_of(headers: Mapping[str, str], answer: dict[str, Any]) -> tuple[int, int]:
+    """Epoch and id of the cluster. Revisions of different histories cannot be compared."""
+    return int(headers.get("meridian-epoch") or 0), int(answer["header"].get("cluster_id", 0))
+
+
+def applied_at(error: MeridianError) -> int:
+    """The revision of a repeated write whose first answer the members no longer have. Raises all other errors."""
+    found = re.search(r"revision ([0-9]+)", str(error))
+    if error.code != "ALREADY_APPLIED" or found is None:
+        raise error
+    return int(found[1])
+
+
+@dataclass(frozen=True)
+class Range:
+    """One key, or all keys from ``key`` to before ``end``."""
+
+    key: bytes
+    end: bytes = b""
+
+    @classmethod
+    def of_key(cls, key: Text) -> "Range":
+        if not (encoded := to_bytes(key)):
+            raise InvalidArgument("a key cannot be empty")
+        return cls(encoded)
+
+    @classmethod
+    def of_prefix(cls, prefix: Text) -> "Range":
+        encoded = to_bytes(prefix)
+        # A zero byte as the end means the last key.
+        stem = encoded.rstrip(b"\xff")
+        return cls(encoded or b"\0", stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0")
+
+    def message(self) -> dict[str, Any]:
+        return {"key": encode(self.key)} | ({"range_end": encode(self.end)} if self.end else {})
+
+    def __contains__(self, key: bytes) -> bool:
+        return self.key <= key and (self.end == b"\0" or key < self.end) if self.end else key == self.key
+
+    def __str__(self) -> str:
+        return f"{'keys below' if self.end else 'key'} {self.key.strip(bytes(1)).decode(errors='backslashreplace')!r}"
+
+
+@dataclass(frozen=True)
+class Page:
+    """A part of a range."""
+
+    entries: list[Entry]
+    revision: int
+    history: tuple[int, int]
+    remaining: int
+    """The number of keys in this page and the following ones."""
+    origin: Origin
+
+
+class Gateway:
+    """Sends the requests of a client."""
+
+    def __init__(self, session: "Session") -> None:
+        self.session = session
+
+    def read(self, body: dict[str, Any]) -> Answer:
+        """A linearizable read."""
+        self.session.ensure_open()
+        return self._send(Request("POST", "/v3/kv/range", body, expects="header"), None)
+
+    def write(self, path: str, body: dict[str, Any], timeout: float | None = None) -> dict[str, Any]:
+        """A write that is applied at most once, however often it is sent."""
+        headers = {"Meridian-Request-Id": secrets.token_hex(16)}
+        return self._send(
+            Request("POST", f"/v3/{path}", body, headers, expects="header", is_write=True), timeout
+        ).json()
+
+    def put(self, key: Text, value: Text, lease: int) -> int:
+        self.session.ensure_open()
+        try:
+            return revision_of(self.write("kv/put", put_message(key, value, lease)))
+        except MeridianError as error:
+            return applied_at(error)
+
+    def count(self, keys: Range, revision: int) -> int:
+        return int(self.read(keys.message() | {"count_only": True, "revision": revision}).json().get("count", 0))
+
+    def pages(self, keys: Range, size: int = PAGE_SIZE) -> Iterator[Page]:
+        """Reads a range at one revision. There is at least one page."""
+        first: Page | None = None
+        while True:
+            answer = self.read(keys.message() | {"limit": size} | ({"revision": first.revision} if first else {}))
+            fields = answer.json()
+            page = Page(
+                [entry_of(one) for one in fields.get("kvs", ())],
+                first.revision if first else revision_of(fields),
+                history_of(answer.headers, fields),
+                int(fields.get("count", 0)),
+                Origin.of(answer.headers.get("meridian-source")),
+            )
+            first = first or page
+            if page.history != first.history:
+                raise MeridianError("the cluster was restored during the list; read it again", code="COMPACTED")
+            yield page
+            if not fields.get("more") or not page.entries:
+                return
+            keys = Range(page.entries[-1].key + b"\0", keys.end)
+
+    def _send(self, request: Request, timeout: float | None) -> Answer:
+        try:
+            return self.session.request(request, timeout)
+        except MeridianError as error:
+            if error.code != "NO_SUCH_PATH":
+                raise
+            message = "this agent serves no keys: upgrade it to version 0.2, or connect to a member"
+            raise MeridianError(message, code=error.code, status=error.status) from None
+
+
+def put_message(key: Text, value: Text, lease: int) -> dict[str, Any]:
+    return Range.of_key(key).message() | {"value": encode(value)} | ({"lease": str(lease)} if lease else {})

@@ -1,0 +1,263 @@
+"""Leases that renew themselves, and keys that are kept present with them.
+
+A lease counts from the moment its last confirmed renewal was *sent*, so the program gives it up before the members do.
+"""
+
+import asyncio
+import contextlib
+import logging
+import math
+import secrets
+import threading
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import Self
+
+from ..awaiting import Signal, in_thread
+from ..callback import Callback
+from ..errors import InvalidArgument, MeridianError, closed
+from ..request import Request
+from .entry import Text
+from .gateway import Gateway, Range, put_message
+
+log = logging.getLogger("meridian")
+
+_RETRY_SECONDS = 0.5
+_REGISTER_PAUSE_SECONDS_MAX = 5.0
+
+
+class _Closing:
+    """Ends with `close`, with a ``with`` block, or with the client."""
+
+    def __init__(self, gateway: Gateway) -> None:
+        self._gateway = gateway
+        self._session = gateway.session
+        self._process = gateway.session.process
+        self._is_closed = False
+
+    def _is_inherited(self) -> bool:
+        """Whether this is the copy in a forked process."""
+        return self._process != self._session.process
+
+    def _end(self, timeout: float | None) -> None:
+        raise NotImplementedError
+
+    def close(self) -> None:
+        """Removes the keys. If no member answers, they expire."""
+        self._end(None)
+
+    async def close_async(self) -> None:
+        """The awaitable form of `close`."""
+        await in_thread(self.close)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close_async()
+
+
+class Lease(_Closing):
+    """A lease that is renewed after each third of its time. Only the process that has created it renews and revokes it."""
+
+    def __init__(self, gateway: Gateway, ttl: float) -> None:
+        super().__init__(gateway)
+        if not ttl > 0:
+            raise InvalidArgument("ttl is a positive number of seconds")
+        self._session.ensure_open()
+        # With an id of its own, the client also knows the lease if the answer is lost.
+        self.id = secrets.randbits(63) or 1
+        self.ttl = math.ceil(ttl)
+        self._lock = threading.Lock()
+        self._ended = threading.Event()
+        self._is_lost = False
+        self._on_lost: list[Callback] = []
+        self._waiting: set[Signal] = set()
+        began = time.monotonic()
+        try:
+            self.ttl = int(gateway.write("lease/grant", {"ID": str(self.id), "TTL": str(self.ttl)})["TTL"])
+        except MeridianError as error:
+            if error.code not in ("ALREADY_APPLIED", "LEASE_EXISTS"):
+                raise
+        if time.monotonic() - began > self.ttl / 3:
+            # The search for a member has used too much of the time.
+            began = time.monotonic()
+            self._keep_alive(self._session.settings.timeout)
+        self._expires = began + self.ttl
+        with self._session.lock:
+            is_late = self._session.is_closed
+            self._session.leases.add(self)
+        if is_late:
+            self._end(1.0)
+            raise closed()
+        self._renewed(began)
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether the members have dropped the lease, or its time has passed without a renewal. It never returns."""
+        if not self._ended.is_set() and not self._is_inherited() and time.monotonic() >= self._expires:
+            self._lose("no renewal was confirmed in time")
+        return self._is_lost
+
+    def on_lost(self, callback: Callable[[], object]) -> None:
+        """Calls a function once when the lease is lost, or has been. `close` is no loss."""
+        with self._lock:
+            self._on_lost.append(Callback.here(callback))
+        if self.is_lost:
+            self._session.callbacks.submit(self, self._call_back)
+
+    def wait_lost(self, timeout: float | None = None) -> bool:
+        """Waits until the lease is lost or closed, and returns `is_lost`."""
+        self._ended.wait(timeout)
+        return self.is_lost
+
+    async def wait_lost_async(self, timeout: float | None = None) -> bool:
+        """The awaitable form of `wait_lost`."""
+        ended = Signal()
+        self._waiting.add(ended)
+        try:
+            if not self._ended.is_set():
+                with contextlib.suppress(TimeoutError):
+                    await asyncio.wait_for(ended.wait(), timeout)
+        finally:
+            self._waiting.discard(ended)
+        return self.is_lost
+
+    def __repr__(self) -> str:
+        return f"<Lease {self.id:x} ttl={self.ttl} lost={self.is_lost}>"
+
+    def _keep_alive(self, timeout: float) -> bool:
+        """Returns whether the lease exists."""
+        request = Request("POST", "/v3/lease/keepalive", {"ID": str(self.id)}, expects="result", is_urgent=True)
+        result = self._session.request(request, timeout).json().get("result")
+        if result is None:
+            raise MeridianError("the member has not renewed the lease", code="INVALID_ANSWER")
+        return int(result.get("TTL", 0)) > 0
+
+    def _renewed(self, began: float) -> None:
+        self._expires = began + self.ttl
+        renewals, now = self._session.renewals, time.monotonic()
+        renewals.submit(self, self._renew, began + self.ttl / 3 - now)
+        # A request can take longer than its timeout, for example to resolve a name.
+        self._session.background.cancel(self)
+        self._session.background.submit(self, lambda: self.is_lost, self._expires - now + 0.001)
+
+    def _renew(self) -> None:
+        began = time.monotonic()
+        if self.is_lost or self._is_closed:
+            return
+        try:
+            exists = self._keep_alive(self._expires - began)
+        except MeridianError as error:
+            log.debug("lease %x is not renewed: %s", self.id, error)
+            self._session.renewals.submit(self, self._renew, min(_RETRY_SECONDS, self.ttl / 10))
+            return
+        if not exists:
+            self._lose("it has expired or was revoked")
+        elif not self.is_lost and not self._is_closed:
+            self._renewed(began)
+
+    def _lose(self, why: str) -> None:
+        with self._lock:
+            if self._ended.is_set():
+                return
+            self._is_lost = True
+            self._finish()
+        log.warning("lease %x is lost: %s", self.id, why)
+        self._session.callbacks.submit(self, self._call_back)
+
+    def _finish(self) -> None:
+        self._ended.set()
+        for signal in list(self._waiting):
+            signal.set()
+        self._session.renewals.cancel(self)
+        self._session.background.cancel(self)
+        self._session.leases.discard(self)
+
+    def _call_back(self) -> None:
+        with self._lock:
+            callbacks, self._on_lost = self._on_lost, []
+        for callback in callbacks:
+            callback.notify(f"lease {self.id:x}", is_closed=lambda: self._session.is_closed)
+
+    def _end(self, timeout: float | None) -> None:
+        if self._is_inherited():
+            return
+        with self._lock:
+            if self._is_closed:
+                return
+            self._is_closed = True
+            self._finish()
+        try:
+            self._gateway.write(
+                "lease/revoke", {"ID": str(self.id)}, timeout or min(self.ttl, self._session.settings.timeout)
+            )
+        except MeridianError as error:
+            if error.code not in ("LEASE_NOT_FOUND", "ALREADY_APPLIED", "CLOSED") and not self._is_lost:
+                log.warning("lease %x is not revoked, and expires in %d s: %s", self.id, self.ttl, error)
+
+
+class Registration(_Closing):
+    """A key that is present while the program runs."""
+
+    def __init__(self, gateway: Gateway, key: Text, value: Text, ttl: float) -> None:
+        super().__init__(gateway)
+        put_message(key, value, 0)
+        self._name = str(Range.of_key(key))
+        self._put = partial(gateway.put, key, value)
+        self._ttl = ttl
+        self._lease: Lease | None = None
+        self._is_written = False
+        self._pause = _RETRY_SECONDS
+        try:
+            self._write()
+        except BaseException:
+            self._end(1.0)
+            raise
+        self._session.leases.add(self)
+
+    @property
+    def is_present(self) -> bool:
+        """False between the loss of the lease and the next write, and after `close`."""
+        return self._is_written and not self._is_closed and self._lease is not None and not self._lease.is_lost
+
+    def __repr__(self) -> str:
+        return f"<Registration {self._name} present={self.is_present}>"
+
+    def _write(self) -> None:
+        self._is_written = False
+        if self._lease is None or self._lease.is_lost:
+            self._lease = Lease(self._gateway, self._ttl)
+            self._lease.on_lost(lambda: self._session.renewals.submit(self, self._restore))
+        if not self._is_closed:
+            self._put(self._lease.id)
+            self._is_written = True
+
+    def _restore(self) -> None:
+        if self._is_closed or self.is_present:
+            return
+        try:
+            self._write()
+            self._pause = _RETRY_SECONDS
+            log.info("%s is registered again", self._name)
+        except MeridianError as error:
+            log.debug("%s is not registered again yet: %s", self._name, error)
+            self._session.renewals.submit(self, self._restore, self._pause)
+            self._pause = min(2 * self._pause, _REGISTER_PAUSE_SECONDS_MAX)
+        # `close` may have revoked the earlier lease only.
+        if self._is_closed and self._lease is not None:
+            self._lease.close()
+
+    def _end(self, timeout: float | None) -> None:
+        if not self._is_inherited():
+            self._is_closed = True
+            self._session.leases.discard(self)
+            if self._lease is not None:
+                self._lease._end(timeout)

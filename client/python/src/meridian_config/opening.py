@@ -1,0 +1,139 @@
+"""The first value of a live value: that of the cluster, otherwise the cached one, otherwise the program's default."""
+
+import copy
+import logging
+import time
+from collections.abc import Callable
+from typing import Generic, TypeVar
+
+from .address import Address, Content
+from .binding import Binding, Source
+from .cache import CacheError, CacheFile
+from .errors import InvalidDocument, MeridianError, NotFound, Unavailable, closed
+from .request import Request
+from .session import Session
+from .status import Origin, State
+
+T = TypeVar("T")
+log = logging.getLogger("meridian")
+
+# How long a start waits for members if it has an alternative.
+_PATIENCE_SECONDS = 2.0
+
+
+def source_of(session: Session, address: Address, parse: Callable[[str], T], cache: str) -> Source[T]:
+    """``cache`` is the folder; empty for none."""
+    file = CacheFile(cache, address.identity(session.settings.tenant or "default")) if cache else None
+    return Source(session, address, parse, file)
+
+
+def read(session: Session, address: Address, timeout: float | None) -> tuple[Content, Origin]:
+    """Reads a document once."""
+    session.ensure_open()
+    answer = session.request(Request("GET", address.path()), timeout)
+    headers = answer.headers
+    content = Content(
+        # Line feeds only occur between values. Events omit them.
+        text=answer.body.decode().replace("\n", ""),
+        revision=int(headers.get("meridian-revision") or 0),
+        read_revision=int(headers.get("meridian-read-revision") or 0),
+        sha256=headers.get("meridian-sha256") or "",
+        masked=("",) if int(headers.get("meridian-masked") or 0) else (),
+    )
+    return content, Origin.of(headers.get("meridian-source"))
+
+
+class Opening(Generic[T]):
+    """Finds the first value of a binding, and adds the binding to its feed."""
+
+    def __init__(self, binding: Binding[T], *, has_default: bool, timeout: float | None) -> None:
+        assert binding.source is not None
+        self._binding = binding
+        self._source = binding.source
+        self._session = binding.source.session
+        self._has_default = has_default
+        self._cached: Content | None = None
+        self._cache_trouble: str | None = None
+        self._cluster = 0
+        self._read_cache()
+        has_alternative = has_default or self._cached is not None
+        # Another value may just have waited for the same members.
+        self._is_hopeless = has_alternative and self._session.members.is_away
+        self._timeout = timeout or (_PATIENCE_SECONDS if has_alternative else self._session.settings.timeout)
+
+    def by_request(self) -> None:
+        """Opens a document. A request is faster than a new stream for all documents."""
+        binding, name = self._binding, self._binding.name
+        try:
+            if self._is_hopeless:
+                raise self._nobody()
+            content, origin = read(self._session, self._source.address, self._timeout)
+            binding.start_with(self._source.value_of(content), content, State.CONNECTED)
+            binding.connected(origin)
+        except InvalidDocument as error:
+            self._fall_back(error.of(name))
+        except MeridianError as error:
+            # Waiting does not help against the others, such as a missing permission.
+            if not isinstance(error, NotFound | Unavailable) and error.status < 500:
+                raise
+            self._fall_back(error)
+        self._session.follow(binding)
+        self._session.report()
+
+    def by_stream(self) -> None:
+        """Opens a secret or the definitions of flags, which only streams have in the form that is cached."""
+        binding = self._binding
+        self._session.follow(binding)
+        try:
+            if not binding.wait_for_answer(time.monotonic() + (0.0 if self._is_hopeless else self._timeout)):
+                if binding.is_closed:
+                    raise closed()
+                error = self._nobody(binding.trouble)
+                self._session.members.is_away = True
+                self._fall_back(error)
+            elif binding.held.content is None and not self._has_default:
+                raise copy.copy(binding.trouble or self._nobody())
+            elif binding.held.content is None and not isinstance(binding.trouble, NotFound):
+                self._use_cache()
+        except BaseException:
+            self._session.forget(binding)
+            raise
+
+    def _nobody(self, last: MeridianError | None = None) -> MeridianError:
+        if last is not None and last.status == 429:
+            return copy.copy(last)
+        problem = f": {last}" if last else ""
+        return Unavailable(f"no member answers at {self._session.members.addresses()}{problem}", code="UNAVAILABLE")
+
+    def _fall_back(self, error: MeridianError) -> None:
+        """Uses the cache or the default, or raises the error."""
+        if (isinstance(error, NotFound) or not self._use_cache()) and not self._has_default:
+            # No live value asks the members now, so the next attempt has to wait for them again.
+            self._session.members.is_away = False
+            raise error from None
+        self._binding.start_without(error)
+
+    def _read_cache(self) -> None:
+        try:
+            entry = self._source.cache_file.read() if self._source.cache_file else None
+        except CacheError as error:
+            self._cache_trouble = str(error)
+            return
+        if entry is not None:
+            self._cached = Content(entry.text, entry.revision, entry.read_revision, binary=entry.binary)
+            self._cluster = entry.cluster
+
+    def _use_cache(self) -> bool:
+        trouble, known = self._cache_trouble, self._session.members.cluster_id
+        if self._cached is not None and known and self._cluster not in (0, known):
+            trouble = "the cached value belongs to another cluster"
+        elif self._cached is not None:
+            try:
+                self._binding.start_with(self._source.value_of(self._cached), self._cached, State.FROM_CACHE)
+                return True
+            except InvalidDocument as error:
+                trouble = str(error.of("the cached value"))
+        if trouble is not None:
+            log.warning("%s: the cached value is not used: %s", self._binding.name, trouble)
+            self._binding.set_status(cache_trouble=trouble)
+        return False

@@ -1,0 +1,250 @@
+"""What a client consists of: its members, threads, feeds, watches, leases and reports, and what happens to them at a fork."""
+
+import logging
+import os
+import random
+import threading
+import time
+import weakref
+from collections.abc import Hashable
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from .address import Address, Content, Kind
+from .binding import Binding
+from .cache import CacheError, Entry
+from .errors import MeridianError, closed
+from .feed import Feed
+from .members import Members
+from .reports import Reports
+from .request import Answer, Request
+from .settings import Settings
+from .worker import Worker
+
+if TYPE_CHECKING:
+    from .flags.evaluation import Flags
+    from .keys.lease import Lease, Registration
+    from .keys.watch import Watch
+
+log = logging.getLogger("meridian")
+
+_CLOSE_SECONDS = 5.0
+# The time for the last requests of each kind.
+_FAREWELL_SECONDS = 1.0
+_CALLBACK_THREADS_MAX = 64
+_REQUEST_THREADS_MAX = 32
+
+
+class Session:
+    """The shared state behind a `Client`. No thread starts before it is needed."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        self.members = Members(settings)
+        self.reports = Reports(self)
+        self.is_closed = False
+        self.flags: dict[Hashable, Flags] = {}
+        self.watches: set[Watch] = set()
+        self._feeds: dict[Hashable, Feed] = {}
+        self._feed_of: dict[Binding[Any], Feed] = {}
+        self._has_shared_streams = True
+        self._begin_process()
+        _sessions.add(self)
+
+    def _begin_process(self) -> None:
+        """Creates everything that belongs to one process."""
+        self.process = random.SystemRandom().getrandbits(63) or 1
+        self.lock = threading.RLock()
+        # Held while the values of one revision are replaced, so that a callback does not begin with a part of them.
+        self.showing = threading.Lock()
+        # A forked process neither renews nor revokes the leases of its parent.
+        self.leases: set[Lease | Registration] = set()
+        # Each kind of work has its own threads, so that slow callbacks or flags delay no renewal of a lease.
+        self.callbacks = Worker("meridian-callbacks", _CALLBACK_THREADS_MAX)
+        self.background = Worker("meridian-background", _REQUEST_THREADS_MAX)
+        self.evaluations = Worker("meridian-flags", _REQUEST_THREADS_MAX)
+        self.renewals = Worker("meridian-leases", _REQUEST_THREADS_MAX)
+        self.disk = Worker("meridian-cache", 1)
+
+    def ensure_open(self) -> None:
+        if self.is_closed:
+            raise closed()
+
+    def request(self, request: Request, timeout: float | None = None) -> Answer:
+        return self.members.request(request, self.settings.timeout if timeout is None else timeout)
+
+    def stream_headers(self, address: Address) -> dict[str, str]:
+        """The headers with which a stream belongs to this instance, and takes part in rollouts."""
+        instance = self.reports.instance
+        if not instance or address.kind is Kind.SECRET:
+            return {}
+        process = {} if address.target.committed_only else {"Meridian-Process": str(self.process)}
+        return {"Meridian-Instance": instance} | process
+
+    def bindings(self) -> list[Binding[Any]]:
+        with self.lock:
+            return list(self._feed_of)
+
+    def feeds(self) -> list[Feed]:
+        with self.lock:
+            return list(self._feeds.values())
+
+    def follow(self, binding: Binding[Any], *, is_alone: bool = False) -> None:
+        """Adds a live value to the feed of its target."""
+        assert binding.source is not None
+        address = binding.source.address
+        # One stream cannot have both forms of the document `flags`.
+        is_plain_flags = address.kind is Kind.DOCUMENT and address.document == "flags"
+        with self.lock:
+            self.ensure_open()
+            shares = self._has_shared_streams and not is_alone and not is_plain_flags
+            lane = (address.target, address.kind is Kind.SECRET) if shares else address
+            key = (lane, self._has_shared_streams)
+            if key not in self._feeds:
+                self._feeds[key] = Feed(self, is_single=not self._has_shared_streams)
+            feed = self._feed_of[binding] = self._feeds[key]
+        try:
+            feed.add(binding, address)
+        except MeridianError:
+            self.forget(binding)
+            raise
+
+    def separate(self, feed: Feed, addresses: list[Address], *, is_single: bool) -> None:
+        """Gives documents streams of their own. ``is_single``: the members have no stream for several documents."""
+        self._has_shared_streams = self._has_shared_streams and not is_single
+        moved = set(addresses)
+        for binding in feed.bindings():
+            if binding.source is not None and binding.source.address in moved:
+                feed.remove(binding, binding.source.address)
+                if not self.is_closed and not binding.is_closed:
+                    self.follow(binding, is_alone=True)
+
+    def forget(self, binding: Binding[Any]) -> None:
+        with self.lock:
+            feed = self._feed_of.pop(binding, None)
+        if feed is not None and binding.source is not None:
+            feed.remove(binding, binding.source.address)
+            self.report()
+
+    def watch(self, watch: "Watch") -> None:
+        """Starts to follow keys."""
+        with self.lock:
+            self.ensure_open()
+            self.watches.add(watch)
+            watch.start()
+
+    def refresh(self, timeout: float | None, binding: Binding[Any] | None = None) -> None:
+        """Waits until a live value, or all of them, have all changes up to now."""
+        self.ensure_open()
+        deadline = time.monotonic() + (self.settings.timeout if timeout is None else timeout)
+        with self.lock:
+            feeds = {feed for one, feed in self._feed_of.items() if binding in (None, one)}
+        for feed, generation in [(feed, feed.reconnect()) for feed in feeds]:
+            feed.wait_for(generation, deadline)
+
+    def show(self, changed: list[Binding[Any]]) -> None:
+        """Replaces values together, and then lets their callbacks run."""
+        with self.showing:
+            for binding in changed:
+                binding.show()
+        for binding in changed:
+            binding.announce()
+
+    def report(self) -> None:
+        self.reports.changed()
+
+    def keep(self, binding: Binding[Any], content: Content) -> None:
+        """Writes a document to the cache."""
+        if binding.source is not None and binding.source.cache_file is not None:
+            self.disk.submit(binding, partial(self._write, binding, content))
+
+    def _write(self, binding: Binding[Any], content: Content) -> None:
+        assert binding.source is not None and binding.source.cache_file is not None
+        entry = Entry(content.text, content.revision, content.read_revision, self.members.cluster_id, content.binary)
+        trouble = None
+        try:
+            binding.source.cache_file.write(entry, has_secrets=content.has_secrets)
+        except CacheError as error:
+            trouble = str(error)
+            if binding.status.cache_trouble is None:
+                log.warning("%s: the last valid value is not cached: %s", binding.name, trouble)
+        binding.set_status(cache_trouble=trouble)
+
+    def close(self) -> None:
+        with self.lock:
+            if self.is_closed:
+                return
+            self.is_closed = True
+            bindings, self._feed_of = list(self._feed_of), {}
+            feeds, watches = self.feeds(), list(self.watches)
+        _sessions.discard(self)
+        workers = [self.callbacks, self.background, self.evaluations, self.renewals]
+        for worker in workers:
+            worker.close()
+        for watch in watches:
+            watch.close()
+        self._say_farewell()
+        for feed in feeds:
+            feed.close()
+        for binding in bindings:
+            binding.close()
+        self.members.close()
+        deadline = time.monotonic() + _CLOSE_SECONDS
+        for follower in (*feeds, *watches):
+            follower.join(deadline)
+        unwritten = self.disk.close()
+        self.disk.join(deadline)
+        # The next start may need the last documents.
+        for write in unwritten:
+            write()
+        for worker in workers:
+            worker.join(deadline)
+
+    def _say_farewell(self) -> None:
+        """Revokes the leases, sends the usage of flags, and removes this process from the reports."""
+        # Leases get time to find another member, because their keys would stay until they expire.
+        deadline = time.monotonic() + _CLOSE_SECONDS
+        for lease in list(self.leases):
+            lease._end(deadline - time.monotonic())
+        deadline = time.monotonic() + _FAREWELL_SECONDS
+        for flags in list(self.flags.values()):
+            flags.close(deadline)
+        self.reports.end(_FAREWELL_SECONDS)
+
+    def after_fork(self, number: int) -> None:
+        """Continues in a forked process, as another process of the same instance. ``number`` counts the forks."""
+        self.members.reset()
+        self._begin_process()
+        self.reports.after_fork(number)
+        for follower in (*self._feeds.values(), *self.watches):
+            follower.reset()
+        for binding in self._feed_of:
+            binding.after_fork()
+        for flags in list(self.flags.values()):
+            flags.after_fork()
+        # Threads may start only now that all locks are new.
+        for binding in self.bindings():
+            if not binding.is_announced():
+                binding.announce()
+        for follower in (*self._feeds.values(), *self.watches):
+            follower.start()
+        for flags in list(self.flags.values()):
+            flags.resume()
+
+
+_sessions: "weakref.WeakSet[Session]" = weakref.WeakSet()
+_forks = 0
+
+
+def _before_fork() -> None:
+    global _forks
+    _forks += 1
+
+
+def _after_fork_in_child() -> None:
+    for session in list(_sessions):
+        session.after_fork(_forks)
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_before_fork, after_in_child=_after_fork_in_child)

@@ -1,0 +1,71 @@
+"""The status of live values."""
+
+from dataclasses import dataclass, field
+from enum import StrEnum
+
+from .errors import MeridianError, Unavailable
+
+
+class State(StrEnum):
+    """The connection of a live value."""
+
+    CONNECTED = "connected"
+    """The value follows all changes."""
+    STALE = "stale"
+    """The document cannot be followed: the value is the last known one. The client keeps trying."""
+    FROM_CACHE = "from-cache"
+    """No member was reachable yet: the value comes from the disk."""
+    FROM_DEFAULT = "from-default"
+    """The value is the program's default. ``trouble`` says why."""
+
+
+@dataclass(frozen=True)
+class Origin:
+    """Where an agent has its answers from."""
+
+    state: State = State.CONNECTED
+    trouble: MeridianError | None = None
+
+    @classmethod
+    def of(cls, source: str | None, code: str | None = None, message: str | None = None) -> "Origin":
+        """For the header ``Meridian-Source``, or the fields of the event ``source``."""
+        state = {"memory": State.STALE, "disk": State.FROM_CACHE}.get(source or "")
+        if state is None:
+            return DIRECT
+        return cls(state, Unavailable(message or "no member answers the agent", code=code or "UNAVAILABLE"))
+
+
+DIRECT = Origin()
+
+
+@dataclass(frozen=True)
+class Rejected:
+    """A document that the program rejected. ``reason`` may contain a value, so be careful where you log it."""
+
+    revision: int
+    path: str
+    """The place of the problem, such as ``pool.max``."""
+    reason: str = field(repr=False)
+    pointer: str = ""
+    """The same as a JSON pointer, such as ``/pool/max``."""
+
+
+@dataclass(frozen=True)
+class Status:
+    """The status of a live value."""
+
+    state: State
+    since: float
+    """The time of the last change of ``state``, in seconds since 1970."""
+    revision: int = 0
+    """The highest revision of the layers that the value was resolved from."""
+    read_revision: int = 0
+    rejected: Rejected | None = None
+    """The last rejected document; None after a newer one was accepted."""
+    rejections: int = 0
+    rollout: str | None = None
+    """The change to which the value belongs, while it is rolled out and not committed."""
+    trouble: MeridianError | None = None
+    """Why the document cannot be followed, why the value is the default, or that a callback has failed."""
+    cache_trouble: str | None = None
+    """Why the cached value was not used, or cannot be written."""
