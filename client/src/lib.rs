@@ -22,7 +22,7 @@
 //!   once. Against etcd, a write is repeated only if it was certainly not applied. [`Error::outcome_unknown`] reports
 //!   the remaining cases.
 //! - **Watches that resume.** After any failure a watch resumes at its revision, without gaps or duplicates. A slow
-//!   reader uses no additional memory. See [`Watch`].
+//!   reader uses no additional memory. See [`Watch`], and [`LiveKeys`] for a map in memory that follows keys.
 //! - **Locks and elections with fencing tokens.** A lock or leadership reports when it is lost. See [`Lock`] and
 //!   [`Election`].
 //! - **Live configuration.** A configuration document as a value of the program's own type. New values are validated
@@ -35,7 +35,7 @@
     doc = "  See [`layers`]."
 )]
 //!
-//! The crate has no blocking calls, no service discovery and no global state.
+//! The crate has no blocking calls, no discovery of members and no global state.
 
 pub mod access;
 pub mod alert;
@@ -57,6 +57,8 @@ mod keys;
 mod kv;
 mod lease;
 mod lock;
+mod registration;
+pub mod relay;
 mod watch;
 
 pub mod audit;
@@ -102,7 +104,7 @@ pub use error::{Error, Kind, Result};
 pub use keys::Keys;
 pub use kv::{
     Compact, Compare, CompareNumber, CompareValue, Delete, DeleteResult, Get, Op, OpAnswer, Order,
-    Pages, Put, PutResult, Range, RangeResult, SortBy, Txn, TxnAnswer,
+    Pages, Put, PutResult, Range, RangeResult, SortBy, Swap, Txn, TxnAnswer,
 };
 pub use lease::{Grant, KeepAlive, Lease, LeaseStatus};
 pub use locality::Locality;
@@ -119,8 +121,12 @@ pub use placement::{
     FailureDomain, Placement, PlacementPolicy, PlacementProgress, PlacementShortfall,
     PlacementStep, PlannedStep,
 };
+pub use registration::Registration;
 pub use renamed::*;
 pub use retry::Policy;
 pub use snapshot::{Chunk, Snapshot};
 pub use tenant::{Tenant, TenantPart, TenantSizes};
-pub use watch::{Changes, Event, Watch, WatchBuilder};
+pub use watch::{
+    Changes, Event, KeyBatch, KeyBatches, KeySnapshot, KeysStatus, LiveKeys, LiveKeysBuilder,
+    ResetReason, Watch, WatchBuilder,
+};

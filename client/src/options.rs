@@ -47,6 +47,8 @@ pub struct Options {
     /// then [`Prefer::Leader`] does not know the leader, and [`Prefer::Nearest`] only knows the latency of calls.
     pub probe_interval: Option<Duration>,
     /// Ping interval of connections with open requests. At least 5 s for etcd, which otherwise closes the connection.
+    /// Watches and live values at members of Meridian have their own connections, which are pinged every second and closed after 3 s of
+    /// silence, unless this is longer than the default.
     pub keepalive_interval: Duration,
     /// Time limit for the answer to a ping. After it, the connection is closed.
     pub keepalive_timeout: Duration,

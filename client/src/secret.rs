@@ -10,7 +10,8 @@
 //! # Ok(()) }
 //! ```
 //!
-//! Applications do not need these functions: live values of documents contain the secrets that the program may read.
+//! Applications do not need these functions: live values of documents contain the secrets that the program may read, and
+//! [`Client::secret_live`] follows a secret by its name.
 
 use std::time::SystemTime;
 
@@ -34,6 +35,10 @@ pub struct SecretValue {
 }
 
 impl SecretValue {
+    pub(crate) fn new(value: Bytes, version: u32, name: String) -> Self {
+        Self { value, version, name }
+    }
+
     /// The value.
     pub fn value(&self) -> &[u8] {
         &self.value

@@ -21,6 +21,7 @@ mod context;
 mod value;
 
 use async_trait::async_trait;
+use meridian_client::Kind;
 use meridian_client::flags::{EvaluationError as MeridianError, Flags, Reason};
 use open_feature::provider::{FeatureProvider, ProviderMetadata, ResolutionDetails};
 use open_feature::{
@@ -46,6 +47,17 @@ impl MeridianProvider {
         Self { flags, metadata: ProviderMetadata::new("meridian") }
     }
 
+    /// The error of all flags until definitions have arrived. Nobody knows yet whether a flag exists.
+    fn why_no_definitions(&self) -> Option<EvaluationError> {
+        let flags = self.flags.live();
+        if flags.get().revision() != 0 {
+            return None;
+        }
+        let trouble = flags.status().trouble.filter(|error| *error.kind() != Kind::NotFound)?;
+        let code = EvaluationErrorCode::General("there are no definitions".into());
+        Some(failure(code, trouble.to_string()))
+    }
+
     fn resolve<T>(
         &self,
         flag: &str,
@@ -56,7 +68,8 @@ impl MeridianProvider {
         let flags = self.flags.live();
         let flag_metadata = metadata(flags.get().metadata_of(flag));
         flags.details(flag, &context, |found| {
-            let found = found.map_err(error)?;
+            let found =
+                found.map_err(|why| self.why_no_definitions().unwrap_or_else(|| error(why)))?;
             let Some(variant) = found.variant else {
                 let code = EvaluationErrorCode::General("the flag has no value".into());
                 return Err(failure(code, "use the default value of the program"));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 
 use crate::config::api;
-use crate::config::live::{Content, LiveBuilder, default_name, from_json};
+use crate::config::live::{Content, InvalidDocument, LiveBuilder, default_name, from_json};
 use crate::config::masks;
 use crate::connect::Client;
 use crate::error::{Error, Kind, Result};
@@ -27,11 +27,17 @@ impl Client {
     /// # Ok(()) }
     /// ```
     pub fn config(&self, application: impl Into<String>) -> Configuration {
+        let defaults = self.inner().config_defaults.get().cloned().unwrap_or_default();
         Configuration {
             client: self.clone(),
             application: application.into(),
-            instance: Instance { name: default_name(), ..Instance::default() },
-            cache: None,
+            instance: Instance {
+                name: default_name(),
+                environment: defaults.environment,
+                region: defaults.region,
+                ..Instance::default()
+            },
+            cache: defaults.cache,
         }
     }
 }
@@ -50,6 +56,8 @@ pub(crate) struct Instance {
     pub(super) has_flat_names: bool,
     /// Whether a secret that the program may not read concerns only its flag, and not the whole document.
     pub(crate) evaluates_flags: bool,
+    /// Whether it follows secrets, which never share a stream with documents.
+    pub(super) is_for_secrets: bool,
 }
 
 /// A document of an application, resolved for an instance.
@@ -120,7 +128,7 @@ impl Configuration {
     }
 
     /// Sets the name under which live values report to the cluster which content they use, for `meridian instances list` and
-    /// drift detection. It must stay the same when the instance restarts, and no other instance of the application may have it.
+    /// drift detection. It must stay the same when the instance restarts. Processes with the same name are one instance.
     /// By default it is `MERIDIAN_INSTANCE` or the name of the host. With an empty name, live values do not report.
     pub fn instance(mut self, name: impl Into<String>) -> Self {
         self.instance.name = name.into();
@@ -206,10 +214,7 @@ impl Document {
         E: std::fmt::Display,
     {
         LiveBuilder::from_content(self, move |content| {
-            read(content).map_err(|error| crate::config::live::InvalidDocument {
-                path: String::new(),
-                reason: error.to_string(),
-            })
+            read(content).map_err(|error| InvalidDocument::whole(error.to_string()))
         })
     }
 

@@ -3,7 +3,7 @@
 //! ```text
 //!   members --documents, revision--> round --> state, replaced as a whole --> readers
 //!                                                 ^                   '--> cache of live values
-//!                                                 '-- cache, while no member answers
+//!                                                 '-- cache or another group, while no member answers
 //! ```
 //!
 //! After each round the state has all documents of one revision. A revision never decreases, except after the cluster was restored from
@@ -31,8 +31,11 @@ use crate::config::api;
 use crate::config::document::{Address, Instance};
 use crate::config::live::cache::{CacheEntry, CacheFile};
 use crate::config::live::feed::{FEEDS_MAX, REOPEN_TIME, is_unreachable};
-use crate::connect::{Call, Client};
+use crate::config::secret::{SECRETS, explain_old_version};
+use crate::config::watch::agent_trouble;
+use crate::connect::{Answered, Call, Client};
 use crate::error::{Error, Kind, Result};
+use crate::relay::AGENT_CREDENTIAL;
 use crate::retry::EndedStreams;
 
 const OPERATION: &str = "config watch";
@@ -107,6 +110,35 @@ pub struct GroupState {
     pub cache_trouble: Option<String>,
 }
 
+/// The options of [`Client::config_group_with`].
+#[derive(Clone, Debug, Default)]
+#[must_use = "pass the options to `config_group_with`"]
+pub struct GroupOptions {
+    cache: Option<PathBuf>,
+    withholds_flags: bool,
+    fallback: Option<watch::Receiver<Arc<GroupState>>>,
+}
+
+impl GroupOptions {
+    /// Sets the folder of the cache: see [`Client::config_group`].
+    pub fn cache(mut self, folder: Option<PathBuf>) -> Self {
+        self.cache = folder;
+        self
+    }
+
+    /// Definitions of flags arrive also if the caller may not read all their secrets. They then name the affected flags as `withheld`.
+    pub fn withholding_flags(mut self) -> Self {
+        self.withholds_flags = true;
+        self
+    }
+
+    /// Takes the documents that no member sends in time from another group. It must have the same target, but no process.
+    pub fn fallback(mut self, other: &DocumentGroup) -> Self {
+        self.fallback = Some(other.subscribe());
+        self
+    }
+}
+
 /// Many documents of the same target. Dropping it ends its stream.
 #[derive(Debug)]
 pub struct DocumentGroup {
@@ -118,7 +150,7 @@ pub struct DocumentGroup {
 struct Shared {
     client: Client,
     target: GroupTarget,
-    cache: Option<PathBuf>,
+    options: GroupOptions,
     /// Whether its reader reports restores of the cluster.
     has_reporting_reader: bool,
     wanted: watch::Sender<BTreeSet<Arc<str>>>,
@@ -133,24 +165,29 @@ impl Client {
     ///
     /// [`Configuration::cache`]: crate::config::Configuration::cache
     pub fn config_group(&self, target: GroupTarget, cache: Option<PathBuf>) -> DocumentGroup {
-        self.open_group(target, cache, false)
+        self.config_group_with(target, GroupOptions::default().cache(cache))
+    }
+
+    /// Like [`Client::config_group`], with further options.
+    pub fn config_group_with(&self, target: GroupTarget, options: GroupOptions) -> DocumentGroup {
+        self.open_group(target, options, false)
     }
 
     /// A group for live values, which have their own cache and report restores themselves.
     pub(super) fn group_of_live_values(&self, target: GroupTarget) -> DocumentGroup {
-        self.open_group(target, None, true)
+        self.open_group(target, GroupOptions::default(), true)
     }
 
     fn open_group(
         &self,
         target: GroupTarget,
-        cache: Option<PathBuf>,
+        options: GroupOptions,
         has_reporting_reader: bool,
     ) -> DocumentGroup {
         let shared = Arc::new(Shared {
             client: self.clone(),
             target,
-            cache,
+            options,
             has_reporting_reader,
             wanted: watch::Sender::default(),
             state: watch::Sender::default(),
@@ -160,6 +197,7 @@ impl Client {
         for task in [
             Box::pin(follow(Arc::clone(&shared))) as futures::future::BoxFuture<'static, ()>,
             Box::pin(restore(Arc::clone(&shared))),
+            Box::pin(use_fallback(Arc::clone(&shared))),
         ] {
             let stop = stop.clone();
             tokio::spawn(async move {
@@ -266,14 +304,14 @@ impl Shared {
 
     fn cache_file(&self, name: &str) -> Option<CacheFile> {
         let tenant = self.client.inner().options.tenant.as_deref();
-        Some(CacheFile::of(self.cache.as_ref()?, tenant, &self.address(name)))
+        Some(CacheFile::of(self.options.cache.as_ref()?, tenant, &self.address(name)))
     }
 
-    /// Opens a stream for these documents. Also returns the generation of the cluster.
+    /// Opens a stream for these documents.
     async fn open(
         &self,
         wanted: &BTreeSet<Arc<str>>,
-    ) -> Result<(Streaming<api::WatchDocumentsResponse>, u64)> {
+    ) -> Result<Answered<Streaming<api::WatchDocumentsResponse>>> {
         let state = Arc::clone(&self.state.borrow());
         let documents = wanted.iter().map(|name| {
             let (application, document) = name.split_once('/').unwrap_or((name, ""));
@@ -300,6 +338,9 @@ impl Shared {
         let send = |channel, mut request: tonic::Request<api::WatchDocumentsRequest>| {
             let metadata = request.metadata_mut();
             metadata.insert("hasleader", MetadataValue::from_static("true"));
+            if self.options.withholds_flags {
+                metadata.insert("meridian-masks", MetadataValue::from_static("flags"));
+            }
             if let Some(instance) = &instance {
                 metadata.insert("meridian-instance", instance.clone());
                 if *process != 0 {
@@ -311,8 +352,34 @@ impl Shared {
                 service.max_decoding_message_size(usize::MAX).watch_documents(request).await
             }
         };
-        let opened = self.client.call_with_details(Call::read(OPERATION), request, send).await?;
-        Ok((opened.message, opened.generation))
+        let opened = self.client.call_with_details(Call::stream(OPERATION), request, send).await;
+        opened.map_err(explain_old_version)
+    }
+
+    /// Copies the documents that only the fallback has. Returns whether the group has all of them now.
+    fn copy_from_fallback(&self, names: &BTreeSet<Arc<str>>) -> bool {
+        let Some(fallback) = &self.options.fallback else {
+            return false;
+        };
+        let other = Arc::clone(&fallback.borrow());
+        let missing: Vec<&Arc<str>> = {
+            let state = self.state.borrow();
+            names.iter().filter(|name| !state.documents.contains_key(*name)).collect()
+        };
+        let found = missing.iter().filter_map(|name| other.documents.get_key_value(*name));
+        let found: Vec<_> = found.collect();
+        let is_complete = found.len() == missing.len();
+        if !found.is_empty() {
+            self.change(|state| {
+                state.round += 1;
+                for (name, document) in found {
+                    let document = GroupedDocument { round: state.round, ..document.clone() };
+                    // A member may have answered meanwhile.
+                    state.documents.entry(Arc::clone(name)).or_insert(document);
+                }
+            });
+        }
+        is_complete
     }
 
     /// Applies the documents of a round. `trouble`: why they may be old. `new_stream`: set for the first round of a stream. Readers must
@@ -397,7 +464,7 @@ impl Shared {
 
     /// Writes documents to the cache in the background. Only the latest content of each document waits.
     fn write(self: &Arc<Self>, documents: Vec<(Arc<str>, Arc<api::WatchDocumentsResponse>)>) {
-        if self.cache.is_none() || documents.is_empty() {
+        if self.options.cache.is_none() || documents.is_empty() {
             return;
         }
         {
@@ -528,6 +595,7 @@ fn deny(shared: &Arc<Shared>, names: &BTreeSet<Arc<str>>, error: &Error) {
 
 /// Ends the documents that are not known to be without secrets.
 fn end_secrets(shared: &Arc<Shared>, names: &BTreeSet<Arc<str>>, error: &Error) {
+    shared.copy_from_fallback(names);
     let state = Arc::clone(&shared.state.borrow());
     let has_secrets =
         |event: &api::WatchDocumentsResponse| event.state.as_ref().is_some_and(|it| it.has_secrets);
@@ -538,7 +606,9 @@ fn end_secrets(shared: &Arc<Shared>, names: &BTreeSet<Arc<str>>, error: &Error) 
                 || known.prepared.as_deref().is_some_and(has_secrets)
         })
     };
-    deny(shared, &names.iter().filter(may_have_secrets).cloned().collect(), error);
+    // For the programs that get the documents, whose own credential is not the reason.
+    let error = error.clone().with_code(Some(AGENT_CREDENTIAL.into()));
+    deny(shared, &names.iter().filter(may_have_secrets).cloned().collect(), &error);
 }
 
 /// Follows documents until the stream ends, and returns the reason.
@@ -548,8 +618,8 @@ async fn follow_stream(
     generation: &mut Option<u64>,
     ended_streams: &mut EndedStreams,
 ) -> Error {
-    let (mut stream, opened) = match shared.open(names).await {
-        Ok(opened) => opened,
+    let (mut stream, opened, member) = match shared.open(names).await {
+        Ok(opened) => (opened.message, opened.generation, opened.member),
         Err(error) => {
             // Not the end of a stream: there, the next one may have a new token. Live values keep what their program has.
             if *error.kind() == Kind::Unauthenticated && !shared.has_reporting_reader {
@@ -573,18 +643,20 @@ async fn follow_stream(
             Ok(None) => {
                 return Error::of(Kind::Unavailable, OPERATION, "the member ended the watch");
             }
-            Err(status) => return Error::of_stream(OPERATION, status, None),
+            Err(status) => {
+                member.note_end_of_stream(&status);
+                return Error::of_stream(OPERATION, status, None);
+            }
         };
         if event.state.is_some() {
             round.push(event);
             continue;
         }
-        // An agent that reaches no member.
-        let trouble = Some(event.message).filter(|message| !message.is_empty());
-        let trouble = trouble.map(|message| Error::of(Kind::Unavailable, OPERATION, message));
         let before = shared.state.borrow().read_revision;
         let has_older = event.read_revision < before;
-        let is_old_copy = has_older && trouble.is_some() && !is_restored;
+        // An agent that reaches no member has a message.
+        let is_old_copy = has_older && !event.message.is_empty() && !is_restored;
+        let trouble = trouble_of(&event, is_old_copy);
         let is_older = has_older && !is_old_copy;
         if is_older {
             if !is_first {
@@ -619,9 +691,43 @@ async fn follow_stream(
     }
 }
 
+/// Why the documents up to a revision may be old. An agent sends the code of the reason in place of an id.
+fn trouble_of(revision: &api::WatchDocumentsResponse, is_old_copy: bool) -> Option<Error> {
+    // The group keeps its newer documents, so they do not come from the agent's cache.
+    let code = if is_old_copy { "" } else { revision.id.as_str() };
+    (!revision.message.is_empty()).then(|| agent_trouble(code, &revision.message))
+}
+
+/// Takes documents from the fallback that no member has sent in time.
+async fn use_fallback(shared: Arc<Shared>) {
+    let Some(mut other) = shared.options.fallback.clone() else {
+        return;
+    };
+    let mut wanted = shared.wanted.subscribe();
+    loop {
+        let names = wanted.borrow_and_update().clone();
+        let copy = async {
+            let is_away = other.wait_for(|state| {
+                state.trouble.is_some() || state.streams == 0 && !state.documents.is_empty()
+            });
+            let _ = tokio::time::timeout(CACHE_PATIENCE, is_away).await;
+            while !shared.copy_from_fallback(&names) && other.changed().await.is_ok() {}
+            std::future::pending::<()>().await;
+        };
+        tokio::select! {
+            () = copy => {}
+            changed = wanted.changed() => {
+                if changed.is_err() {
+                    return;
+                }
+            }
+        }
+    }
+}
+
 /// Reads documents from the cache that no member has sent in time.
 async fn restore(shared: Arc<Shared>) {
-    if shared.cache.is_none() {
+    if shared.options.cache.is_none() {
         return;
     }
     let mut wanted = shared.wanted.subscribe();
@@ -685,8 +791,15 @@ fn restore_read(shared: &Shared, read: Vec<ReadFile>) {
 
 fn restored(name: &str, entry: CacheEntry, round: u64) -> GroupedDocument {
     let (application, document) = name.split_once('/').unwrap_or((name, ""));
+    // A hash would allow guessing a secret.
+    let has_secrets = application == SECRETS;
     let state = api::WatchConfigResponse {
-        sha256: ContentDigest::of(&entry.body).to_string(),
+        sha256: if has_secrets {
+            String::new()
+        } else {
+            ContentDigest::of(&entry.body).to_string()
+        },
+        has_secrets,
         body: Some(entry.body),
         revision: entry.revision,
         read_revision: entry.read_revision,

@@ -13,6 +13,7 @@ mod document;
 pub mod group;
 pub mod live;
 mod masks;
+mod secret;
 mod segments;
 mod watch;
 
@@ -38,6 +39,7 @@ pub fn missing_document(problem: &str) -> String {
         "CONFIG_NOT_FOUND" => {
             "the document, its application or the environment does not exist".into()
         }
+        "SECRET_NOT_FOUND" => "the secret does not exist".into(),
         code => format!("there is no document: {code}"),
     }
 }

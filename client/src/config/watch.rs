@@ -14,23 +14,25 @@
 //!
 //! A cluster with a higher epoch was restored as well, whatever its revisions are.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use meridian_api::v1::config_service_client::ConfigServiceClient;
-use tonic::metadata::{Ascii, MetadataValue};
+use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
+use tonic::transport::Channel;
 use tonic::{Status, Streaming};
 
 use crate::config::api;
 use crate::config::document::Instance;
-use crate::connect::{Call, Client};
+use crate::config::secret::{SECRETS, SecretStream, explain_old_version};
+use crate::connect::{Call, Client, Member};
 use crate::error::{Error, Kind, Result};
 use crate::retry::EndedStreams;
 
 const OPERATION: &str = "config watch";
 
-/// Distinguishes this process from the one before a restart. Members notice if an instance restarts repeatedly with values that
-/// are being rolled out.
+/// Distinguishes this process from the others of its instance, and from the one before a restart. Members notice if an instance
+/// restarts repeatedly with values that are being rolled out.
 pub(super) static PROCESS: LazyLock<u64> = LazyLock::new(|| rand::random::<u64>().max(1));
 
 impl Client {
@@ -63,7 +65,7 @@ impl Client {
 pub struct ConfigWatch {
     client: Client,
     request: api::WatchConfigRequest,
-    stream: Option<Streaming<api::WatchConfigResponse>>,
+    stream: Option<OpenStream>,
     /// No response was received on the current stream yet.
     is_new: bool,
     ended: EndedStreams,
@@ -81,6 +83,17 @@ pub struct ConfigWatch {
     has_flat_names: bool,
     /// Whether the document has the definitions of flags that the program evaluates.
     evaluates_flags: bool,
+}
+
+/// A stream at a member.
+struct OpenStream {
+    member: Arc<Member>,
+    responses: Responses,
+}
+
+enum Responses {
+    Document(Streaming<api::WatchConfigResponse>),
+    Secret(SecretStream),
 }
 
 impl ConfigWatch {
@@ -193,8 +206,9 @@ impl ConfigWatch {
         let is_restored = std::mem::take(&mut self.is_restored);
         if let Some(last) = &self.last {
             if is_old_copy(&answer, last) && !is_restored {
-                // The last response stays the current one.
-                return Ok(Some(answer));
+                // The last response stays the current one, so the value does not come from the agent's cache.
+                let problem = "UNAVAILABLE".into();
+                return Ok(Some(api::WatchConfigResponse { problem, ..answer }));
             }
             if answer.read_revision < last.read_revision || is_restored {
                 if is_first {
@@ -225,32 +239,33 @@ impl ConfigWatch {
         Ok(Some(answer))
     }
 
+    /// The headers of a stream.
+    fn metadata(&self) -> MetadataMap {
+        let mut metadata = MetadataMap::new();
+        // With this header, a member without a leader rejects the watch: it cannot know whether the document has changed.
+        metadata.insert("hasleader", MetadataValue::from_static("true"));
+        if let Some(instance) = &self.instance {
+            metadata.insert("meridian-instance", instance.clone());
+        }
+        if self.takes_part {
+            metadata.insert("meridian-process", MetadataValue::from(*PROCESS));
+        }
+        if self.has_flat_names {
+            metadata.insert("meridian-flat-names", MetadataValue::from_static("true"));
+        }
+        if self.evaluates_flags {
+            metadata.insert("meridian-masks", MetadataValue::from_static("flags"));
+        }
+        metadata
+    }
+
     /// Opens a stream at one of the members.
-    async fn open_stream(&mut self) -> Result<Streaming<api::WatchConfigResponse>> {
-        let (instance, takes_part) = (&self.instance, self.takes_part);
-        let (has_flat_names, evaluates_flags) = (self.has_flat_names, self.evaluates_flags);
+    async fn open_stream(&mut self) -> Result<OpenStream> {
+        let added = self.metadata().into_headers();
         let send = |channel, mut request: tonic::Request<api::WatchConfigRequest>| {
-            let metadata = request.metadata_mut();
-            // With this header, a member without a leader rejects the watch: it cannot know whether the document has changed.
-            metadata.insert("hasleader", MetadataValue::from_static("true"));
-            if let Some(instance) = instance {
-                metadata.insert("meridian-instance", instance.clone());
-            }
-            if takes_part {
-                metadata.insert("meridian-process", MetadataValue::from(*PROCESS));
-            }
-            if has_flat_names {
-                metadata.insert("meridian-flat-names", MetadataValue::from_static("true"));
-            }
-            if evaluates_flags {
-                metadata.insert("meridian-masks", MetadataValue::from_static("flags"));
-            }
-            async move {
-                ConfigServiceClient::new(channel)
-                    .max_decoding_message_size(usize::MAX)
-                    .watch(request)
-                    .await
-            }
+            let headers: &mut http::HeaderMap = request.metadata_mut().as_mut();
+            headers.extend(added.clone());
+            send_request(channel, request)
         };
         let mut request = self.request.clone();
         if self.last.is_some() {
@@ -258,13 +273,37 @@ impl ConfigWatch {
             // sends the complete document, which is compared in `step`.
             request.known_revision = 0;
         }
-        let call = Call::read(OPERATION);
-        let opened = self.client.call_with_details(call, request, send).await?;
+        let opened = self.client.call_with_details(Call::stream(OPERATION), request, send).await;
+        let opened = opened.map_err(explain_old_version)?;
         let before = self.generation.replace(opened.generation);
         self.is_restored |= before.is_some_and(|before| before != opened.generation);
         self.is_new = true;
-        Ok(opened.message)
+        Ok(OpenStream { member: opened.member, responses: opened.message })
     }
+}
+
+/// Sends the request to the method that has the document or secret.
+async fn send_request(
+    channel: Channel,
+    request: tonic::Request<api::WatchConfigRequest>,
+) -> Result<tonic::Response<Responses>, Status> {
+    let mut service = ConfigServiceClient::new(channel).max_decoding_message_size(usize::MAX);
+    if request.get_ref().application != SECRETS {
+        return Ok(service.watch(request).await?.map(Responses::Document));
+    }
+    let request = request.map(|api::WatchConfigRequest { application, document, .. }| {
+        let secret = api::FollowedDocument { application, document, known: String::new() };
+        api::WatchDocumentsRequest { target: None, documents: vec![secret] }
+    });
+    let opened = service.watch_documents(request).await?;
+    Ok(opened.map(|events| Responses::Secret(SecretStream::new(events))))
+}
+
+/// Why the values of an agent may be old.
+pub(super) fn agent_trouble(code: &str, message: &str) -> Error {
+    let text = if message.is_empty() { "the agent reaches no member" } else { message };
+    let code = Some(code.to_owned()).filter(|code| !code.is_empty());
+    Error::of(Kind::Unavailable, OPERATION, text).with_code(code)
 }
 
 /// Whether a response is that of an agent that reaches no member and has an older document in its cache. The cluster was not restored.
@@ -281,12 +320,19 @@ pub(super) fn is_prepared(answer: &api::WatchConfigResponse) -> bool {
 /// Returns the next message of a stream. Fails when the client uses another cluster than that of `generation`.
 async fn next_message(
     client: &Client,
-    stream: &mut Streaming<api::WatchConfigResponse>,
+    stream: &mut OpenStream,
     generation: Option<u64>,
 ) -> Result<Option<api::WatchConfigResponse>, Status> {
     let replaced = client.pool().epoch.changed_since(generation.unwrap_or_default());
+    let OpenStream { member, responses } = stream;
+    let message = async move {
+        match responses {
+            Responses::Document(stream) => stream.message().await,
+            Responses::Secret(stream) => stream.message().await,
+        }
+    };
     tokio::select! {
-        message = stream.message() => message,
+        message = message => message.inspect_err(|status| member.note_end_of_stream(status)),
         () = replaced => Err(Status::unavailable("the cluster was restored or recovered")),
     }
 }

@@ -52,11 +52,15 @@ pub(crate) struct Call {
     is_hedged: bool,
     /// Whether this is the login itself, which is sent without a session.
     is_login: bool,
+    /// Whether the response is a stream of Meridian.
+    is_stream: bool,
 }
 
 /// A successful response.
 pub(crate) struct Answered<A> {
     pub(crate) message: A,
+    /// The member that answered.
+    pub(crate) member: Arc<Member>,
     /// The generation of the cluster that answered, see [`EpochCheck`](crate::connect::epoch::EpochCheck).
     pub(crate) generation: u64,
     /// The maximum age of the data, if the member reported it.
@@ -69,6 +73,7 @@ pub(super) struct Attempt {
     metadata: MetadataMap,
     /// Time limit of the attempt.
     pub(super) limit: Duration,
+    is_stream: bool,
 }
 
 impl Attempt {
@@ -101,12 +106,18 @@ impl Call {
             is_planned: false,
             is_hedged: false,
             is_login: false,
+            is_stream: false,
         }
     }
 
     /// A frequent read that costs a member little, so that it may be sent to two members.
     pub(crate) fn hedged_read(operation: &'static str) -> Self {
         Self { is_hedged: true, ..Self::read(operation) }
+    }
+
+    /// A call that opens a stream at a member of Meridian. The stream ends a few seconds after the member has fallen silent.
+    pub(crate) fn stream(operation: &'static str) -> Self {
+        Self { is_stream: true, ..Self::read(operation) }
     }
 
     /// The login call, which exchanges a password for a session.
@@ -126,6 +137,7 @@ impl Call {
             is_planned: false,
             is_hedged: false,
             is_login: false,
+            is_stream: false,
         }
     }
 
@@ -141,6 +153,7 @@ impl Call {
             is_planned: false,
             is_hedged: false,
             is_login: false,
+            is_stream: false,
         }
     }
 
@@ -225,6 +238,7 @@ impl Client {
         };
         Ok(Answered {
             message: *message,
+            member: answer.member,
             generation: answer.generation,
             staleness: answer.staleness,
         })
@@ -243,7 +257,7 @@ impl Client {
                 let error = outcome.as_ref().err();
                 self.inner().counting.record(self, call.effect, began.elapsed(), error);
             }
-            outcome
+            outcome.map_err(|error| self.explain_rejected_token(error))
         })
     }
 
@@ -264,8 +278,8 @@ impl Client {
             let credentials = inner.credentials.get();
             let mut metadata = MetadataMap::new();
             self.add_metadata(&mut metadata, call, id.as_deref(), session.as_ref())?;
-            let attempt =
-                Attempt { metadata, limit: self.attempt_limit(call, id.is_some(), failures, left) };
+            let limit = self.attempt_limit(call, id.is_some(), failures, left);
+            let attempt = Attempt { metadata, limit, is_stream: call.is_stream };
             let sent_at = Instant::now();
             let sent = self.send_attempt(call, member, &tried_members, attempt, send);
             let (tried_member, outcome) = sent.await;
@@ -303,8 +317,7 @@ impl Client {
             let next = self.choose_member(&call.to, &tried_members);
             if again == Verdict::AgainIfDeduplicated {
                 maybe_applied = true;
-                if probe::detect_server_kind(&inner.pool, &next).await != Some(ServerKind::Meridian)
-                {
+                if probe::server_kind(&inner.pool).await != Some(ServerKind::Meridian) {
                     return Err(call.error(status, &member, true));
                 }
             }
@@ -397,20 +410,27 @@ impl Client {
         attempt: Attempt,
         send: &SendRequest<'_>,
     ) -> std::result::Result<Answered<Message>, Status> {
-        let limit = attempt.limit;
+        let (limit, is_stream) = (attempt.limit, attempt.is_stream);
+        let channel = if is_stream { member.stream_channel() } else { member.channel() };
         let _in_flight = member.count_request();
         let started = Instant::now();
-        let answer = match tokio::time::timeout(limit, send(member.channel(), attempt)).await {
+        let answer = match tokio::time::timeout(limit, send(channel, attempt)).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(status)) if has_timed_out(&status) => return Err(timeout_status(limit)),
             Ok(Err(status)) => return Err(status),
             Err(_) => return Err(timeout_status(limit)),
         };
+        if is_stream && !is_grpc(answer.metadata()) {
+            return Err(Status::unavailable(
+                "the answer is not from a member: a proxy may lack its route, or support for gRPC",
+            ));
+        }
         let generation = self.pool().epoch.check(answer.metadata())?;
         member.record_answer(started.elapsed());
         let staleness = answer.metadata().get("meridian-staleness-ms");
         let staleness = staleness.and_then(|ms| ms.to_str().ok()?.parse().ok());
         Ok(Answered {
+            member: Arc::clone(member),
             generation,
             staleness: staleness.map(Duration::from_millis),
             message: answer.into_inner(),
@@ -511,6 +531,11 @@ impl Client {
         }
         Ok(())
     }
+}
+
+/// Whether the headers of a response are those of gRPC. The error page of a proxy would count as an open stream otherwise.
+fn is_grpc(headers: &MetadataMap) -> bool {
+    headers.get("content-type").is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// Marks an error if an earlier attempt may still be applied.

@@ -173,6 +173,18 @@ impl Client {
         is_new || self.inner().credentials.get().token.as_deref() != sent
     }
 
+    /// Names the file of a token that a member has rejected.
+    pub(crate) fn explain_rejected_token(&self, error: Error) -> Error {
+        let is_rejected = error.code() == Some("INVALID_TOKEN");
+        match self.inner().token_file.get() {
+            Some(file) if is_rejected && self.inner().credentials.get().login.is_none() => {
+                let file = file.path.display();
+                error.with_message(format!("the token in {file} was rejected; it may have expired"))
+            }
+            _ => error,
+        }
+    }
+
     /// Sends this token with all later requests, instead of [`Options::token`](crate::Options::token) or a login. For tokens that
     /// expire, such as those in a file that is replaced from time to time. With [`Client::with_token_file`], this token is used until
     /// the file changes.
@@ -235,6 +247,20 @@ mod tests {
         std::fs::write(&file, "second").unwrap();
         assert!(client.read_token_again().await.unwrap());
         assert_eq!(token(&client), "second");
+    }
+
+    #[tokio::test]
+    async fn the_error_of_a_rejected_token_names_its_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("token");
+        std::fs::write(&file, "first").unwrap();
+        let client = client(&file);
+        let explained = |code: &str| {
+            let error = Error::misuse("get", "why").with_code(Some(code.into()));
+            client.explain_rejected_token(error).message().to_owned()
+        };
+        assert!(explained("INVALID_TOKEN").contains(file.to_str().unwrap()));
+        assert_eq!(explained("PERMISSION_DENIED"), "why");
     }
 
     #[tokio::test]

@@ -1,11 +1,14 @@
 //! Requests to the HTTP API of the members, for programs that pass requests on. They use the connections, credentials and retries of
 //! all other calls.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, Method, StatusCode, header};
 use http_body_util::{BodyExt as _, Full, Limited};
+use serde_json::Value;
 use tonic::client::GrpcService as _;
-use tonic::metadata::MetadataMap;
+use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
@@ -14,12 +17,16 @@ use crate::error::Result;
 
 /// Maximum size of a response, in bytes.
 const RESPONSE_BYTES_MAX: usize = 16 << 20;
+/// Time limit of a request that is not repeated. Events of experiments are confirmed only after some seconds.
+const ONCE_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone)]
 struct Forwarded {
     method: Method,
     path: String,
     body: Bytes,
+    /// The process that has sent a report; zero for other requests.
+    process: u64,
 }
 
 impl Client {
@@ -32,8 +39,25 @@ impl Client {
         path: &str,
         body: Bytes,
     ) -> Result<http::Response<Bytes>> {
-        let request = Forwarded { method, path: path.to_owned(), body };
+        let request = Forwarded { method, path: path.to_owned(), body, process: 0 };
         self.call(Call::read("http"), request, send).await
+    }
+
+    /// Like [`Client::http_request`], for the report of a process: see [`Client::instance_report_of`].
+    pub async fn http_report(
+        &self,
+        process: u64,
+        path: &str,
+        body: Bytes,
+    ) -> Result<http::Response<Bytes>> {
+        let request = Forwarded { method: Method::PUT, path: path.to_owned(), body, process };
+        self.call(Call::read("http"), request, send).await
+    }
+
+    /// Like [`Client::http_request`], for a `POST` that must not count twice. It is repeated only if it had no effect.
+    pub async fn http_post_once(&self, path: &str, body: Bytes) -> Result<http::Response<Bytes>> {
+        let request = Forwarded { method: Method::POST, path: path.to_owned(), body, process: 0 };
+        self.call(Call::change("http").within(ONCE_TIMEOUT), request, send).await
     }
 }
 
@@ -49,12 +73,14 @@ async fn send(
         .parse()
         .map_err(|error| Status::invalid_argument(format!("invalid path: {error}")))?;
     *sent.headers_mut() = headers(metadata.as_ref());
+    if forwarded.process != 0 {
+        sent.headers_mut().insert("meridian-process", http::HeaderValue::from(forwarded.process));
+    }
     std::future::poll_fn(|cx| channel.poll_ready(cx)).await.map_err(unreachable)?;
     let answered = channel.call(sent).await.map_err(unreachable)?;
     let (head, body) = answered.into_parts();
     let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
     let body = body.map_err(|error| Status::unavailable(error.to_string()))?.to_bytes();
-    let text = || String::from_utf8_lossy(&body).into_owned();
     let status = match head.status {
         StatusCode::UNAUTHORIZED => Some(Code::Unauthenticated),
         StatusCode::TOO_MANY_REQUESTS => Some(Code::ResourceExhausted),
@@ -62,12 +88,31 @@ async fn send(
         _ => None,
     };
     if let Some(code) = status {
-        return Err(Status::new(code, text()));
+        return Err(failure(code, &head.headers, &body));
     }
     let metadata = MetadataMap::from_headers(head.headers.clone());
     let mut response = Response::new(http::Response::from_parts(head, body));
     *response.metadata_mut() = metadata;
     Ok(response)
+}
+
+/// The status of an error response, with what a member would send over gRPC: its code, its hint and the time to wait.
+fn failure(code: Code, headers: &HeaderMap, body: &[u8]) -> Status {
+    let fields: Value = serde_json::from_slice(body).unwrap_or_default();
+    let message = fields.get("message").and_then(Value::as_str);
+    let message = message.map_or_else(|| String::from_utf8_lossy(body).into_owned(), str::to_owned);
+    let mut metadata = MetadataMap::new();
+    for (field, name) in [("code", "meridian-code"), ("hint", "meridian-hint")] {
+        if let Some(value) = fields.get(field).and_then(|text| text.as_str()?.parse().ok()) {
+            metadata.insert(name, value);
+        }
+    }
+    let seconds = headers.get(header::RETRY_AFTER);
+    if let Some(seconds) = seconds.and_then(|text| text.to_str().ok()?.parse::<u64>().ok()) {
+        let ms = MetadataValue::from(seconds.saturating_mul(1_000));
+        metadata.insert("grpc-retry-pushback-ms", ms);
+    }
+    Status::with_metadata(code, message, metadata)
 }
 
 fn unreachable(error: tonic::transport::Error) -> Status {
@@ -86,4 +131,22 @@ fn headers(metadata: &HeaderMap) -> HeaderMap {
     }
     headers.insert(header::CONTENT_TYPE, http::HeaderValue::from_static("application/json"));
     headers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::retry::{requested_pause, trailer};
+
+    #[test]
+    fn an_error_keeps_its_code_and_the_time_to_wait() {
+        let mut headers = HeaderMap::new();
+        headers.insert(header::RETRY_AFTER, http::HeaderValue::from_static("2"));
+        let body = br#"{"code": "TOO_MANY_REQUESTS", "message": "busy"}"#;
+        let status = failure(Code::ResourceExhausted, &headers, body);
+        assert_eq!(status.message(), "busy");
+        assert_eq!(trailer(&status, "meridian-code").as_deref(), Some("TOO_MANY_REQUESTS"));
+        assert!(requested_pause(Some(&status)) >= Duration::from_secs(2));
+        assert_eq!(failure(Code::Unavailable, &headers, b"no route").message(), "no route");
+    }
 }

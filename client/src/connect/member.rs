@@ -5,12 +5,17 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering}
 use std::time::{Duration, Instant};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use tonic::Status;
 use tonic::transport::Channel;
+
+use crate::retry::Delivery;
 
 /// How long a member is avoided after its first failure. Doubles with every further failure.
 const AVOID_FIRST: Duration = Duration::from_millis(100);
 /// Maximum time for which a member is avoided.
 const AVOID_MAX: Duration = Duration::from_secs(5);
+/// How long a member is avoided after a stream has lost its connection: longer than the pause before the next stream.
+const AVOID_AFTER_STREAM: Duration = Duration::from_secs(2);
 
 /// Number of consecutive races that a member must lose to count as failed: see [`Member::lose_race`].
 const RACES_LOST_MAX: u32 = 3;
@@ -22,11 +27,19 @@ pub(crate) struct MemberLocation {
     pub(crate) zone: String,
 }
 
+/// The channels of a member; at least one of each kind.
+#[derive(Debug)]
+pub(crate) struct Channels {
+    pub(super) calls: Vec<Channel>,
+    /// For streams of Meridian. They are given up after a shorter silence, which would cut slow calls off.
+    pub(super) streams: Vec<Channel>,
+}
+
 /// A member with its channels and health.
 #[derive(Debug)]
 pub(crate) struct Member {
     url: Arc<str>,
-    channels: ArcSwap<Vec<Channel>>,
+    channels: ArcSwap<Channels>,
     next: AtomicUsize,
     in_flight: AtomicU32,
     /// Moving average in microseconds. Zero until the first answer.
@@ -46,7 +59,7 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    pub(crate) fn new(url: Arc<str>, channels: Vec<Channel>) -> Self {
+    pub(crate) fn new(url: Arc<str>, channels: Channels) -> Self {
         Self {
             url,
             channels: ArcSwap::from_pointee(channels),
@@ -71,14 +84,22 @@ impl Member {
 
     /// Returns one of the channels, in turn.
     pub(crate) fn channel(&self) -> Channel {
+        self.in_turn(&self.channels.load().calls)
+    }
+
+    /// Like [`Member::channel`], for a stream. etcd does not accept the frequent pings of these channels.
+    pub(crate) fn stream_channel(&self) -> Channel {
+        self.in_turn(&self.channels.load().streams)
+    }
+
+    fn in_turn(&self, channels: &[Channel]) -> Channel {
         let turn = self.next.fetch_add(1, Ordering::Relaxed);
-        let channels = self.channels.load();
         #[expect(clippy::indexing_slicing, reason = "a member has at least one channel")]
         channels[turn % channels.len()].clone()
     }
 
     /// Sends later requests through other channels.
-    pub(super) fn replace_channels(&self, channels: Vec<Channel>) {
+    pub(super) fn replace_channels(&self, channels: Channels) {
         self.channels.store(Arc::new(channels));
         // The new connections have not proven anything yet.
         self.latency_us.store(0, Ordering::Relaxed);
@@ -125,11 +146,21 @@ impl Member {
     /// Records a failure: the member is avoided for some time.
     pub(crate) fn mark_failed(&self) {
         let failures = self.failures.fetch_add(1, Ordering::Relaxed).min(16);
-        let rest = AVOID_FIRST.saturating_mul(1 << failures).min(AVOID_MAX);
-        let until = self.epoch.elapsed() + rest;
+        self.avoid(AVOID_FIRST.saturating_mul(1 << failures).min(AVOID_MAX));
+        self.leader.store(false, Ordering::Relaxed);
+    }
+
+    /// Records why a stream has ended. A frozen member still accepts connections, so the next stream would wait for it in vain.
+    pub(crate) fn note_end_of_stream(&self, status: &Status) {
+        if Delivery::of(status) != Delivery::Answered {
+            self.avoid(AVOID_AFTER_STREAM.max(self.avoided_for()));
+        }
+    }
+
+    fn avoid(&self, time: Duration) {
+        let until = self.epoch.elapsed() + time;
         self.avoided_until_ms
             .store(u64::try_from(until.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
-        self.leader.store(false, Ordering::Relaxed);
     }
 
     /// Sets the role that a probe reported.

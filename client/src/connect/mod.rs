@@ -24,6 +24,7 @@ mod probe;
 mod proxy;
 mod session;
 mod shared;
+mod variables;
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -33,7 +34,7 @@ use meridian_api::etcdserverpb::StatusRequest;
 use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub(crate) use call::{Call, Destination};
+pub(crate) use call::{Answered, Call, Destination};
 use counting::Counting;
 use credentials::{Credentials, CurrentCredentials, TokenFile};
 pub use guard::GuardOptions;
@@ -43,6 +44,7 @@ pub(crate) use pool::{Pool, ServerKind};
 use session::Session;
 pub(crate) use session::Token;
 use shared::SharedState;
+use variables::ConfigDefaults;
 
 use crate::error::{Error, Result};
 use crate::options::{Login, Options};
@@ -73,6 +75,8 @@ pub(crate) struct Inner {
     pub(crate) shows_masks: AtomicBool,
     /// See [`Client::with_plan_timeout`].
     pub(crate) plan_timeout: OnceLock<Duration>,
+    /// See [`Client::from_env`].
+    pub(crate) config_defaults: OnceLock<ConfigDefaults>,
     pub(crate) pool: Arc<Pool>,
     pub(crate) ids: RequestIds,
     pub(crate) budget: Budget,
@@ -92,8 +96,8 @@ pub(crate) struct Inner {
 }
 
 impl Client {
-    /// Connects to the members at `endpoints` (`http://host:port`, `https://host:port` or `host:port`) and probes all
-    /// of them. Fails if no member answers within [`Options::connect_timeout`].
+    /// Connects to the members at `endpoints` (`http://host:port`, `https://host:port`, `host:port`, or `unix:/path` for an
+    /// agent) and probes all of them. Fails if no member answers within [`Options::connect_timeout`].
     ///
     /// ```no_run
     /// # async fn example() -> meridian_client::Result<()> {
@@ -142,6 +146,7 @@ impl Client {
                 token_file: OnceLock::new(),
                 shows_masks: AtomicBool::new(false),
                 plan_timeout: OnceLock::new(),
+                config_defaults: OnceLock::new(),
                 pool,
                 ids: RequestIds::new(),
                 budget: Budget::new(),
@@ -208,6 +213,9 @@ impl Client {
     fn with_settings_of(self, other: &Self) -> Self {
         let shows_masks = other.inner.shows_masks.load(Ordering::Relaxed);
         self.inner.shows_masks.store(shows_masks, Ordering::Relaxed);
+        if let Some(defaults) = other.inner.config_defaults.get() {
+            let _ = self.inner.config_defaults.set(defaults.clone());
+        }
         match other.inner.plan_timeout.get() {
             Some(timeout) => self.with_plan_timeout(*timeout),
             None => self,
@@ -256,6 +264,11 @@ impl Client {
             cluster.store(reported, Ordering::Relaxed);
         }
         Some(cluster.load(Ordering::Relaxed)).filter(|id| *id != 0)
+    }
+
+    /// Asks the members which server software they run, unless that is known.
+    pub(crate) async fn detect_server_kind(&self) {
+        probe::server_kind(self.pool()).await;
     }
 
     /// Returns state of a feature that all clones of the client share. `create` is called when it is first needed.

@@ -2,17 +2,24 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::Duration;
 
 use tokio::sync::Notify;
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 use crate::connect::Member;
 use crate::connect::authorities;
 use crate::connect::epoch::EpochCheck;
+use crate::connect::member::Channels;
 use crate::connect::near::{self, Near};
 use crate::connect::proxy;
 use crate::error::{Error, Result, innermost};
 use crate::options::{Options, Prefer, Tls};
+
+/// The ping interval of connections with streams of Meridian, and the time limit for the answer. Their sum is the silence after which
+/// a stream moves to another member.
+const STREAM_PING_INTERVAL: Duration = Duration::from_secs(1);
+const STREAM_PING_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The server software at the endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -188,6 +195,9 @@ pub(super) fn less_loaded<'a>(open: &[&'a Arc<Member>]) -> Option<&'a Arc<Member
 /// Returns the endpoint as a URL with scheme and without a trailing slash.
 pub(crate) fn url_of(operation: &'static str, endpoint: &str) -> Result<Arc<str>> {
     let text = endpoint.trim();
+    if text.starts_with("unix:/") {
+        return Ok(text.into());
+    }
     let full = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
     let url = full.strip_suffix('/').filter(|url| !url.ends_with('/')).unwrap_or(&full);
     let uri = url.parse::<http::Uri>().map_err(|e| {
@@ -219,7 +229,7 @@ pub(crate) fn url_of(operation: &'static str, endpoint: &str) -> Result<Arc<str>
 }
 
 /// Creates the channels of an endpoint. Sends nothing. `tls` has the certificates if the endpoint uses TLS.
-fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Vec<Channel>> {
+fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Channels> {
     let misuse = |part: &str, error: tonic::transport::Error| {
         let cause = innermost(&error);
         let text = format!("{part} for {url} cannot be used: {cause}");
@@ -258,18 +268,26 @@ fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Ve
         })?;
     }
     let proxy = proxy::connector(endpoint.uri(), options);
-    let channel = |_| match &proxy {
-        Some(connector) => endpoint.connect_with_connector_lazy(connector.clone()),
-        None => endpoint.connect_lazy(),
+    let channels = |endpoint: &Endpoint| {
+        let channel = |_| match &proxy {
+            Some(connector) => endpoint.connect_with_connector_lazy(connector.clone()),
+            None => endpoint.connect_lazy(),
+        };
+        (0..options.connections.max(1)).map(channel).collect::<Vec<_>>()
     };
-    Ok((0..options.connections.max(1)).map(channel).collect())
+    let calls = channels(&endpoint);
+    // A program that asks for fewer pings than usual may be behind a proxy that limits them.
+    if options.keepalive_interval <= Options::default().keepalive_interval {
+        endpoint = endpoint
+            .http2_keep_alive_interval(options.keepalive_interval.min(STREAM_PING_INTERVAL))
+            .keep_alive_timeout(options.keepalive_timeout.min(STREAM_PING_TIMEOUT));
+    }
+    Ok(Channels { calls, streams: channels(&endpoint) })
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
-    use std::time::Duration;
-
     use super::*;
 
     fn pool(prefer: Prefer) -> Pool {
@@ -289,7 +307,7 @@ mod tests {
         for bad in ["", "ftp://a:1", "http://", "http://a:1/path", "a b", "a:374000", "a:"] {
             assert!(url_of("connect", bad).is_err(), "{bad}");
         }
-        for good in ["a", "[::1]", "https://[::1]:2379/", "a:65535"] {
+        for good in ["a", "[::1]", "https://[::1]:2379/", "a:65535", "unix:/run/agent.sock"] {
             assert!(url_of("connect", good).is_ok(), "{good}");
         }
     }
@@ -323,6 +341,16 @@ mod tests {
         assert_eq!(picked_urls(&pool, &[]).len(), 3);
         pool.members()[0].mark_healthy();
         assert_eq!(picked_urls(&pool, &[]).len(), 1);
+    }
+
+    #[tokio::test]
+    async fn a_member_is_avoided_after_a_stream_has_lost_its_connection() {
+        let pool = pool(Prefer::Balanced);
+        let member = &pool.members()[0];
+        member.note_end_of_stream(&tonic::Status::unavailable("the member stops"));
+        assert!(member.avoided_for().is_zero());
+        member.note_end_of_stream(&crate::retry::timeout_status(Duration::ZERO));
+        assert!(!member.avoided_for().is_zero());
     }
 
     #[tokio::test]

@@ -123,8 +123,22 @@ fn is_answer(status: &Status) -> bool {
     !is_old && Delivery::of(status) == Delivery::Answered
 }
 
+/// Returns the server software. If it is unknown, asks all members, because some endpoints may not answer.
+pub(crate) async fn server_kind(pool: &Pool) -> Option<ServerKind> {
+    let mut round = FuturesUnordered::new();
+    for member in pool.members() {
+        round.push(detect_server_kind(pool, member));
+    }
+    while let Some(found) = round.next().await {
+        if found.is_some() {
+            return found;
+        }
+    }
+    None
+}
+
 /// Returns the server software. If it is unknown, calls a method at `member` that only Meridian has.
-pub(crate) async fn detect_server_kind(pool: &Pool, member: &Arc<Member>) -> Option<ServerKind> {
+async fn detect_server_kind(pool: &Pool, member: &Arc<Member>) -> Option<ServerKind> {
     if let Some(known) = pool.server_kind() {
         return Some(known);
     }

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use meridian_api::v1 as api;
@@ -17,7 +17,7 @@ use meridian_flags::FlagSet;
 use meridian_flags::usage::Counters;
 
 use crate::connect::{Call, Client, WeakClient};
-use crate::error::{Kind, Result};
+use crate::error::{Error, Kind, Result};
 
 /// The pause before the first report, and after an error.
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -90,6 +90,36 @@ impl Client {
         };
         self.call(Call::change("flag usage report"), request, send).await
     }
+
+    /// Reports the evaluations of this client's flags now, instead of within a minute. For programs that are about to end.
+    pub async fn send_flag_usage(&self) -> Result<()> {
+        let mut result = Ok(());
+        for reporter in Reporters::of(self).all() {
+            result = result.and(reporter.send(self).await.map(drop));
+        }
+        result
+    }
+}
+
+/// The reporters of a client.
+#[derive(Default)]
+struct Reporters(Mutex<Vec<Weak<UsageReporter>>>);
+
+impl Reporters {
+    fn of(client: &Client) -> Arc<Self> {
+        client.shared(|_| Self::default())
+    }
+
+    fn add(&self, reporter: &Arc<UsageReporter>) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|known| known.strong_count() > 0);
+        all.push(Arc::downgrade(reporter));
+    }
+
+    fn all(&self) -> Vec<Arc<UsageReporter>> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter().filter_map(Weak::upgrade).collect()
+    }
 }
 
 /// Reports the evaluations of the flags of an application.
@@ -99,6 +129,8 @@ pub(crate) struct UsageReporter {
     environment: String,
     /// Those of the present definitions, and of earlier ones that are still in use.
     counters: Mutex<Vec<Arc<Counters>>>,
+    /// Evaluations that no member has yet. Locked while they are sent.
+    unsent: tokio::sync::Mutex<Counts>,
     is_running: AtomicBool,
 }
 
@@ -107,13 +139,16 @@ type Counts = BTreeMap<String, BTreeMap<String, u64>>;
 
 impl UsageReporter {
     pub fn new(client: &Client, application: &str, environment: &str) -> Arc<Self> {
-        Arc::new(Self {
+        let reporter = Arc::new(Self {
             client: client.downgrade(),
             application: application.into(),
             environment: environment.into(),
             counters: Mutex::default(),
+            unsent: tokio::sync::Mutex::default(),
             is_running: AtomicBool::new(false),
-        })
+        });
+        Reporters::of(client).add(&reporter);
+        reporter
     }
 
     /// Reports the evaluations of newly compiled flags.
@@ -131,10 +166,8 @@ impl UsageReporter {
         }
     }
 
-    /// Adds the evaluations since the last call. Returns whether there can be more.
-    fn collect(self: &Arc<Self>, counts: &mut Counts) -> bool {
-        // The flags hold the reporter as long as they follow the cluster.
-        let is_followed = Arc::strong_count(self) > 1;
+    /// Adds the evaluations since the last call.
+    fn collect(&self, counts: &mut Counts) {
         let mut counters = self.counters.lock().unwrap_or_else(PoisonError::into_inner);
         counters.retain(|counters| {
             // Before counting, so that the last evaluations are not lost.
@@ -146,37 +179,44 @@ impl UsageReporter {
             }
             is_used
         });
-        is_followed || !counters.is_empty()
+    }
+
+    /// Reports the evaluations since the last report. Returns the pause that the member asks for; `None` if there were none.
+    async fn send(&self, client: &Client) -> Result<Option<Duration>> {
+        let mut counts = self.unsent.lock().await;
+        self.collect(&mut counts);
+        if counts.is_empty() {
+            return Ok(None);
+        }
+        let sent = client.report_flag_usage(self.request(&counts)).await;
+        // Also if a member may have counted it. Missing evaluations are better than invented ones.
+        if sent.as_ref().err().is_none_or(Error::outcome_unknown) {
+            counts.clear();
+        }
+        Ok(Some(Duration::from_secs(sent?.interval_seconds.max(1).into())))
     }
 
     async fn run(self: Arc<Self>) {
-        let mut counts = Counts::new();
         let mut pause = INTERVAL;
         loop {
             // Not all programs report at the same time.
             tokio::time::sleep(pause.mul_f64(0.5 + 0.5 * rand::random::<f64>())).await;
-            let is_followed = self.collect(&mut counts);
+            // The flags hold the reporter as long as they follow the cluster.
+            let is_followed = Arc::strong_count(&self) > 1;
             let Some(client) = self.client.upgrade() else {
                 return;
             };
-            if !counts.is_empty() {
-                pause = match client.report_flag_usage(self.request(&counts)).await {
-                    Ok(answer) => {
-                        counts.clear();
-                        Duration::from_secs(answer.interval_seconds.max(1).into())
-                    }
-                    Err(error) if *error.kind() == Kind::Unsupported => PAUSE_IF_UNSUPPORTED,
-                    Err(error) => {
-                        if error.outcome_unknown() {
-                            // A member may have counted it. Missing evaluations are better than invented ones.
-                            counts.clear();
-                        }
-                        tracing::debug!(%error, "cannot report the usage of feature flags yet");
-                        INTERVAL
-                    }
-                };
-            }
-            if !is_followed {
+            pause = match self.send(&client).await {
+                Ok(asked) => asked.unwrap_or(pause),
+                Err(error) if *error.kind() == Kind::Unsupported => PAUSE_IF_UNSUPPORTED,
+                Err(error) => {
+                    tracing::debug!(%error, "cannot report the usage of feature flags yet");
+                    INTERVAL
+                }
+            };
+            if !is_followed
+                && self.counters.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+            {
                 return;
             }
         }

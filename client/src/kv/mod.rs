@@ -23,6 +23,7 @@ mod delete;
 mod pages;
 mod put;
 mod range;
+mod swap;
 mod txn;
 
 use bytes::Bytes;
@@ -36,10 +37,11 @@ pub use delete::{Delete, DeleteResult};
 pub use pages::Pages;
 pub use put::{Put, PutResult};
 pub use range::{Get, Order, Range, RangeResult, SortBy};
+pub use swap::Swap;
 pub use txn::{Compare, CompareNumber, CompareValue, Op, OpAnswer, Txn, TxnAnswer};
 
 use crate::connect::{Call, Client};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::keys::Keys;
 
 impl Client {
@@ -66,6 +68,18 @@ impl Client {
     /// Deletes keys.
     pub fn delete(&self, keys: impl Into<Keys>) -> Delete<Client> {
         Delete::bound(&keys.into(), self.clone())
+    }
+
+    /// Deletes all keys with a prefix. Unlike [`Keys::prefix`], it does not take an empty one for all keys.
+    pub async fn delete_prefix(&self, prefix: impl Into<Vec<u8>>) -> Result<DeleteResult> {
+        let prefix: Vec<u8> = prefix.into();
+        if prefix.is_empty() {
+            return Err(Error::misuse(
+                "delete",
+                "the prefix is empty; `Keys::all` selects all keys",
+            ));
+        }
+        self.delete(Keys::prefix(prefix)).await
     }
 
     /// Begins a transaction.

@@ -37,7 +37,11 @@ pub trait Catalogued: de::DeserializeOwned + Send + Sync + 'static {
 
 /// Validates a document against its schema, adds the defaults and deserializes it.
 pub(super) fn read<P: Catalogued>(body: &[u8]) -> Result<P, InvalidDocument> {
-    let invalid = |path: &str, reason: String| InvalidDocument { path: path.to_owned(), reason };
+    let invalid = |path: &str, reason: String| InvalidDocument {
+        path: path.to_owned(),
+        pointer: path.to_owned(),
+        reason,
+    };
     let schema = P::schema()
         .ok_or_else(|| invalid("", "the catalogue does not contain this schema".into()))?;
     let value: serde_json::Value = from_json(body)?;

@@ -20,6 +20,7 @@
 
 mod cancellation;
 mod cursor;
+mod live;
 mod reader;
 mod rollback;
 mod stream;
@@ -33,6 +34,9 @@ use meridian_api::etcdserverpb::watch_create_request::FilterType;
 use meridian_core::kv::KeyValue;
 use tokio::sync::{Notify, mpsc, oneshot};
 
+pub use live::{
+    KeyBatch, KeyBatches, KeySnapshot, KeysStatus, LiveKeys, LiveKeysBuilder, ResetReason,
+};
 pub use reader::Watch;
 
 use crate::connect::Client;

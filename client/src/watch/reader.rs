@@ -66,6 +66,11 @@ impl Watch {
         self.mailbox.with_messages(|messages| messages.stream_error.clone())
     }
 
+    /// The mailbox of the watch's stream.
+    pub(super) fn mailbox(&self) -> Arc<Mailbox> {
+        Arc::clone(&self.mailbox)
+    }
+
     /// The first revision of this watch. All changes of its keys from this revision on are delivered.
     pub fn start_revision(&self) -> i64 {
         self.start

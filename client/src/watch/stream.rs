@@ -152,6 +152,7 @@ impl StreamTask {
             self.client.record_failure(&member, &status);
             let url = Some(member.url().clone());
             let error = Error::from_status("watch", status.clone(), Effect::Read, url);
+            let error = self.client.explain_rejected_token(error);
             if is_permanent_error(&status) {
                 let keys: Vec<_> = self.watches.keys().copied().collect();
                 for key in keys {
@@ -214,7 +215,9 @@ impl StreamTask {
         }
         // With this header, a member without a leader ends the stream instead of staying silent.
         request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
-        let mut service = WatchClient::new(member.channel()).max_decoding_message_size(usize::MAX);
+        let is_meridian = self.client.pool().server_kind() == Some(ServerKind::Meridian);
+        let channel = if is_meridian { member.stream_channel() } else { member.channel() };
+        let mut service = WatchClient::new(channel).max_decoding_message_size(usize::MAX);
 
         // etcd sends its headers only with the first response, so creations must be sent in the meantime.
         let timeout = self.client.inner().options.attempt_timeout * 2;

@@ -26,7 +26,7 @@
 //!
 //! A new file is written beside the old one, flushed, and renamed over it; then the folder is flushed. So there is
 //! always a complete old or new file. Only the owner can access it (mode 0600), and only the owner may have write
-//! access to the folder. A file that is damaged, or belongs to another document, instance or cluster, is rejected with
+//! access to the folder (`cache_folder.rs`). A file that is damaged, or belongs to another document, instance or cluster, is rejected with
 //! a message. It is never deleted, only replaced.
 //!
 //! Files of version 1 are read and replaced by encrypted ones.
@@ -35,7 +35,7 @@
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -47,6 +47,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::Notify;
 
 use crate::config::document::Address;
+use crate::config::live::cache_folder::{self, is_open_to_others};
 use crate::config::live::cache_key::CacheKey;
 use crate::config::live::feed::EffectiveDocument;
 use crate::config::segments::stored_keys;
@@ -165,18 +166,6 @@ fn decode(identity: &[u8], bytes: &[u8]) -> Result<CacheEntry, &'static str> {
     })
 }
 
-/// Whether other users than this one and root can change a file or folder.
-fn is_open_to_others(metadata: &fs::Metadata) -> bool {
-    let own = rustix::process::geteuid().as_raw();
-    is_foreign(metadata.uid(), own) || metadata.mode() & 0o022 != 0
-}
-
-/// Compares the owner of a file with the user of this program. Root can have a reason to use a folder of another user, such as one of
-/// the host in a container.
-fn is_foreign(owner: u32, own: u32) -> bool {
-    own != 0 && owner != 0 && owner != own
-}
-
 /// The first bytes of an encrypted file.
 fn encrypted_prefix() -> [u8; PREFIX_BYTES] {
     let mut prefix = [0; PREFIX_BYTES];
@@ -202,11 +191,8 @@ impl CacheFile {
         let sum = Sha256::digest(&identity);
         let first = sum.first_chunk::<16>().map_or(0, |bytes| u128::from_be_bytes(*bytes));
         let name = format!("{first:032x}");
-        Self {
-            folder: folder.to_owned(),
-            file: folder.join(format!("{name}.last")),
-            identity: identity.into(),
-        }
+        let folder = cache_folder::resolve(folder);
+        Self { file: folder.join(format!("{name}.last")), folder, identity: identity.into() }
     }
 
     /// Whether there is a file, which may be damaged.
@@ -236,7 +222,7 @@ impl CacheFile {
         if !metadata.is_file() || is_open_to_others(&metadata) {
             return Err(self.error("it is not a regular file, or other users can write to it"));
         }
-        self.check_folder().map_err(|reason| self.error(reason))?;
+        cache_folder::check(&self.folder).map_err(|reason| self.error(reason))?;
         let mut bytes = vec![];
         let limit = HEAD_BYTES + IDENTITY_BYTES_MAX + BODY_BYTES_MAX + SUM_BYTES + OVERHEAD_BYTES;
         File::open(&self.file)
@@ -274,19 +260,6 @@ impl CacheFile {
         name.as_encoded_bytes()
     }
 
-    /// Checks that only the owner can create files in the folder.
-    fn check_folder(&self) -> Result<(), String> {
-        let metadata = fs::metadata(&self.folder).map_err(|error| error.to_string())?;
-        if is_open_to_others(&metadata) {
-            return Err(
-                "other users can write to its folder, or own it: run `chmod go-w` and `chown` on it, or select a \
-                 subfolder that does not exist yet, for example on a Kubernetes volume"
-                    .into(),
-            );
-        }
-        Ok(())
-    }
-
     /// Replaces the file. Blocks until the data is flushed to disk.
     pub(in crate::config) fn write(&self, entry: &CacheEntry) -> Result<(), String> {
         if entry.body.len() > BODY_BYTES_MAX || self.identity.len() > IDENTITY_BYTES_MAX {
@@ -295,7 +268,7 @@ impl CacheFile {
         }
         let created = DirBuilder::new().recursive(true).mode(0o700).create(&self.folder);
         created.map_err(|error| self.error(error))?;
-        self.check_folder().map_err(|reason| self.error(reason))?;
+        cache_folder::check(&self.folder).map_err(|reason| self.error(reason))?;
         self.encrypt(&encode(&self.identity, entry))
             .and_then(|bytes| private_file::replace(&self.file, &bytes))
             .map_err(|error| self.error(error))
@@ -462,7 +435,7 @@ fn unix_ms() -> u64 {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
     use super::*;
-    use std::os::unix::fs::PermissionsExt as _;
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 
     fn address(document: &str) -> Address {
         let mut instance = crate::config::document::Instance {
@@ -601,8 +574,11 @@ mod tests {
         set(&cache_file.file, 0o600);
         set(&cache_file.folder, 0o777);
         assert!(cache_file.read().is_err() && cache_file.write(&sample_entry()).is_err());
-        for (owner, own, expected) in [(7, 7, false), (0, 7, false), (7, 0, false), (7, 8, true)] {
-            assert_eq!(is_foreign(owner, own), expected, "{owner} {own}");
-        }
+        // The next start uses a subfolder, which also has the key.
+        let inside = CacheFile::of(&cache_file.folder, Some("acme"), &address("limits"));
+        assert_eq!(inside.read().unwrap(), None);
+        inside.write(&sample_entry()).unwrap();
+        assert_eq!(inside.read().unwrap(), Some(sample_entry()));
+        assert!(inside.folder.join("cache.key").exists());
     }
 }

@@ -7,7 +7,7 @@
 //! Each cache folder has a random key, which all programs that use the folder share. It is beside the folder
 //! (`/var/cache/checkout` and `/var/cache/checkout.key`), so that a copy of the folder does not contain it. If the folder is a
 //! volume of its own, or the directory above cannot be written, the key is in the folder: a program that starts again must
-//! find it.
+//! find it. So it is if others can write to the directory above (`cache_folder.rs`).
 
 use std::fs;
 use std::io;
@@ -16,6 +16,8 @@ use std::path::{Path, PathBuf};
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use meridian_private_file as private_file;
+
+use crate::config::live::cache_folder::is_subfolder;
 
 const KEY_BYTES: usize = 32;
 const INSIDE: &str = "cache.key";
@@ -86,7 +88,7 @@ impl CacheKey {
 
 /// Where the key can be, the preferred place first.
 fn places(folder: &Path) -> Vec<PathBuf> {
-    let sibling = sibling_path(folder).into_iter();
+    let sibling = sibling_path(folder).filter(|_| !is_subfolder(folder)).into_iter();
     sibling.chain([folder.join(INSIDE)]).collect()
 }
 

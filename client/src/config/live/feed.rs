@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::config::document::Address;
-use crate::config::watch::is_prepared;
+use crate::config::watch::{agent_trouble, is_prepared};
 use crate::config::{ConfigWatch, api, masks, missing_document, segments};
 use crate::connect::Client;
 use crate::error::{Error, Kind, Result};
@@ -126,6 +126,7 @@ struct FeedState {
 
 /// A watch and its followers.
 pub(in crate::config) struct Feed {
+    source: (Client, Address),
     state: watch::Sender<FeedState>,
     followers: Mutex<Vec<Weak<dyn Follower>>>,
     unreachable: Arc<Unreachable>,
@@ -196,6 +197,7 @@ impl Feeds {
         }
         let stop = CancellationToken::new();
         let feed = Arc::new(Feed {
+            source: (client.clone(), address.clone()),
             state: watch::Sender::new(FeedState::default()),
             followers: Mutex::default(),
             unreachable: Arc::clone(&self.unreachable),
@@ -204,7 +206,7 @@ impl Feeds {
             shared_stream: OnceLock::new(),
             _stop: stop.clone().drop_guard(),
         });
-        let source = (client.clone(), address.clone());
+        let source = feed.source.clone();
         let task = follow_while_needed(source, Arc::downgrade(&feed), feed.is_shared.subscribe());
         tokio::spawn(async move {
             tokio::select! {
@@ -237,6 +239,34 @@ impl Feed {
             Err(_) => None,
         }
         .unwrap_or_else(|| Error::lost("config live", "the client was closed"))
+    }
+
+    /// Waits until the followers have what a member has now.
+    pub(super) async fn catch_up(&self) -> Result<()> {
+        let wait = async {
+            // The first response of a watch includes all changes that were acknowledged before.
+            let current = watch_of(&self.source).next().await?;
+            if let Some(error) = source_problem_of(&current) {
+                return Err(error);
+            }
+            let mut states = self.state.subscribe();
+            let is_current = |state: &FeedState| match (&state.response, &current.body) {
+                (Some(FeedEvent::Document(known)), Some(body)) if known.body == *body => true,
+                (Some(FeedEvent::Missing { .. }), None) => true,
+                (response, _) => {
+                    let read = response.as_ref().and_then(FeedEvent::read_at);
+                    read.is_some_and(|(_, revision)| revision >= current.read_revision)
+                }
+            };
+            // The sender lives as long as the feed.
+            let _ = states.wait_for(is_current).await;
+            Ok(())
+        };
+        let timeout = self.source.0.inner().options.timeout;
+        tokio::time::timeout(timeout, wait).await.unwrap_or_else(|_| {
+            let text = format!("the current document has not arrived within {timeout:?}");
+            Err(self.lost().unwrap_or_else(|| Error::of(Kind::TimedOut, "config live", text)))
+        })
     }
 
     /// Returns why the watch failed, or `None` if it works.
@@ -527,6 +557,9 @@ async fn explain_missing((client, address): &(Client, Address), event: &mut Feed
     let FeedEvent::Missing { why, .. } = event else {
         return;
     };
+    if address.instance.is_for_secrets {
+        return;
+    }
     let read = client.config_get(address.get_request());
     if let Ok(Err(error)) = tokio::time::timeout(EXPLANATION_TIMEOUT, read).await
         && error.code() == why.code()
@@ -537,6 +570,12 @@ async fn explain_missing((client, address): &(Client, Address), event: &mut Feed
                 .with_code(error.code().map(str::to_owned)),
         };
     }
+}
+
+fn watch_of((client, address): &(Client, Address)) -> ConfigWatch {
+    let instance = &address.instance;
+    let watch = client.config_watch(address.watch_request());
+    watch.reported_by(&instance.name, !instance.is_committed_only).in_form_for(instance)
 }
 
 /// Watches a document while the feed exists and no shared stream follows it.
@@ -550,11 +589,7 @@ async fn follow_while_needed(
         let Some(((restores, read_revision), generation)) = last else {
             return;
         };
-        let (client, address) = &source;
-        let instance = &address.instance;
-        let watch = client.config_watch(address.watch_request());
-        let watch = watch.reported_by(&instance.name, !instance.is_committed_only);
-        let watch = watch.in_form_for(instance).after(read_revision, restores, generation);
+        let watch = watch_of(&source).after(read_revision, restores, generation);
         tokio::select! {
             () = follow(watch, &source, &feed) => return,
             _ = is_shared.wait_for(|is_shared| *is_shared) => {}
@@ -640,13 +675,11 @@ async fn follow(mut watch: ConfigWatch, source: &(Client, Address), feed: &Weak<
     }
 }
 
-/// An agent sends a document with a problem while it reaches no member.
+/// An agent sends a document with a problem while it reaches no member: a code, or `CODE: message`.
 fn source_problem_of(answer: &api::WatchConfigResponse) -> Option<Error> {
     let is_old = answer.body.is_some() && !answer.problem.is_empty();
-    let text = "the agent reaches no member";
-    is_old.then(|| {
-        Error::of(Kind::Unavailable, "config live", text).with_code(Some(answer.problem.clone()))
-    })
+    let (code, message) = answer.problem.split_once(": ").unwrap_or((answer.problem.as_str(), ""));
+    is_old.then(|| agent_trouble(code, message))
 }
 
 /// Whether an error means that no member was reachable. It is then not caused by the document.

@@ -23,7 +23,9 @@
 //! never write them to the cache: see [`Status::rollout`].
 
 pub(super) mod cache;
+mod cache_folder;
 mod cache_key;
+mod callback;
 pub(super) mod feed;
 mod notices;
 mod open;
@@ -37,6 +39,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use arc_swap::{ArcSwap, Guard};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
+use serde_path_to_error::Segment;
 use tokio::sync::Notify;
 
 pub use feed::{FEEDS_MAX, FOLLOWERS_MAX};
@@ -46,25 +49,29 @@ pub(super) use report::default_name;
 pub use status::{Notice, Rejected, State, Status};
 
 use cache::CacheWriter;
+use callback::Callback;
 use feed::{EffectiveDocument, Feed, FeedEvent, Follower, locked};
 use notices::Notices;
 use report::ReportedValue;
 use status::StatusCell;
 
 use crate::config::masks;
-use crate::error::Error;
+use crate::error::{Error, Kind};
 
 /// Why a document was rejected.
 #[derive(Clone, Debug)]
 pub(crate) struct InvalidDocument {
     /// Path in the document. Empty for the whole document.
     pub(crate) path: String,
+    /// The same place as a JSON pointer.
+    pub(crate) pointer: String,
     pub(crate) reason: String,
 }
 
 impl InvalidDocument {
-    fn at_revision(self, revision: i64) -> Rejected {
-        Rejected { revision, path: self.path, why: self.reason }
+    /// A problem without a place.
+    pub(crate) fn whole(reason: impl Into<String>) -> Self {
+        Self { path: String::new(), pointer: String::new(), reason: reason.into() }
     }
 }
 
@@ -92,7 +99,17 @@ fn invalid(error: &serde_path_to_error::Error<serde_json::Error>) -> InvalidDocu
         (Some((field, _)), parent) => format!("{parent}.{field}"),
         (None, _) => parent,
     };
-    InvalidDocument { path, reason }
+    let steps = error.path().iter().filter_map(|segment| match segment {
+        Segment::Seq { index } => Some(index.to_string()),
+        Segment::Map { key: name } | Segment::Enum { variant: name } => Some(name.clone()),
+        Segment::Unknown => None,
+    });
+    let mut pointer = String::new();
+    for step in steps.chain(missing.map(|(field, _)| field.to_owned())) {
+        pointer.push('/');
+        pointer.push_str(&step.replace('~', "~0").replace('/', "~1"));
+    }
+    InvalidDocument { path, pointer, reason }
 }
 
 /// Like [`from_json`], for a JSON value.
@@ -187,6 +204,7 @@ struct Shared<T> {
     status_cell: Arc<StatusCell>,
     parse: ParseFn<T>,
     notices: Notices,
+    callback: Option<Callback<T>>,
     cache_writer: Option<CacheWriter>,
     /// `None` if the instance does not report.
     report: Option<ReportedValue>,
@@ -274,12 +292,10 @@ impl<T: Send + Sync + 'static> Live<T> {
             changed: Notify::new(),
             status_cell: Arc::new(StatusCell::new(State::FromDefault, 0, 0)),
             parse: Box::new(|_| {
-                Err(InvalidDocument {
-                    path: String::new(),
-                    reason: "the value does not follow a document".into(),
-                })
+                Err(InvalidDocument::whole("the value does not follow a document"))
             }),
             notices: Notices::new(None),
+            callback: None,
             cache_writer: None,
             report: None,
         };
@@ -337,6 +353,15 @@ impl<T: Send + Sync + 'static> Live<T> {
                 return status;
             }
             changed.await;
+        }
+    }
+
+    /// Waits until the value includes all changes that were acknowledged before the call, unless they are rejected. For programs that
+    /// were paused, such as serverless functions. Fails after [`Options::timeout`](crate::Options::timeout) without a member.
+    pub async fn refresh(&self) -> Result<(), Error> {
+        match &self.feed {
+            Some(feed) => feed.catch_up().await,
+            None => Ok(()),
         }
     }
 
@@ -411,7 +436,7 @@ impl<T: Send + Sync + 'static> Shared<T> {
         &self,
         state: State,
         error: Option<Error>,
-        rejected: Option<Rejected>,
+        rejected: Option<(InvalidDocument, i64)>,
         cache: Option<String>,
     ) {
         if let Some(why) = cache {
@@ -420,7 +445,7 @@ impl<T: Send + Sync + 'static> Shared<T> {
             self.notices.add(Notice::Cache(why));
         }
         match (rejected, error) {
-            (Some(rejected), _) => self.reject_document(rejected),
+            (Some((invalid, revision)), _) => self.reject_document(invalid, revision),
             (None, Some(error)) if state != State::Connected => {
                 tracing::warn!(document = self.name, ?state, %error, "a live value starts without a connection to the cluster");
                 self.status_cell.lost(&error);
@@ -457,17 +482,22 @@ impl<T: Send + Sync + 'static> Shared<T> {
     }
 
     /// Like [`Self::reject`], for content that exists. Members know themselves whether a document exists.
-    fn reject_document(&self, rejected: Rejected) {
+    fn reject_document(&self, invalid: InvalidDocument, revision: i64) {
+        let pointer = &invalid.pointer;
         if let Some(report) = &self.report {
-            report.rejected(rejected.revision, &rejected.path);
+            report.rejected(revision, pointer);
         }
-        self.reject(rejected);
+        let text = format!("revision {revision} of the document was rejected at {pointer:?}");
+        self.reject(invalid, revision, Error::of(Kind::NotAccepted, "config live", text));
     }
 
-    fn reject(&self, rejected: Rejected) {
-        // The reason may contain a value, so only the path is logged.
-        tracing::warn!(document = self.name, revision = rejected.revision, path = %rejected.path, "a new value of a document was rejected; the last valid value stays");
-        self.status_cell.rejected(rejected.clone());
+    /// `trouble` is the reason without values.
+    fn reject(&self, invalid: InvalidDocument, revision: i64, trouble: Error) {
+        let InvalidDocument { path, pointer, reason } = invalid;
+        // The reason may contain a value, so only the place is logged.
+        tracing::warn!(document = self.name, revision, path = %pointer, "a new value of a document was rejected; the last valid value stays");
+        let rejected = Rejected { revision, path, why: reason };
+        self.status_cell.rejected(rejected.clone(), pointer, trouble);
         self.notices.add(Notice::Rejected(rejected));
     }
 }
@@ -479,15 +509,13 @@ fn parse_document<T>(
 ) -> Result<T, InvalidDocument> {
     if let Some(pointer) = &document.masked {
         let path = pointer.trim_start_matches('/').replace('/', ".");
-        return Err(InvalidDocument { path, reason: masks::reason(pointer) });
+        let reason = masks::reason(pointer);
+        return Err(InvalidDocument { path, pointer: pointer.clone(), reason });
     }
     let content = Content { json: &document.body, binary: &document.binary };
     let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| read(content)));
     result.unwrap_or_else(|_| {
-        Err(InvalidDocument {
-            path: String::new(),
-            reason: "parsing or checking the document panicked".into(),
-        })
+        Err(InvalidDocument::whole("parsing or checking the document panicked"))
     })
 }
 
@@ -503,7 +531,7 @@ impl<T: Send + Sync + 'static> Follower for Shared<T> {
                 };
                 match parse_document(&self.parse, document) {
                     Ok(value) => self.accept(document, value, is_same),
-                    Err(invalid) => self.reject_document(invalid.at_revision(document.revision)),
+                    Err(invalid) => self.reject_document(invalid, document.revision),
                 }
             }
             FeedEvent::Prepared(document) => match parse_document(&self.parse, document) {
@@ -512,7 +540,7 @@ impl<T: Send + Sync + 'static> Follower for Shared<T> {
                         report.prepared(document.revision);
                     }
                 }
-                Err(invalid) => self.reject_document(invalid.at_revision(document.revision)),
+                Err(invalid) => self.reject_document(invalid, document.revision),
             },
             FeedEvent::Missing { why, read_revision, restores, .. } => {
                 self.connected();
@@ -524,11 +552,7 @@ impl<T: Send + Sync + 'static> Follower for Shared<T> {
                         ..LastResponse::default()
                     };
                 });
-                self.reject(Rejected {
-                    revision: *read_revision,
-                    path: String::new(),
-                    why: why.message().to_owned(),
-                });
+                self.reject(InvalidDocument::whole(why.message()), *read_revision, why.clone());
             }
             FeedEvent::Connected => {
                 self.connected();
@@ -582,6 +606,9 @@ impl<T: Send + Sync + 'static> Shared<T> {
             self.version.store(current.number, Ordering::Release);
             self.changed.notify_waiters();
             self.notices.add(Notice::Swapped { revision: document.revision });
+            if let Some(callback) = &self.callback {
+                callback.call(current);
+            }
         }
     }
 
@@ -700,6 +727,19 @@ mod tests {
         ] {
             let error = from_json::<Limits>(text.as_bytes()).map(drop);
             assert_eq!(error.map_err(|error| error.path), Err(path.to_owned()), "{text}");
+        }
+    }
+
+    #[test]
+    fn errors_have_a_json_pointer() {
+        type Pools = std::collections::BTreeMap<String, Vec<Pool>>;
+        for (text, pointer) in [
+            (r#"{"a.b/c": [{"max": 1}, {"max": "many"}]}"#, "/a.b~1c/1/max"),
+            (r#"{"a": [{}]}"#, "/a/0/max"),
+            ("7", ""),
+        ] {
+            let error = from_json::<Pools>(text.as_bytes()).unwrap_err();
+            assert_eq!(error.pointer, pointer, "{text}");
         }
     }
 }

@@ -1,24 +1,27 @@
 //! Opening a live value: from the cluster, from the cache on disk, or from the program's default.
 
 use std::future::IntoFuture;
+use std::path::PathBuf;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use futures::FutureExt as _;
 use meridian_instance::ContentDigest;
 use tokio::sync::Notify;
 
 use crate::config::document::{Address, Document};
 use crate::config::live::cache::{CacheEntry, CacheFile, CacheWriter};
+use crate::config::live::callback::{Callback, CallbackFn};
 use crate::config::live::feed::{EffectiveDocument, Feed, FeedEvent, Feeds};
 use crate::config::live::notices::Notices;
 use crate::config::live::report::Reports;
 use crate::config::live::shared_stream::SharedStreams;
 use crate::config::live::status::StatusCell;
 use crate::config::live::{
-    Content, Current, InvalidDocument, LastResponse, Live, Notice, NoticeFn, ParseFn, Rejected,
+    Content, Current, InvalidDocument, LastResponse, Live, LiveGuard, Notice, NoticeFn, ParseFn,
     Shared, State, parse_document,
 };
 use crate::config::{masks, segments};
@@ -27,7 +30,7 @@ use crate::error::{Error, Kind, Result};
 use crate::segment::LoadedKeys;
 
 const OPERATION: &str = "config live";
-/// How long to wait for the cluster if there is a cache or a default.
+/// How long to wait for the cluster if there is a cached value or a default.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait for the cluster id, to check that the cached value belongs to this cluster.
 const CLUSTER_WAIT: Duration = Duration::from_millis(500);
@@ -52,6 +55,7 @@ pub struct LiveBuilder<T> {
     read: ParseFn<T>,
     fallback: Option<T>,
     notify: Option<NoticeFn>,
+    callback: Option<CallbackFn<T>>,
     patience: Option<Duration>,
     cluster: Option<u64>,
     confirms: bool,
@@ -74,6 +78,7 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
             read: Box::new(read),
             fallback: None,
             notify: None,
+            callback: None,
             patience: None,
             cluster: None,
             confirms: false,
@@ -91,9 +96,7 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
             let value = read(content)?;
             match check(&value) {
                 Ok(()) => Ok(value),
-                Err(error) => {
-                    Err(InvalidDocument { path: String::new(), reason: error.to_string() })
-                }
+                Err(error) => Err(InvalidDocument::whole(error.to_string())),
             }
         });
         self
@@ -111,6 +114,33 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
         T: Default,
     {
         self.or(T::default())
+    }
+
+    /// Sets the folder of the cache for this value: see [`Configuration::cache`](crate::config::Configuration::cache).
+    pub fn cache(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.document.cache = Some(folder.into());
+        self
+    }
+
+    /// Sets a callback for each value after the initial one, for example to resize a pool. It runs on its own task, one call after the
+    /// other; changes during a call are combined.
+    ///
+    /// The cluster counts a value as applied only after the callback has returned. If it fails, panics or runs for more than 10 s, the
+    /// instance is reported as `failed`, which aborts a rollout of the value, and [`Status::trouble`](super::Status::trouble) says so.
+    /// Only the type of an error is logged.
+    pub fn on_change<R, E>(
+        mut self,
+        callback: impl Fn(LiveGuard<T>) -> R + Send + Sync + 'static,
+    ) -> Self
+    where
+        R: Future<Output = Result<(), E>> + Send + 'static,
+        E: 'static,
+    {
+        let callback: CallbackFn<T> = Arc::new(move |value: LiveGuard<T>| {
+            callback(value).map(|result| result.map_err(|_| std::any::type_name::<E>())).boxed()
+        });
+        self.callback = Some(callback);
+        self
     }
 
     /// Sets a callback for replaced and rejected values and for connection changes. It runs on a task of the runtime
@@ -143,46 +173,25 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
     }
 
     async fn open(self) -> Result<Live<T>> {
-        let Document { client, address, cache } = self.document;
+        let Self { document, read, fallback, notify, callback, patience, cluster, confirms } = self;
+        let Document { client, address, cache } = document;
         let tenant = client.inner().options.tenant.clone();
         let cache_file = cache.map(|folder| CacheFile::of(&folder, tenant.as_deref(), &address));
         let feeds = client.shared(|_| Feeds::default());
         let feed = feeds.of(&client, &address)?;
-        let has_alternative = cache_file.is_some() || self.fallback.is_some();
-        let timeout = self.patience.unwrap_or(if has_alternative {
-            RESPONSE_TIMEOUT
-        } else {
-            client.inner().options.timeout
-        });
-        let mut start = Start::default();
-        // Without a value, opening would fail although nobody was asked.
-        let is_cached = cache_file.as_ref().is_some_and(CacheFile::exists);
-        let is_unreachable = (is_cached || self.fallback.is_some())
-            && self.patience.is_none()
-            && feeds.unreachable().is_known();
-        let timeout = if is_unreachable { Duration::ZERO } else { timeout };
-        let response = first_response(&feed, timeout).await;
-        let is_away = response.as_ref().is_err_and(super::feed::is_unreachable);
-        // Only a real wait counts. Otherwise each document would extend the time.
-        if is_away && !is_unreachable && self.patience.is_none() {
-            feeds.unreachable().set(true);
-        }
-        let mut value = start.read_response(response, self.fallback.is_some(), &self.read)?;
-        if value.is_none() && start.rejected.is_some() && start.last_response.rollout.is_some() {
-            let restores = start.last_response.restores;
-            value = read_committed(&client, &address, restores, &self.read).await;
-        }
-        let fresh = value.is_some();
-        if let (None, false, Some(cache_file)) = (&value, start.is_missing, &cache_file) {
-            let wait = if is_unreachable || is_away { Duration::ZERO } else { CLUSTER_WAIT };
-            let cluster = match self.cluster {
-                Some(id) => Some(id),
-                None => client.cluster_id(wait).await,
-            };
-            let cached = read_cached(&client, cache_file, cluster, &self.read).await;
-            value = start.read_cache(cached);
-        }
-        let (value, document) = match (value, self.fallback) {
+        let search = Search {
+            client: &client,
+            address: &address,
+            feeds: &feeds,
+            feed: &feed,
+            cache_file: cache_file.as_ref(),
+            read: &read,
+            has_fallback: fallback.is_some(),
+            cluster,
+        };
+        let (start, value) = search.run(patience).await?;
+        let is_default = value.is_none();
+        let (value, document) = match (value, fallback) {
             (Some(found), _) => found,
             (None, Some(fallback)) => (fallback, EffectiveDocument::default()),
             (None, None) => return Err(start.error.unwrap_or_else(no_answer)),
@@ -190,35 +199,105 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
         let status_cell =
             Arc::new(StatusCell::new(start.state, document.revision, document.read_revision));
         status_cell.set_rollout(&document);
-        let notify = self.notify.map(Arc::new);
+        if is_default {
+            status_cell.use_default();
+        }
+        let notify = notify.map(Arc::new);
         let writer = cache_file
             .map(|cache_file| cache_writer(cache_file, &client, &status_cell, notify.clone()));
-        if let (true, Some(writer)) = (fresh, &writer) {
+        if let (true, Some(writer)) = (start.is_fresh, &writer) {
             writer.write_committed(&document);
         }
-        let report = Reports::of(&client).add(&client, &address, &document, self.confirms);
-        let shared = Arc::new(Shared {
+        let is_confirmed = confirms || callback.is_some();
+        let report = Reports::of(&client).add(&client, &address, &document, is_confirmed);
+        if let Some(report) = report.as_ref().filter(|_| is_confirmed && !confirms) {
+            // The callback is not called for the initial value.
+            report.called(0, None);
+        }
+        let current = Current { value, revision: document.revision, number: 0 };
+        let Start { state, last_response, error, rejected, cache_trouble, .. } = start;
+        let shared = Arc::new_cyclic(|own: &Weak<Shared<T>>| Shared {
             name: format!("{}/{}", address.application, address.document),
-            current: ArcSwap::from_pointee(Current {
-                value,
-                revision: document.revision,
-                number: 0,
-            }),
+            current: ArcSwap::from_pointee(current),
             version: AtomicU64::new(0),
             accepted: std::sync::Mutex::default(),
-            last_response: std::sync::Mutex::new(start.last_response),
+            last_response: std::sync::Mutex::new(last_response),
             changed: Notify::new(),
             status_cell,
-            parse: self.read,
+            parse: read,
             notices: Notices::new(notify),
+            callback: callback.map(|function| Callback::start(function, Weak::clone(own))),
             cache_writer: writer,
             report,
         });
-        shared.report_start(start.state, start.error, start.rejected, start.cache_trouble);
+        shared.report_start(state, error, rejected, cache_trouble);
         client.shared(|_| SharedStreams::default()).add(&client, &address, &feed);
         feed.add_follower(&shared)?;
         let seen_version = shared.version.load(std::sync::atomic::Ordering::Acquire);
         Ok(Live { shared, seen_version: AtomicU64::new(seen_version), feed: Some(feed) })
+    }
+}
+
+/// The search for the initial value, at the members and in the cache.
+struct Search<'s, T> {
+    client: &'s Client,
+    address: &'s Address,
+    feeds: &'s Feeds,
+    feed: &'s Feed,
+    cache_file: Option<&'s CacheFile>,
+    read: &'s ParseFn<T>,
+    has_fallback: bool,
+    /// See [`LiveBuilder::of_cluster`].
+    cluster: Option<u64>,
+}
+
+/// How a search has ended, and the value if there is one.
+type Outcome<T> = (Start, Option<(T, EffectiveDocument)>);
+
+impl<T: Send + Sync + 'static> Search<'_, T> {
+    async fn run(&self, patience: Option<Duration>) -> Result<Outcome<T>> {
+        if let Some(patience) = patience {
+            return self.attempt(patience, false).await;
+        }
+        let timeout = self.client.inner().options.timeout;
+        if !self.has_fallback && !self.cache_file.is_some_and(CacheFile::exists) {
+            return self.attempt(timeout, true).await;
+        }
+        let is_unreachable = self.feeds.unreachable().is_known();
+        let short = if is_unreachable { Duration::ZERO } else { RESPONSE_TIMEOUT };
+        // Only a real wait counts. Otherwise each document would extend the time.
+        let (start, value) = self.attempt(short, !is_unreachable).await?;
+        if value.is_none() && !self.has_fallback && start.is_away {
+            // The cached value cannot be used.
+            return self.attempt(timeout.saturating_sub(short), true).await;
+        }
+        Ok((start, value))
+    }
+
+    /// Waits for a member, and then reads the cache. `notes_outage`: whether other documents learn that no member has answered.
+    async fn attempt(&self, patience: Duration, notes_outage: bool) -> Result<Outcome<T>> {
+        let response = first_response(self.feed, patience).await;
+        let is_away = response.as_ref().is_err_and(super::feed::is_unreachable);
+        if is_away && notes_outage {
+            self.feeds.unreachable().set(true);
+        }
+        let mut start = Start { is_away, ..Start::default() };
+        let mut value = start.read_response(response, self.has_fallback, self.read)?;
+        if value.is_none() && start.rejected.is_some() && start.last_response.rollout.is_some() {
+            let restores = start.last_response.restores;
+            value = read_committed(self.client, self.address, restores, self.read).await;
+        }
+        start.is_fresh = value.is_some();
+        if let Some(cache_file) = self.cache_file.filter(|_| !start.is_fresh && !start.is_missing) {
+            let wait = if is_away || patience.is_zero() { Duration::ZERO } else { CLUSTER_WAIT };
+            let cluster = match self.cluster {
+                Some(id) => Some(id),
+                None => self.client.cluster_id(wait).await,
+            };
+            let cached = read_cached(self.client, cache_file, cluster, self.read).await;
+            value = start.read_cache(cached);
+        }
+        Ok((start, value))
     }
 }
 
@@ -227,10 +306,15 @@ struct Start {
     state: State,
     last_response: LastResponse,
     error: Option<Error>,
-    rejected: Option<Rejected>,
+    /// With the revision of the document.
+    rejected: Option<(InvalidDocument, i64)>,
     cache_trouble: Option<String>,
     /// Whether the cluster answered that there is no document.
     is_missing: bool,
+    /// Whether no member has answered.
+    is_away: bool,
+    /// Whether the value comes from a member.
+    is_fresh: bool,
 }
 
 impl Default for Start {
@@ -242,6 +326,8 @@ impl Default for Start {
             rejected: None,
             cache_trouble: None,
             is_missing: false,
+            is_away: false,
+            is_fresh: false,
         }
     }
 }
@@ -264,7 +350,7 @@ impl Start {
                     Err(invalid) => {
                         let text = format!("the document was rejected: {invalid}");
                         self.error = Some(Error::of(Kind::NotAccepted, OPERATION, text));
-                        self.rejected = Some(invalid.at_revision(document.revision));
+                        self.rejected = Some((invalid, document.revision));
                     }
                 }
             }

@@ -4,22 +4,25 @@
 //!   live values --status--> reports --task: soon after a change, otherwise every minute--> any member
 //! ```
 //!
-//! There is one report for each application and instance name. It has no values, only revisions, a hash and the path of a
-//! problem. Members answer how long to wait, so that a change does not make all instances report at the same time. Members
-//! of older versions do not support reports; then this client pauses them.
+//! There is one report for each application and instance name; members tell the processes of an instance apart. It has no values,
+//! only revisions, a hash and the JSON pointer of a problem. Members answer how long to wait, so that a change does not make all
+//! instances report at the same time. Members of older versions do not support reports; then this client pauses them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use meridian_api::v1::instance_service_client::InstanceServiceClient;
 use meridian_instance::{ContentDigest, InstanceName};
 use meridian_instance::{DOCUMENTS_MAX, PLACE_BYTES_MAX};
 use tokio::sync::Notify;
+use tonic::metadata::MetadataValue;
 
 use crate::config::api;
 use crate::config::document::Address;
 use crate::config::live::feed::EffectiveDocument;
-use crate::connect::{Client, WeakClient};
+use crate::config::watch::PROCESS;
+use crate::connect::{Call, Client, WeakClient};
 use crate::error::{Error, Kind, Result};
 use crate::request_count::RequestCount;
 
@@ -80,6 +83,8 @@ struct Entry {
     usage: Usage,
     /// The place of a problem with the usage.
     place: String,
+    /// The revision of the content for which the callback has failed.
+    failed_revision: Option<i64>,
     since_ms: u64,
 }
 
@@ -150,8 +155,11 @@ fn content(document: &EffectiveDocument) -> Option<ContentId> {
 impl ReportedValue {
     fn update(&self, edit: impl FnOnce(&mut Entry)) {
         if let Some(entry) = self.shared.state().entries.get_mut(&self.key) {
+            let before = entry.situation();
             edit(entry);
-            entry.since_ms = unix_us() / 1_000;
+            if entry.situation() != before {
+                entry.since_ms = unix_us() / 1_000;
+            }
         }
         self.shared.changed.notify_one();
     }
@@ -199,8 +207,8 @@ impl ReportedValue {
         }
     }
 
-    pub(super) fn rejected(&self, revision: i64, path: &str) {
-        self.update(|entry| entry.rejected = Some((revision, path.to_owned())));
+    pub(super) fn rejected(&self, revision: i64, pointer: &str) {
+        self.update(|entry| entry.rejected = Some((revision, pointer.to_owned())));
     }
 
     /// The member that had the last report may have failed, so another one needs a new report soon.
@@ -210,6 +218,20 @@ impl ReportedValue {
 
     pub(super) fn prepared(&self, revision: i64) {
         self.update(|entry| entry.prepared = Some(revision));
+    }
+
+    /// The callback for the value of this number has returned, or has failed for this revision. Either way, the program runs on it.
+    pub(super) fn called(&self, number: u64, failed_revision: Option<i64>) {
+        self.update(|entry| {
+            if let Some(received) = entry.received.take_if(|received| received.number == number) {
+                entry.content = received.content;
+            }
+            entry.failed_revision = failed_revision;
+            (entry.usage, entry.place) = match failed_revision {
+                Some(_) => (Usage::Failed, "callback".into()),
+                None => (Usage::Applied, String::new()),
+            };
+        });
     }
 
     /// The program says what it does with the value of this number.
@@ -228,7 +250,7 @@ impl ReportedValue {
                 if uses(entry) {
                     entry.content = entry.received.take().and_then(|received| received.content);
                 }
-                entry.usage = usage;
+                (entry.usage, entry.failed_revision) = (usage, None);
                 place.clone_into(&mut entry.place);
             });
         }
@@ -251,6 +273,11 @@ impl Entry {
         }
     }
 
+    /// The content in use and its status. Reports say since when they are the same.
+    fn situation(&self) -> (Option<ContentDigest>, Usage, bool) {
+        (self.content.map(|(_, digest)| digest), self.usage, self.rejected.is_some())
+    }
+
     /// Whether the program has not said anything about its first value.
     fn is_opening(&self) -> bool {
         self.received.is_some() && self.content.is_none() && self.usage == Usage::Applied
@@ -267,7 +294,7 @@ impl Entry {
         let unusable = last.filter(|_| self.usage == Usage::Failed).map_or(0, |last| last.0);
         let (rejected_revision, path) = match &self.rejected {
             Some((revision, path)) => (*revision, path.as_str()),
-            None => (unusable, ""),
+            None => (self.failed_revision.unwrap_or(unusable), ""),
         };
         let (status, place) = match (self.usage, &self.rejected) {
             (Usage::Failed, _) => ("failed", self.place.as_str()),
@@ -332,6 +359,7 @@ impl Reports {
             prepared: None,
             usage: Usage::Applied,
             place: String::new(),
+            failed_revision: None,
             since_ms: unix_us() / 1_000,
         };
         state.entries.insert(key, entry);
@@ -391,7 +419,7 @@ impl Reports {
         for request in self.requests(&client.inner().requests) {
             let place = (request.instance.clone(), request.application.clone());
             let is_empty = request.documents.is_empty();
-            match client.instance_report(request).await {
+            match client.instance_report_of(*PROCESS, request).await {
                 Ok(answer) => {
                     advice = Some(Advice {
                         interval: Duration::from_secs(answer.interval_seconds.max(1).into()),
@@ -462,6 +490,22 @@ impl Client {
         self.inner().requests.add(has_failed);
     }
 
+    /// Like [`Client::instance_report`], for one process of the instance. `process` is the random number that it also sends with its
+    /// streams; zero if it has none.
+    pub async fn instance_report_of(
+        &self,
+        process: u64,
+        request: api::ReportInstanceRequest,
+    ) -> Result<api::ReportInstanceResponse> {
+        let send = |channel, mut request: tonic::Request<api::ReportInstanceRequest>| {
+            if process != 0 {
+                request.metadata_mut().insert("meridian-process", MetadataValue::from(process));
+            }
+            async move { InstanceServiceClient::new(channel).report(request).await }
+        };
+        self.call(Call::read("instances report"), request, send).await
+    }
+
     /// Sends the reports about live values now, instead of soon in the background. For programs that end, or are replaced by
     /// another one, shortly after they opened or dropped live values.
     pub async fn send_reports(&self) -> Result<()> {
@@ -514,14 +558,14 @@ mod tests {
         let first = add("shop", "limits", 42);
         let second = add("shop", "limits", 42);
         let other = add("pay", "limits", 7);
-        second.rejected(43, "pool.max");
+        second.rejected(43, "/pool/max");
         let requests = shared.requests(&RequestCount::default());
         let names: Vec<&str> = requests.iter().map(|sent| &*sent.application).collect();
         assert_eq!(names, ["pay", "shop"]);
         let [reported] = requests[1].documents.as_slice() else {
             panic!("{requests:?}");
         };
-        assert_eq!((&*reported.status, &*reported.place), ("rejected", "pool.max"));
+        assert_eq!((&*reported.status, &*reported.place), ("rejected", "/pool/max"));
         assert_eq!((reported.revision, reported.rejected_revision), (42, 43));
         assert_eq!(reported.sha256, ContentDigest::of(b"{}").to_string());
 
@@ -563,6 +607,26 @@ mod tests {
         assert_eq!(reported(), applied(4));
         value.accepted_origin(&document(5), 2);
         assert_eq!(reported(), applied(5));
+    }
+
+    #[test]
+    fn a_failed_callback_is_reported_with_its_own_revision() {
+        let shared = Arc::<Reports>::default();
+        let reported = || {
+            let it = shared.requests(&RequestCount::default()).remove(0).documents.remove(0);
+            format!("{} {} {} {}", it.status, it.revision, it.rejected_revision, it.place)
+        };
+        let value = shared.insert(&address("shop", "limits"), &document(1), true);
+        value.called(0, None);
+        value.accepted(&document(2), 1);
+        assert_eq!(reported(), "applied 1 0 ", "the callback is running");
+        value.called(1, Some(2));
+        assert_eq!(reported(), "failed 2 2 callback");
+        // A rollout of the repair must not be taken for the cause.
+        value.accepted(&document(3), 2);
+        assert_eq!(reported(), "failed 2 2 callback");
+        value.called(2, None);
+        assert_eq!(reported(), "applied 3 0 ");
     }
 
     #[test]

@@ -6,8 +6,9 @@ use std::time::SystemTime;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
-use crate::config::live::feed::{EffectiveDocument, is_unreachable};
+use crate::config::live::feed::{EffectiveDocument, is_unreachable, locked};
 use crate::error::Error;
+use crate::relay::{AGENT_CACHE, AGENT_CREDENTIAL};
 
 /// The connection state of a live value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,9 +18,10 @@ pub enum State {
     Connected,
     /// The document cannot be followed: the value is the last known one. The client keeps trying; the reason is in `trouble`.
     Stale,
-    /// No member was reachable yet: the value comes from the cache on disk.
+    /// No member was reachable yet: the value comes from the cache on disk, or from that of the agent.
     FromCache,
-    /// No member was reachable yet, and there is no cached value: the value is the program's default.
+    /// The value is the program's default: no member was reachable yet, or the document is missing or rejected. The reason is in
+    /// `trouble`.
     FromDefault,
 }
 
@@ -28,7 +30,7 @@ pub enum State {
 pub struct Rejected {
     /// The revision of the value.
     pub revision: i64,
-    /// Path of the error in the document. Empty for the whole document.
+    /// Path of the error in the document, such as `pool.max`. Empty for the whole document. See also [`Status::rejected_pointer`].
     pub path: String,
     /// The reason. It may contain a value of the document, so be careful where you log it.
     pub why: String,
@@ -42,7 +44,7 @@ pub struct Status {
     pub state: State,
     /// Time of the last change of `state`.
     pub since: SystemTime,
-    /// Why the document cannot be followed. `None` if connected.
+    /// Why the document cannot be followed, the value is the default, or its callback has failed. `None` if all is well.
     pub trouble: Option<Error>,
     /// The highest revision of the layers and settings that the value was resolved from.
     pub revision: i64,
@@ -50,6 +52,8 @@ pub struct Status {
     pub read_revision: i64,
     /// The last rejected value. `None` after a newer value was accepted.
     pub rejected: Option<Rejected>,
+    /// The place of the error in `rejected` as a JSON pointer, such as `/pool/max`, as in reports and in the log.
+    pub rejected_pointer: Option<String>,
     /// Total number of rejected values.
     pub rejections: u64,
     /// Why the value could not be written to the cache, or the cached value was not used. `None` if there was no error.
@@ -87,9 +91,11 @@ pub enum Notice {
     },
 }
 
-/// Whether an error has another reason than the one before. All errors of unreachable members are the same reason.
+/// Whether an error has another reason than the one before. All errors of unreachable members are the same reason, unless they
+/// reject the credential of the agent.
 fn is_other_reason(before: &Error, error: &Error) -> bool {
-    match (is_unreachable(before), is_unreachable(error)) {
+    let is_outage = |error: &Error| is_unreachable(error) && error.code() != Some(AGENT_CREDENTIAL);
+    match (is_outage(before), is_outage(error)) {
         (true, true) => false,
         (false, false) => (before.kind(), before.code()) != (error.kind(), error.code()),
         _ => true,
@@ -98,98 +104,143 @@ fn is_other_reason(before: &Error, error: &Error) -> bool {
 
 /// Holds the status of a live value.
 pub(super) struct StatusCell {
-    status: Mutex<Status>,
+    facts: Mutex<Facts>,
     changed: Notify,
+}
+
+/// The status, and the facts from which its `state` and `trouble` follow.
+struct Facts {
+    status: Status,
+    /// The state of the connection alone.
+    connection: State,
+    /// Why the document cannot be followed.
+    lost: Option<Error>,
+    is_default: bool,
+    /// Why the last response has no usable document.
+    unusable: Option<Error>,
+    callback_failure: Option<Error>,
+}
+
+impl Facts {
+    /// Brings the status up to date. Returns whether its state has changed.
+    fn derive_status(&mut self) -> bool {
+        let unusable = self.unusable.as_ref().filter(|_| self.is_default);
+        let trouble = self.lost.as_ref().or(unusable).or(self.callback_failure.as_ref());
+        self.status.trouble = trouble.cloned();
+        let state = if self.is_default { State::FromDefault } else { self.connection };
+        let is_changed = std::mem::replace(&mut self.status.state, state) != state;
+        if is_changed {
+            self.status.since = SystemTime::now();
+        }
+        is_changed
+    }
 }
 
 impl StatusCell {
     pub(super) fn new(state: State, revision: i64, read_revision: i64) -> Self {
-        Self {
-            status: Mutex::new(Status {
-                state,
-                since: SystemTime::now(),
-                trouble: None,
-                revision,
-                read_revision,
-                rejected: None,
-                rejections: 0,
-                cache_trouble: None,
-                rollout: None,
-                may_have_secrets: false,
-            }),
-            changed: Notify::new(),
-        }
+        let status = Status {
+            state,
+            since: SystemTime::now(),
+            trouble: None,
+            revision,
+            read_revision,
+            rejected: None,
+            rejected_pointer: None,
+            rejections: 0,
+            cache_trouble: None,
+            rollout: None,
+            may_have_secrets: false,
+        };
+        let facts = Facts {
+            status,
+            connection: state,
+            lost: None,
+            is_default: state == State::FromDefault,
+            unusable: None,
+            callback_failure: None,
+        };
+        Self { facts: Mutex::new(facts), changed: Notify::new() }
     }
 
-    fn with<R>(&self, f: impl FnOnce(&mut Status) -> R) -> R {
-        // The status is consistent after each statement, so it is safe to use after a panic.
-        f(&mut self.status.lock().unwrap_or_else(std::sync::PoisonError::into_inner))
+    fn change<R>(&self, change: impl FnOnce(&mut Facts) -> R) -> R {
+        let mut facts = locked(&self.facts);
+        let result = change(&mut facts);
+        let has_other_state = facts.derive_status();
+        drop(facts);
+        if has_other_state {
+            self.changed.notify_waiters();
+        }
+        result
     }
 
     pub(super) fn status(&self) -> Status {
-        self.with(|status| status.clone())
+        locked(&self.facts).status.clone()
     }
 
     pub(super) fn changed(&self) -> Notified<'_> {
         self.changed.notified()
     }
 
-    fn set_state(&self, state: State) -> bool {
-        let changed = self.with(|status| {
-            let changed = status.state != state;
-            if changed {
-                status.state = state;
-                status.since = SystemTime::now();
-            }
-            changed
-        });
-        if changed {
-            self.changed.notify_waiters();
-        }
-        changed
+    /// Records that the value is the program's default, until one is accepted.
+    pub(super) fn use_default(&self) {
+        self.change(|facts| facts.is_default = true);
     }
 
-    /// Sets the state to connected. Returns whether it has changed.
+    /// Records that the document is followed. Returns whether this is news.
     pub(super) fn connected(&self) -> bool {
-        self.with(|status| status.trouble = None);
-        self.set_state(State::Connected)
+        self.change(|facts| {
+            facts.lost = None;
+            std::mem::replace(&mut facts.connection, State::Connected) != State::Connected
+        })
     }
 
     /// Records why the document cannot be followed. Returns whether this is news: the connection was lost, or there is another
     /// reason, such as a token that has ended meanwhile.
     pub(super) fn lost(&self, error: &Error) -> bool {
-        let (before, trouble) =
-            self.with(|status| (status.state, status.trouble.replace(error.clone())));
-        let has_other_reason = trouble.is_some_and(|trouble| is_other_reason(&trouble, error));
-        let is_new = before == State::Connected && self.set_state(State::Stale);
-        is_new || has_other_reason
+        self.change(|facts| {
+            let before = facts.lost.replace(error.clone());
+            let is_new = facts.connection == State::Connected;
+            if is_new {
+                let is_cached = error.code() == Some(AGENT_CACHE);
+                facts.connection = if is_cached { State::FromCache } else { State::Stale };
+            }
+            is_new || before.is_some_and(|before| is_other_reason(&before, error))
+        })
     }
 
     pub(super) fn accepted(&self, document: &EffectiveDocument) {
-        self.with(|status| {
-            status.revision = document.revision;
-            status.read_revision = document.read_revision;
-            status.rejected = None;
-        });
         self.set_rollout(document);
+        self.change(|facts| {
+            facts.is_default = false;
+            facts.status.revision = document.revision;
+            facts.status.read_revision = document.read_revision;
+            (facts.status.rejected, facts.status.rejected_pointer) = (None, None);
+        });
     }
 
     pub(super) fn set_rollout(&self, document: &EffectiveDocument) {
-        let rollout = document.rollout.as_deref().map(str::to_owned);
-        self.with(|status| {
-            (status.rollout, status.may_have_secrets) = (rollout, document.may_have_secrets);
+        self.change(|facts| {
+            facts.status.rollout = document.rollout.as_deref().map(str::to_owned);
+            facts.status.may_have_secrets = document.may_have_secrets;
         });
     }
 
-    pub(super) fn rejected(&self, rejected: Rejected) {
-        self.with(|status| {
-            status.rejected = Some(rejected);
-            status.rejections += 1;
+    /// Records a response without a usable document. `reason` must not contain values.
+    pub(super) fn rejected(&self, rejected: Rejected, pointer: String, reason: Error) {
+        self.change(|facts| {
+            facts.unusable = Some(reason);
+            (facts.status.rejected, facts.status.rejected_pointer) =
+                (Some(rejected), Some(pointer));
+            facts.status.rejections += 1;
         });
+    }
+
+    pub(super) fn set_callback_failure(&self, failure: Option<Error>) {
+        self.change(|facts| facts.callback_failure = failure);
     }
 
     pub(super) fn set_cache_error(&self, error: Option<String>) {
-        self.with(|status| status.cache_trouble = error);
+        self.change(|facts| facts.status.cache_trouble = error);
     }
 }
 
@@ -209,5 +260,27 @@ mod tests {
         assert!(lost(Kind::Denied));
         assert!(cell.connected());
         assert!(lost(Kind::Denied));
+    }
+
+    #[test]
+    fn the_default_is_shown_with_its_reason_until_a_document_is_accepted() {
+        let cell = StatusCell::new(State::Connected, 0, 0);
+        let shown = || {
+            let status = cell.status();
+            (status.state, status.trouble.map(|error| error.kind().clone()))
+        };
+        cell.use_default();
+        let missing = Rejected { revision: 1, path: String::new(), why: String::new() };
+        cell.rejected(missing, String::new(), Error::of(Kind::NotFound, "config live", "why"));
+        assert_eq!(shown(), (State::FromDefault, Some(Kind::NotFound)));
+        assert!(cell.lost(&Error::of(Kind::Unavailable, "config watch", "why")));
+        assert_eq!(shown(), (State::FromDefault, Some(Kind::Unavailable)));
+        assert!(cell.connected());
+        assert_eq!(shown(), (State::FromDefault, Some(Kind::NotFound)));
+        cell.accepted(&EffectiveDocument::default());
+        assert_eq!(shown(), (State::Connected, None));
+        let cached = Error::of(Kind::Unavailable, "config watch", "why");
+        cell.lost(&cached.with_code(Some(AGENT_CACHE.into())));
+        assert_eq!(shown().0, State::FromCache);
     }
 }

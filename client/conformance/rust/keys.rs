@@ -1,0 +1,166 @@
+//! Keys: reads, writes, live maps, leases and registrations.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use meridian_client::{
+    Client, Error, Event, KeyBatch, KeyValue, Keys, Lease, LiveKeys, Registration,
+};
+use serde_json::{Map, Value, json};
+use tokio::task::JoinHandle;
+
+use crate::{print, text};
+
+/// What a command has opened. Tasks write its events.
+enum Opened {
+    Map(LiveKeys, JoinHandle<()>),
+    Lease(Lease, JoinHandle<()>),
+    Registration(Registration),
+}
+
+/// The open maps, leases and registrations by their id.
+#[derive(Default)]
+pub struct Store(HashMap<String, Opened>);
+
+fn shown(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+fn entry(kv: &KeyValue) -> Value {
+    let (key, value) = (shown(&kv.key), shown(&kv.value));
+    json!({"key": key, "value": value, "revision": kv.mod_revision, "version": kv.version})
+}
+
+fn batch_line(id: &str, batch: &KeyBatch) -> Value {
+    let events = batch.events.iter().map(|event| {
+        let (kind, value) = match event {
+            Event::Put { kv, .. } => ("put", Some(shown(&kv.value))),
+            Event::Delete { .. } => ("delete", None),
+        };
+        json!({"type": kind, "key": shown(event.key()), "value": value, "revision": event.revision()})
+    });
+    let (events, reset) = (events.collect::<Vec<_>>(), batch.reset.is_some());
+    json!({"event": "keys", "id": id, "revision": batch.revision, "reset": reset, "events": events})
+}
+
+fn ttl(command: &Value) -> Duration {
+    Duration::from_secs_f64(command["ttl"].as_f64().unwrap_or_default())
+}
+
+impl Store {
+    /// Answers a command about keys, and all others as unsupported.
+    pub async fn answer(&mut self, client: &Client, command: &Value) -> Result<Value, Error> {
+        let (key, value) = (text(command, "key"), text(command, "value"));
+        let is_prefix = command["prefix"].as_bool().unwrap_or_default();
+        Ok(match text(command, "command") {
+            "kv_get" => {
+                let found = client.get(key).await?;
+                json!({"entry": found.as_ref().map(entry)})
+            }
+            "kv_put" => {
+                let lease = match self.0.get(text(command, "lease")) {
+                    Some(Opened::Lease(lease, _)) => lease.id(),
+                    _ => 0,
+                };
+                let written = client.put(key, value).lease(lease).await?;
+                json!({"revision": written.revision})
+            }
+            "kv_delete" => {
+                let deleted = if is_prefix {
+                    client.delete_prefix(key).await
+                } else {
+                    client.delete(key).await
+                };
+                let count = deleted?.count;
+                json!({"deleted": count})
+            }
+            "kv_list" => list(client, key, command["page"].as_i64().unwrap_or(1_000)).await?,
+            "kv_swap" => {
+                let expected = command["expected"].as_i64().unwrap_or_default();
+                let swap = client.compare_and_swap(key, expected, value).await?;
+                json!({"swapped": swap.swapped})
+            }
+            "watch" => {
+                let keys = if is_prefix { Keys::prefix(key) } else { Keys::one(key) };
+                self.watch(text(command, "id").into(), client.live_keys(keys).await?)
+            }
+            "keys" => self.content(text(command, "id")),
+            "lease" => self.keep(text(command, "id").into(), client.grant(ttl(command)).await?),
+            "register" => {
+                let registration = client.register(key, value, ttl(command)).await?;
+                self.0.insert(text(command, "id").into(), Opened::Registration(registration));
+                json!({})
+            }
+            _ => json!({"unsupported": true}),
+        })
+    }
+
+    fn watch(&mut self, id: String, map: LiveKeys) -> Value {
+        let answer = json!({"revision": map.status().revision});
+        let (name, mut batches) = (id.clone(), map.batches());
+        let task = tokio::spawn(async move {
+            loop {
+                let batch = batches.next().await;
+                print(&batch_line(&name, &batch));
+            }
+        });
+        self.0.insert(id, Opened::Map(map, task));
+        answer
+    }
+
+    fn content(&self, id: &str) -> Value {
+        let Some(Opened::Map(map, _)) = self.0.get(id) else {
+            return json!({"unsupported": true});
+        };
+        let (keys, trouble) = (map.snapshot(), map.status().trouble.map(|it| it.to_string()));
+        let entries = keys.entries().map(|kv| (shown(&kv.key), Value::from(shown(&kv.value))));
+        let entries: Map<String, Value> = entries.collect();
+        let state = if trouble.is_some() { "stale" } else { "connected" };
+        json!({"entries": entries, "revision": keys.revision(), "state": state, "trouble": trouble})
+    }
+
+    fn keep(&mut self, id: String, lease: Lease) -> Value {
+        let (event, renewals) = (json!({"event": "lease_lost", "id": id}), lease.keep_alive());
+        let task = tokio::spawn(async move {
+            renewals.lost().await;
+            print(&event);
+        });
+        self.0.insert(id, Opened::Lease(lease, task));
+        json!({})
+    }
+
+    /// Closes what has this id, or everything. Without a member, leases expire.
+    pub async fn close(&mut self, id: Option<&str>) {
+        let closed: Vec<Opened> = match id {
+            Some(id) => self.0.remove(id).into_iter().collect(),
+            None => std::mem::take(&mut self.0).into_values().collect(),
+        };
+        let all = futures::future::join_all(closed.into_iter().map(end));
+        let _ = tokio::time::timeout(Duration::from_secs(2), all).await;
+    }
+}
+
+async fn end(opened: Opened) {
+    match opened {
+        Opened::Map(_, task) => {
+            task.abort();
+            let _ = task.await;
+        }
+        Opened::Lease(lease, task) => {
+            task.abort();
+            let _ = lease.revoke().await;
+        }
+        Opened::Registration(registration) => {
+            let _ = registration.close().await;
+        }
+    }
+}
+
+async fn list(client: &Client, prefix: &str, size: i64) -> Result<Value, Error> {
+    let mut pages = client.pages(Keys::prefix(prefix)).size(size);
+    let mut entries = vec![];
+    while let Some(page) = pages.next().await? {
+        entries.extend(page.iter().map(entry));
+    }
+    Ok(json!({"entries": entries}))
+}

@@ -1,0 +1,92 @@
+//! For programs that pass requests on to the members, such as `meridian agent`. Meridian only.
+//!
+//! Reads and watches of keys keep the messages of etcd's API, so that revisions, compactions and cancellations reach the other program
+//! unchanged. See also [`Client::http_request`] and [`config::group`](crate::config::group).
+
+use std::sync::Arc;
+
+use meridian_api::etcdserverpb::watch_client::WatchClient;
+pub use meridian_api::etcdserverpb::{RangeRequest, RangeResponse, WatchRequest, WatchResponse};
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::metadata::MetadataValue;
+use tonic::transport::Channel;
+use tonic::{Request, Streaming};
+
+use crate::connect::{Call, Client, Member};
+use crate::error::{Error, Kind, Result};
+use crate::kv::kv;
+
+/// The code of an agent whose credential the members reject.
+pub const AGENT_CREDENTIAL: &str = "AGENT_CREDENTIAL";
+/// The code of an agent that has values from its cache on disk, because no member has answered since its start.
+pub const AGENT_CACHE: &str = "AGENT_CACHE";
+
+/// How many requests of a watch stream wait to be sent.
+const REQUESTS_MAX: usize = 16;
+
+/// A stream of watches at one member. It does not resume: the program that has created the watches knows their revisions.
+pub struct RelayedWatch {
+    client: Client,
+    member: Arc<Member>,
+    generation: u64,
+    requests: mpsc::Sender<WatchRequest>,
+    responses: Streaming<WatchResponse>,
+}
+
+impl Client {
+    /// Reads keys.
+    pub async fn relay_range(&self, request: RangeRequest) -> Result<RangeResponse> {
+        let send = |channel, request| async move { kv(channel).range(request).await };
+        self.call(Call::hedged_read("range"), request, send).await
+    }
+
+    /// Opens a stream of watches at a member that has a leader. `progress_interval_ms` replaces the member's interval of progress
+    /// notifications.
+    pub async fn relay_watch(&self, progress_interval_ms: Option<u64>) -> Result<RelayedWatch> {
+        let send = |channel: Channel, mut request: Request<()>| {
+            let metadata = request.metadata_mut();
+            // The time limit is that of opening the stream.
+            metadata.remove("grpc-timeout");
+            metadata.insert("hasleader", MetadataValue::from_static("true"));
+            if let Some(ms) = progress_interval_ms {
+                metadata.insert("meridian-progress-interval-ms", MetadataValue::from(ms));
+            }
+            let (requests, outbound) = mpsc::channel::<WatchRequest>(REQUESTS_MAX);
+            let request = request.map(|()| ReceiverStream::new(outbound));
+            async move {
+                let mut service = WatchClient::new(channel).max_decoding_message_size(usize::MAX);
+                let opened = service.watch(request).await;
+                opened.map(|opened| opened.map(|responses| (requests, responses)))
+            }
+        };
+        let opened = self.call_with_details(Call::stream("watch"), (), send).await?;
+        let (requests, responses) = opened.message;
+        let (member, generation) = (opened.member, opened.generation);
+        Ok(RelayedWatch { client: self.clone(), member, generation, requests, responses })
+    }
+}
+
+impl RelayedWatch {
+    /// Sends requests that create and cancel watches.
+    pub fn requests(&self) -> mpsc::Sender<WatchRequest> {
+        self.requests.clone()
+    }
+
+    /// Returns the next response. An error is the end of the stream. Cancel-safe.
+    pub async fn next(&mut self) -> Result<WatchResponse> {
+        let ended = |text: &str| Error::of(Kind::Unavailable, "watch", text);
+        let replaced = self.client.pool().epoch.changed_since(self.generation);
+        let message = tokio::select! {
+            message = self.responses.message() => message,
+            () = replaced => return Err(ended("the cluster was restored or recovered")),
+        };
+        match message {
+            Ok(response) => response.ok_or_else(|| ended("the member ended the watch stream")),
+            Err(status) => {
+                self.member.note_end_of_stream(&status);
+                Err(Error::of_stream("watch", status, None))
+            }
+        }
+    }
+}

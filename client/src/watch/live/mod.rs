@@ -1,0 +1,195 @@
+//! Live maps: the keys of a range in memory, following every change.
+//!
+//! ```text
+//!   list at one revision --> watch from the next --> map <-- get(), snapshot()
+//!     ^                        |                      '--> a queue for each reader of batches
+//!     '-- compaction, restore -'
+//! ```
+//!
+//! The map is always the state of one revision. It is changed in place, and copied only while the program holds a snapshot. It is not
+//! cached on disk.
+
+mod batches;
+mod follow;
+mod snapshot;
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use meridian_core::kv::KeyValue;
+use tokio::sync::Notify;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use batches::Queue;
+pub use batches::{KeyBatch, KeyBatches, ResetReason};
+use follow::Source;
+pub use snapshot::KeySnapshot;
+
+use crate::connect::Client;
+use crate::error::{Error, Kind, Result};
+use crate::keys::Keys;
+use crate::watch::Mailbox;
+
+const OPERATION: &str = "live keys";
+/// The default of [`LiveKeysBuilder::keys_max`].
+const KEYS_MAX: usize = 100_000;
+/// How long opening waits for the watch after the keys were read. An agent can have the keys while it reaches no member.
+const WATCH_WAIT: Duration = Duration::from_secs(2);
+
+impl Client {
+    /// Prepares a map that follows a key or a range of keys. Await it to open it.
+    ///
+    /// ```no_run
+    /// # async fn example(client: meridian_client::Client) -> meridian_client::Result<()> {
+    /// let services = client.live_keys(meridian_client::Keys::prefix("services/")).await?;
+    /// for entry in services.snapshot().entries() {
+    ///     println!("{:?}", entry.key);
+    /// }
+    /// # Ok(()) }
+    /// ```
+    pub fn live_keys(&self, keys: impl Into<Keys>) -> LiveKeysBuilder {
+        LiveKeysBuilder(Source { client: self.clone(), keys: keys.into(), keys_max: KEYS_MAX })
+    }
+}
+
+/// A live map that is not open yet. Opening fails if the keys cannot be read, or may not be watched.
+#[derive(Debug)]
+#[must_use = "nothing is opened before it is awaited"]
+pub struct LiveKeysBuilder(Source);
+
+impl LiveKeysBuilder {
+    /// Sets the maximum number of keys; by default 100,000. With more, opening fails, and an open map is stale.
+    pub fn keys_max(mut self, keys: usize) -> Self {
+        self.0.keys_max = keys;
+        self
+    }
+
+    async fn open(self) -> Result<LiveKeys> {
+        let source = self.0;
+        let snapshot = source.list().await?;
+        let trouble =
+            Some(Error::of(Kind::Unavailable, OPERATION, "no member has opened the watch"));
+        let state = MapState { snapshot, trouble, ..MapState::default() };
+        let shared = Arc::new(Shared { state: Mutex::new(state), changed: Notify::new() });
+        let stop = CancellationToken::new();
+        let (stopped, followed) = (stop.clone(), Arc::clone(&shared));
+        tokio::spawn(async move { stopped.run_until_cancelled(source.follow(&followed)).await });
+        let map = LiveKeys { shared, _stop: Arc::new(stop.drop_guard()) };
+        let _ = tokio::time::timeout(WATCH_WAIT, map.shared.first_attempt()).await;
+        match map.status().trouble.filter(is_refusal) {
+            Some(error) => Err(error),
+            None => Ok(map),
+        }
+    }
+}
+
+impl IntoFuture for LiveKeysBuilder {
+    type Output = Result<LiveKeys>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.open())
+    }
+}
+
+/// Whether the caller may not follow the keys.
+fn is_refusal(error: &Error) -> bool {
+    matches!(error.kind(), Kind::Denied | Kind::Unauthenticated)
+}
+
+/// Keys in memory that follow all changes. After any failure, also after a lost permission, the map keeps its content and the client
+/// keeps trying.
+///
+/// Cheap to clone. Dropping the last clone and the last [`KeyBatches`] ends the watch.
+#[derive(Clone)]
+pub struct LiveKeys {
+    shared: Arc<Shared>,
+    _stop: Arc<DropGuard>,
+}
+
+/// The status of a live map.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct KeysStatus {
+    /// The map has all changes up to this revision.
+    pub revision: i64,
+    /// Why the map is stale. `None` while it follows all changes.
+    pub trouble: Option<Error>,
+}
+
+struct Shared {
+    state: Mutex<MapState>,
+    /// Notified when a queue has something new, and after each attempt to open the watch.
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct MapState {
+    snapshot: KeySnapshot,
+    /// Why there is no watch.
+    trouble: Option<Error>,
+    /// The stream of the watch, which knows about failures that the watch survives.
+    stream: Option<Arc<Mailbox>>,
+    /// Whether an attempt to open the watch has ended.
+    has_tried: bool,
+    /// By the number of the reader.
+    queues: HashMap<u64, Queue>,
+    next_reader: u64,
+}
+
+impl Shared {
+    fn state(&self) -> MutexGuard<'_, MapState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn change<R>(&self, change: impl FnOnce(&mut MapState) -> R) -> R {
+        let result = change(&mut self.state());
+        self.changed.notify_waiters();
+        result
+    }
+
+    async fn first_attempt(&self) {
+        loop {
+            let changed = self.changed.notified();
+            if self.state().has_tried {
+                return;
+            }
+            changed.await;
+        }
+    }
+}
+
+impl std::fmt::Debug for LiveKeys {
+    /// Omits keys and values.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("LiveKeys").field("status", &self.status()).finish_non_exhaustive()
+    }
+}
+
+impl LiveKeys {
+    /// Returns the current version of a key. Sends no request.
+    pub fn get(&self, key: impl AsRef<[u8]>) -> Option<KeyValue> {
+        self.shared.state().snapshot.get(key).cloned()
+    }
+
+    /// Returns all keys at one revision. Do not hold it for long: the next change then has to copy the map.
+    pub fn snapshot(&self) -> KeySnapshot {
+        self.shared.state().snapshot.clone()
+    }
+
+    /// Returns the revision, and whether the map follows changes.
+    pub fn status(&self) -> KeysStatus {
+        let state = self.shared.state();
+        let stream = state.stream.as_ref();
+        let of_stream = || stream?.with_messages(|messages| messages.stream_error.clone());
+        let trouble = state.trouble.clone().or_else(of_stream);
+        KeysStatus { revision: state.snapshot.revision(), trouble }
+    }
+
+    /// Returns a reader of all changes. Its first batch has the present content.
+    pub fn batches(&self) -> KeyBatches {
+        KeyBatches::new(self.clone())
+    }
+}
