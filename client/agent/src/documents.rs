@@ -7,16 +7,17 @@ use http::request::Parts;
 use http::{HeaderName, HeaderValue, Response, StatusCode};
 use meridian_client::config::api::{WatchConfigResponse, WatchDocumentsResponse};
 use meridian_client::config::group::{DocumentSource, GroupState, GroupTarget, GroupedDocument};
+use meridian_client::relay::AGENT_CREDENTIAL;
 use meridian_document_http::response::{self, Document};
 use meridian_domain::config::format::{Format, json};
 use meridian_http::Body;
 
-use crate::answer::Problem;
+use crate::answer::{Problem, with_source};
+use crate::definitions::plain;
 use crate::feeds::{Feeds, PATIENCE};
 use crate::query::DocumentQuery;
+use crate::refusal::is_refusal;
 
-/// Where the document comes from: `member`, `memory` while no member answers, or `disk`.
-const SOURCE: HeaderName = HeaderName::from_static("meridian-source");
 /// The time since the agent knew that it had the current document, in milliseconds.
 const STALENESS: HeaderName = HeaderName::from_static("meridian-staleness-ms");
 
@@ -38,6 +39,7 @@ pub fn source(state: &GroupState, document: &GroupedDocument) -> (&'static str, 
 /// Why the agent has no document.
 pub fn unavailable(name: &str, state: &GroupState) -> Problem {
     match &state.trouble {
+        Some(error) if is_refusal(error) => Problem::of_members(error),
         Some(error) => {
             let problem = Problem::of_members(error);
             let message = format!("{name}: {}", problem.message);
@@ -63,17 +65,20 @@ pub async fn find(feeds: &Feeds, name: &str, target: &GroupTarget) -> Result<Fou
     let reading = feeds.follow(target, vec![name.into()])?;
     let (state, found) = reading.document(name).await;
     let found = found.ok_or_else(|| unavailable(name, &state))?;
-    let event = &found.event;
+    let event = plain(&found.event);
     let document = event.state.as_ref();
     let Some((document, body)) = document.and_then(|it| Some((it, it.body.clone()?))) else {
         let code = document.map_or("", |document| &*document.problem);
-        return Err(missing(event, name, code));
+        return Err(missing(&event, name, code));
     };
     Ok(Found { document: document.clone(), body, source: source(&state, &found) })
 }
 
 /// Why there is no document.
 pub fn missing(event: &WatchDocumentsResponse, name: &str, code: &str) -> Problem {
+    if code == AGENT_CREDENTIAL {
+        return Problem::of_credential(&event.message);
+    }
     let status = if event.denied { StatusCode::FORBIDDEN } else { StatusCode::NOT_FOUND };
     Problem::new(status, code, format!("{name}: {}", event.message))
 }
@@ -106,10 +111,8 @@ pub async fn get(
         binary: document.binary,
     };
     let mut response = response::response(document, &tag, &head.headers).map(Body::from);
-    let headers = response.headers_mut();
-    headers.insert(SOURCE, HeaderValue::from_static(source));
-    headers.insert(STALENESS, HeaderValue::from(staleness.as_millis() as u64));
-    Ok(response)
+    response.headers_mut().insert(STALENESS, HeaderValue::from(staleness.as_millis() as u64));
+    Ok(with_source(response, source))
 }
 
 /// Converts a document to another format.

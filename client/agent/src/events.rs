@@ -7,17 +7,21 @@
 //!   data: {"source":"member"}          or `memory` while no member answers, or `disk`
 //! ```
 //!
+//! It also has `code` and `message` while the members reject the agent's credential.
+//!
 //! A stream reads the shared state of its feed. Only the event that is being sent is copied: a slow program skips intermediate states.
 //! If the cluster was restored and has a lower revision, the stream ends, because programs accept that only in a new stream.
 
 use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Response, StatusCode};
+use http::{HeaderValue, Response, StatusCode};
 use meridian_client::config::api::WatchDocumentsResponse;
-use meridian_client::config::group::{DocumentSource, GroupState};
+use meridian_client::config::group::{DocumentSource, GroupState, GroupedDocument};
+use meridian_client::relay::{AGENT_CACHE, AGENT_CREDENTIAL};
 use meridian_document_http::event_id::EventId;
 use meridian_document_http::events::{self, HEARTBEAT, HEARTBEAT_INTERVAL};
 use meridian_document_http::response::with_media_type;
@@ -27,8 +31,10 @@ use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
 
 use crate::answer::Problem;
+use crate::definitions::{Converter, FlagForm};
 use crate::documents;
 use crate::feeds::{PATIENCE, Reading};
+use crate::refusal::is_refusal;
 
 /// The form of the events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,18 +45,68 @@ pub enum Form {
     Several,
 }
 
+/// What a program asks for besides its documents.
+pub struct Subscription {
+    pub form: Form,
+    pub flags: FlagForm,
+    /// The interval of heartbeats; `None` for the usual one.
+    pub heartbeat: Option<Duration>,
+    /// What the program has.
+    pub known: HashMap<Arc<str>, EventId>,
+    /// The events for documents that the agent does not serve.
+    pub refused: Vec<WatchDocumentsResponse>,
+}
+
+/// Where the values of a stream come from.
+#[derive(Default, PartialEq, Eq)]
+pub struct Source {
+    /// `member`, `memory` or `disk`; empty before the first values.
+    name: &'static str,
+    /// Set while the members reject the agent's credential.
+    refusal: Option<String>,
+}
+
+impl Source {
+    /// The code of the reason why the values may be old; empty if they are current.
+    pub fn code(&self) -> &'static str {
+        match self.name {
+            "" | "member" => "",
+            _ if self.refusal.is_some() => AGENT_CREDENTIAL,
+            "disk" => AGENT_CACHE,
+            _ => "UNAVAILABLE",
+        }
+    }
+
+    /// The same reason for people.
+    pub fn message(&self) -> &str {
+        let outage = if self.code().is_empty() { "" } else { "the agent reaches no member" };
+        self.refusal.as_deref().unwrap_or(outage)
+    }
+
+    fn event(&self) -> Bytes {
+        let data = match &self.refusal {
+            Some(message) => json!({"source": self.name, "code": self.code(), "message": message}),
+            None => json!({"source": self.name}),
+        };
+        format!("event: source\ndata: {data}\n\n").into()
+    }
+}
+
 /// An open stream.
 pub struct EventStream {
     reading: Reading,
     states: watch::Receiver<Arc<GroupState>>,
     form: Form,
+    flags: FlagForm,
+    converter: Arc<Converter>,
+    heartbeat: Option<Duration>,
     /// What the program has: the checksum of each document.
     known: HashMap<Arc<str>, u32>,
     /// The last round that was sent. `None` at first.
     round: Option<u64>,
     /// The epoch of the cluster and its revision.
     reached: (u64, i64),
-    source: &'static str,
+    source: Source,
     waiting: VecDeque<Part>,
     /// How long the first events wait for documents that the agent does not have yet.
     patience_end: Instant,
@@ -61,8 +117,8 @@ pub struct EventStream {
 /// A part of a stream.
 pub enum Part {
     Document(Arc<WatchDocumentsResponse>),
-    /// Where the values come from: `member`, `memory` or `disk`.
-    Source(&'static str),
+    /// [`EventStream::source`] has changed.
+    Source,
     /// Another server-sent event.
     Text(Bytes),
     /// The reason why the stream ends.
@@ -83,23 +139,43 @@ fn unavailable_event(name: &str, state: &GroupState) -> Bytes {
     format!("event: missing\ndata: {data}\n\n").into()
 }
 
+/// Says whose credential was rejected, if that is why a document has ended.
+fn explained(event: Arc<WatchDocumentsResponse>) -> Arc<WatchDocumentsResponse> {
+    if event.state.as_ref().is_none_or(|state| state.problem != AGENT_CREDENTIAL) {
+        return event;
+    }
+    let message = Problem::of_credential(&event.message).text();
+    Arc::new(WatchDocumentsResponse { message, ..Arc::unwrap_or_clone(event) })
+}
+
+/// Makes a stream usable behind nginx, which would collect its data, and confirms the interval of its heartbeats.
+pub fn as_stream(mut response: Response<Body>, heartbeat: Option<Duration>) -> Response<Body> {
+    let headers = response.headers_mut();
+    headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
+    events::confirm_heartbeat(headers, heartbeat);
+    response
+}
+
 impl EventStream {
     pub fn new(
         reading: Reading,
-        form: Form,
-        known: HashMap<Arc<str>, EventId>,
+        subscription: Subscription,
+        converter: Arc<Converter>,
         permit: OwnedSemaphorePermit,
     ) -> Self {
-        let known = known.into_iter().map(|(name, id)| (name, id.sum));
+        let Subscription { form, flags, heartbeat, known, refused } = subscription;
         Self {
             states: reading.feed.group.subscribe(),
             reading,
             form,
-            known: known.collect(),
+            flags,
+            converter,
+            heartbeat,
+            known: known.into_iter().map(|(name, id)| (name, id.sum)).collect(),
             round: None,
             reached: (0, 0),
-            source: "",
-            waiting: VecDeque::new(),
+            source: Source::default(),
+            waiting: refused.into_iter().map(|event| Part::Document(Arc::new(event))).collect(),
             patience_end: Instant::now() + PATIENCE,
             has_ended: false,
             _permit: permit,
@@ -107,11 +183,13 @@ impl EventStream {
     }
 
     pub fn response(self) -> Response<Body> {
+        let heartbeat = self.heartbeat;
         let lines = futures::stream::unfold(self, |mut stream| async {
             let text = stream.next().await?;
             Some((Ok::<_, Infallible>(text), stream))
         });
-        with_media_type(StatusCode::OK, "text/event-stream", Body::from_stream(lines))
+        let body = Body::from_stream(lines);
+        as_stream(with_media_type(StatusCode::OK, "text/event-stream", body), heartbeat)
     }
 
     /// The next server-sent event.
@@ -120,10 +198,7 @@ impl EventStream {
             let text = match self.take().await? {
                 Part::Text(text) => Some(text),
                 Part::Document(event) => self.render(&event),
-                Part::Source(source) => {
-                    let data = json!({"source": source});
-                    Some(format!("event: source\ndata: {data}\n\n").into())
-                }
+                Part::Source => Some(self.source.event()),
                 Part::End(problem) => Some(events::end(problem.value(), problem.status.as_u16())),
             };
             if text.is_some() {
@@ -132,18 +207,21 @@ impl EventStream {
         }
     }
 
-    /// Whether the last documents do not come from a member that answers. The part with the source follows them.
-    pub fn is_stale(&self) -> bool {
-        !matches!(self.source, "" | "member")
+    /// Where the last documents come from. The part for a new source follows them.
+    pub fn source(&self) -> &Source {
+        &self.source
     }
 
-    /// The revision of which the last documents are the current ones. `None` for documents from the disk, which have only their own.
+    /// The revision of which the last documents are the current ones. `None` until a member has answered the feed: documents from the
+    /// disk or from another feed have only their own.
     pub fn read_revision(&self) -> Option<i64> {
-        Some(self.reached.1).filter(|_| self.source != "disk")
+        Some(self.reached.1).filter(|revision| *revision > 0 && self.source.name != "disk")
     }
 
     /// The next part of the stream. Waits for it.
     pub async fn take(&mut self) -> Option<Part> {
+        // Changes of other documents of the feed do not postpone it.
+        let pause = Instant::now() + self.heartbeat.unwrap_or(HEARTBEAT_INTERVAL);
         loop {
             if let Some(next) = self.waiting.pop_front() {
                 return Some(next);
@@ -161,7 +239,6 @@ impl EventStream {
                     continue;
                 }
             }
-            let pause = Instant::now() + HEARTBEAT_INTERVAL;
             let wake = if is_waiting { pause.min(self.patience_end) } else { pause };
             tokio::select! {
                 changed = self.states.changed() => {
@@ -178,13 +255,22 @@ impl EventStream {
         }
     }
 
-    /// Collects what has changed since the last round.
-    fn collect(&mut self, state: &GroupState) {
+    /// Why the stream cannot continue with this state.
+    fn reason_to_end(&self, state: &GroupState) -> Option<Problem> {
         let (epoch, read_revision) = self.reached;
         let has_values = read_revision > 0;
         if has_values && (state.epoch != epoch || state.read_revision < read_revision) {
             let text = "the cluster was restored from a backup: connect again for its documents";
-            let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, "RESTORED", text);
+            return Some(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "RESTORED", text));
+        }
+        // The agent has checked all names, so the members are too old to follow secrets.
+        let refusal = state.trouble.as_ref().filter(|error| error.code() == Some("CONFIG_NAME"));
+        refusal.map(Problem::of_members)
+    }
+
+    /// Collects what has changed since the last round.
+    fn collect(&mut self, state: &GroupState) {
+        if let Some(problem) = self.reason_to_end(state) {
             self.waiting.push_back(Part::End(problem));
             self.has_ended = true;
             return;
@@ -205,21 +291,16 @@ impl EventStream {
             };
             if document.source == DocumentSource::Disk {
                 source = "disk";
+            }
+            if document.source == DocumentSource::Disk || state.streams == 0 {
                 let revision = document.event.state.as_ref().map(|state| state.read_revision);
                 read_revision = read_revision.max(revision.unwrap_or_default());
             }
-            if !is_first && document.round <= before {
-                continue;
-            }
-            let known = self.known.remove(name);
-            let sum = document.event.state.as_ref().map_or(0, |state| state.sum);
-            if known.is_none_or(|known| known == 0 || known != sum) {
-                has_changes = true;
-                self.waiting.push_back(Part::Document(Arc::clone(&document.event)));
-            }
-            if let Some(prepared) = &document.prepared {
-                has_changes = true;
-                self.waiting.push_back(Part::Document(Arc::clone(prepared)));
+            if is_first || document.round > before {
+                let known = self.known.remove(name);
+                let news = self.news(document, known);
+                has_changes |= !news.is_empty();
+                self.waiting.extend(news.into_iter().map(Part::Document));
             }
         }
         if self.form == Form::Several && (has_changes || is_first) {
@@ -228,10 +309,32 @@ impl EventStream {
         }
         // The revisions of the cache may belong to another cluster.
         self.reached = (state.epoch, state.read_revision);
+        let refusal = state.trouble.as_ref().filter(|error| is_refusal(error));
+        let refusal = refusal.map(|error| Problem::of_members(error).text());
+        let source = Source { name: source, refusal };
         if source != self.source {
             self.source = source;
-            self.waiting.push_back(Part::Source(source));
+            self.waiting.push_back(Part::Source);
         }
+    }
+
+    /// The events of a document for a program that has the content with the checksum `known`.
+    fn news(
+        &self,
+        document: &GroupedDocument,
+        known: Option<u32>,
+    ) -> Vec<Arc<WatchDocumentsResponse>> {
+        let mut news = vec![];
+        let event = self.converter.show(&document.event, self.flags);
+        let sum = event.state.as_ref().map_or(0, |state| state.sum);
+        if known.is_none_or(|known| known == 0 || known != sum) {
+            news.push(if self.form == Form::Several { explained(event) } else { event });
+        }
+        let prepared = document.prepared.as_ref();
+        let prepared = prepared.map(|event| self.converter.show(event, self.flags));
+        // As at a member, the program keeps the committed document if it may not read the next one.
+        news.extend(prepared.filter(|event| !event.denied));
+        news
     }
 
     fn render(&self, event: &WatchDocumentsResponse) -> Option<Bytes> {
@@ -248,7 +351,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use meridian_client::config::api::WatchConfigResponse;
-    use meridian_client::config::group::{GroupTarget, GroupedDocument};
+    use meridian_client::config::group::GroupTarget;
     use meridian_client::{Client, Options};
     use tokio::sync::Semaphore;
 
@@ -279,18 +382,25 @@ mod tests {
         let open = || {
             let reading = feeds.follow(&GroupTarget::default(), vec!["shop/limits".into()]);
             let permit = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
-            EventStream::new(reading.unwrap(), Form::Several, HashMap::new(), permit)
+            let subscription = Subscription {
+                form: Form::Several,
+                flags: FlagForm::Plain,
+                heartbeat: None,
+                known: HashMap::new(),
+                refused: vec![],
+            };
+            EventStream::new(reading.unwrap(), subscription, Arc::default(), permit)
         };
         let mut stream = open();
         stream.collect(&GroupState::default());
-        assert!(stream.is_stale(), "no call has failed yet");
+        assert_eq!(stream.source().code(), "UNAVAILABLE", "no call has failed yet");
         stream.collect(&GroupState { streams: 1, ..state(100, 300, DocumentSource::Member) });
-        assert!(!stream.is_stale());
+        assert_eq!(stream.source().code(), "");
         // The document has not changed since revision 100.
         assert_eq!(stream.read_revision(), Some(300));
         let mut stream = open();
         stream.collect(&state(100, 0, DocumentSource::Disk));
-        assert!(stream.is_stale());
+        assert_eq!(stream.source().code(), AGENT_CACHE);
         assert_eq!(stream.read_revision(), None);
     }
 }

@@ -1,41 +1,79 @@
-//! The documents that the agent follows: one feed for each target, and for each program that takes part in rollouts.
+//! The documents and secrets that the agent follows.
 //!
-//! Feeds do not belong to requests. A document is followed until [`KEPT_UNUSED`] after its last reader; those of `prefetch` always are.
+//! ```text
+//!   common feeds        one for each target, one for all secrets        committed values; the cache on disk
+//!   feeds of processes  one for each program that takes part in rollouts, with the common feed as its fallback
+//! ```
+//!
+//! Feeds do not belong to requests. A common feed follows a document until [`KEPT_UNUSED`] after its last reader, or until another
+//! document needs the room; those of `prefetch` always. The feed of a process ends right after its last stream, because members take
+//! an open stream as the sign that the process lives.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use http::StatusCode;
 use meridian_client::Client;
-use meridian_client::config::group::{DocumentGroup, GroupState, GroupTarget, GroupedDocument};
+use meridian_client::config::group::{
+    DocumentGroup, DocumentSource, GroupOptions, GroupState, GroupTarget, GroupedDocument,
+};
 use meridian_client::config::live::FEEDS_MAX;
+use meridian_document_http::sdk::SECRETS;
 
-use crate::answer::Problem;
+use crate::answer::{Problem, is_unreachable};
 
-/// How long a document without readers is followed.
+/// How long a common feed follows a document without readers.
 const KEPT_UNUSED: Duration = Duration::from_mins(10);
-/// How often unused documents are looked for.
+/// How often its unused documents are looked for.
 const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
+/// Both times for the feed of a process. A program that adds a document needs a moment for its new stream.
+const KEPT_FOR_PROCESS: Duration = Duration::from_millis(500);
+/// Maximum number of documents in the feeds of all processes. Each has its own copy.
+const PROCESS_DOCUMENTS_MAX: usize = 16_384;
+/// How long the agent counts as full after it had no room for a document. Programs try again within this time.
+const FULL_FOR: Duration = Duration::from_secs(10);
 /// How often the connection to the members is checked for the log.
 const OUTAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a request waits for a document that the agent does not have. After it, the cache was read as well.
 pub const PATIENCE: Duration = Duration::from_millis(2_000);
+/// The instance of common feeds. Members list a stream without one as a program that does not report.
+const OWN_INSTANCE: &str = "meridian-agent";
 
 /// All feeds of the agent.
 pub struct Feeds {
     client: Client,
     cache: Option<PathBuf>,
-    all: Mutex<HashMap<GroupTarget, Arc<Feed>>>,
+    common: Table,
+    of_processes: Table,
     /// The documents that are always followed, for the agent's own target.
-    prefetched: (GroupTarget, BTreeSet<Arc<str>>),
+    prefetched: (Subject, BTreeSet<Arc<str>>),
+    /// When and why there was no room for a document last.
+    full: Mutex<Option<(Instant, String)>>,
 }
 
-/// The documents of one target.
+/// What a feed follows.
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Subject {
+    Documents(GroupTarget),
+    /// Apart from documents, because older members reject a whole stream with a secret.
+    Secrets,
+}
+
+/// The feeds of one kind.
+struct Table {
+    feeds: Mutex<HashMap<Subject, Arc<Feed>>>,
+    documents_max: usize,
+}
+
+/// The documents of one subject.
 pub struct Feed {
     pub group: DocumentGroup,
     uses: Mutex<HashMap<Arc<str>, Use>>,
+    /// Keeps the fallback of a process in its table.
+    _common: Option<Arc<Feed>>,
 }
 
 struct Use {
@@ -47,10 +85,35 @@ struct Use {
 pub struct Reading {
     pub feed: Arc<Feed>,
     pub names: Vec<Arc<str>>,
+    /// For a process: the same documents in the common feed, where the next process finds them during an outage.
+    _common: Option<Box<Reading>>,
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Whether the name of a document is that of a secret.
+pub fn is_secret(name: &str) -> bool {
+    name.split_once('/').is_some_and(|(application, _)| application == SECRETS)
+}
+
+impl Subject {
+    /// The subject of the common feed of a target.
+    fn common(target: &GroupTarget) -> Self {
+        Self::Documents(GroupTarget { instance: OWN_INSTANCE.into(), process: 0, ..target.clone() })
+    }
+}
+
+impl Table {
+    fn new(documents_max: usize) -> Self {
+        Self { feeds: Mutex::default(), documents_max }
+    }
+
+    fn has_room(&self, feed: &Feed, added: usize) -> bool {
+        let followed: usize = locked(&self.feeds).values().map(|feed| feed.group.len()).sum();
+        followed + added <= self.documents_max && feed.group.len() + added <= FEEDS_MAX
+    }
 }
 
 impl Feeds {
@@ -64,46 +127,81 @@ impl Feeds {
         let feeds = Arc::new(Self {
             client,
             cache,
-            all: Mutex::default(),
-            prefetched: (own.clone(), names.clone()),
+            common: Table::new(FEEDS_MAX + names.len()),
+            of_processes: Table::new(PROCESS_DOCUMENTS_MAX),
+            prefetched: (Subject::common(own), names.clone()),
+            full: Mutex::default(),
         });
         if !names.is_empty() {
             // The settings limit their number.
-            let _ = feeds.of(own).group.add(names);
+            let _ = feeds.of(Subject::common(own), None).group.add(names);
         }
         feeds
     }
 
-    fn of(&self, target: &GroupTarget) -> Arc<Feed> {
-        let mut all = locked(&self.all);
-        if let Some(feed) = all.get(target) {
-            return Arc::clone(feed);
-        }
-        let group = self.client.config_group(target.clone(), self.cache.clone());
-        let feed = Arc::new(Feed { group, uses: Mutex::default() });
-        all.insert(target.clone(), Arc::clone(&feed));
-        feed
+    /// The feed of a process if its `common` one is given; otherwise a common feed.
+    fn of(&self, subject: Subject, common: Option<&Arc<Feed>>) -> Arc<Feed> {
+        let table = if common.is_some() { &self.of_processes } else { &self.common };
+        let mut feeds = locked(&table.feeds);
+        let feed = feeds.entry(subject).or_insert_with_key(|subject| {
+            let options = match common {
+                Some(common) => GroupOptions::default().fallback(&common.group),
+                None => GroupOptions::default().cache(self.cache.clone()),
+            };
+            let (target, options) = match subject {
+                Subject::Documents(target) => (target.clone(), options.withholding_flags()),
+                Subject::Secrets => (GroupTarget::default(), options),
+            };
+            let group = self.client.config_group_with(target, options);
+            Arc::new(Feed { group, uses: Mutex::default(), _common: common.cloned() })
+        });
+        Arc::clone(feed)
     }
 
-    /// The number of followed documents.
-    pub fn len(&self) -> usize {
-        locked(&self.all).values().map(|feed| feed.group.len()).sum()
-    }
-
-    /// All feeds with their state.
+    /// The states of the common feeds. They have all documents that are followed.
     pub fn states(&self) -> Vec<Arc<GroupState>> {
-        locked(&self.all).values().map(|feed| feed.group.state()).collect()
+        locked(&self.common.feeds).values().map(|feed| feed.group.state()).collect()
+    }
+
+    /// Whether a feed has found that no member answers.
+    pub fn are_members_away(&self) -> bool {
+        self.states().iter().any(|state| state.trouble.as_ref().is_some_and(is_unreachable))
     }
 
     /// The state of the agent's own target, and the documents that it must have.
     pub fn prefetched(&self) -> (Arc<GroupState>, &BTreeSet<Arc<str>>) {
-        let (target, names) = &self.prefetched;
-        (self.of(target).group.state(), names)
+        let (subject, names) = &self.prefetched;
+        (self.of(subject.clone(), None).group.state(), names)
     }
 
-    /// Follows documents.
+    /// What a member has last sent for a secret that is followed. Empty if that was no value.
+    pub fn secret(&self, name: &str) -> Option<Bytes> {
+        let state = locked(&self.common.feeds).get(&Subject::Secrets)?.group.state();
+        let found = state.documents.get(format!("{SECRETS}/{name}").as_str())?;
+        let body = found.event.state.as_ref().and_then(|state| state.body.clone());
+        (found.source == DocumentSource::Member).then(|| body.unwrap_or_default())
+    }
+
+    /// Follows documents, or secrets.
     pub fn follow(&self, target: &GroupTarget, names: Vec<Arc<str>>) -> Result<Reading, Problem> {
-        let feed = self.of(target);
+        if names.iter().any(|name| is_secret(name)) {
+            return self.read(Subject::Secrets, names, None);
+        }
+        if target.process == 0 {
+            return self.read(Subject::common(target), names, None);
+        }
+        let common = self.read(Subject::common(target), names.clone(), None)?;
+        self.read(Subject::Documents(target.clone()), names, Some(common))
+    }
+
+    fn read(
+        &self,
+        subject: Subject,
+        names: Vec<Arc<str>>,
+        common: Option<Reading>,
+    ) -> Result<Reading, Problem> {
+        let table = if common.is_some() { &self.of_processes } else { &self.common };
+        let feed = self.of(subject, common.as_ref().map(|common| &common.feed));
         {
             let mut uses = locked(&feed.uses);
             for name in &names {
@@ -113,30 +211,58 @@ impl Feeds {
                 used.last = last;
             }
         }
-        let reading = Reading { feed, names };
+        let reading = Reading { feed, names, _common: common.map(Box::new) };
+        let Reading { feed, names, .. } = &reading;
         // An earlier request may have used the name, and found no room for the document.
-        if reading.names.iter().any(|name| !reading.feed.group.follows(name)) {
-            if self.len() + reading.names.len() > FEEDS_MAX + self.prefetched.1.len() {
-                let text = format!("the agent follows {FEEDS_MAX} documents already");
-                return Err(Problem::new(
-                    StatusCode::TOO_MANY_REQUESTS,
-                    "TOO_MANY_DOCUMENTS",
-                    text,
-                ));
+        let added = names.iter().filter(|name| !feed.group.follows(name)).count();
+        if added > 0 {
+            let has_room = self.make_room(table, feed, added);
+            if !has_room || feed.group.add(names.iter().cloned()).is_err() {
+                return Err(self.note_full(table));
             }
-            let added = reading.feed.group.add(reading.names.iter().cloned());
-            added.map_err(|error| {
-                Problem::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_DOCUMENTS", error.message())
-            })?;
         }
         Ok(reading)
     }
 
+    /// Gives up documents without readers if that is necessary, the older ones first. Returns whether there is room.
+    fn make_room(&self, table: &Table, feed: &Feed, added: usize) -> bool {
+        for kept in [SWEEP_INTERVAL, Duration::ZERO] {
+            if table.has_room(feed, added) {
+                return true;
+            }
+            self.forget_unused(table, kept);
+        }
+        table.has_room(feed, added)
+    }
+
+    fn note_full(&self, table: &Table) -> Problem {
+        let max = table.documents_max;
+        let text =
+            format!("the agent is full: it follows up to {max} documents, and all are in use");
+        if self.why_full().is_none() {
+            tracing::warn!("{text}; programs get no further ones");
+        }
+        *locked(&self.full) = Some((Instant::now(), text.clone()));
+        let problem = Problem::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_DOCUMENTS", text);
+        problem.hint("run several agents, or let some programs use the members")
+    }
+
+    /// Why a program has just been refused a document. `None` if none was.
+    pub fn why_full(&self) -> Option<String> {
+        let full = locked(&self.full).clone();
+        full.filter(|(since, _)| since.elapsed() < FULL_FOR).map(|(_, reason)| reason)
+    }
+
     /// Ends feeds that nobody reads. Runs until the agent ends.
     pub async fn sweep(&self) {
+        let mut swept = Instant::now();
         loop {
-            tokio::time::sleep(SWEEP_INTERVAL).await;
-            self.forget_unused(KEPT_UNUSED);
+            tokio::time::sleep(KEPT_FOR_PROCESS).await;
+            self.forget_unused(&self.of_processes, KEPT_FOR_PROCESS);
+            if swept.elapsed() >= SWEEP_INTERVAL {
+                swept = Instant::now();
+                self.forget_unused(&self.common, KEPT_UNUSED);
+            }
         }
     }
 
@@ -157,14 +283,13 @@ impl Feeds {
         }
     }
 
-    fn forget_unused(&self, kept: Duration) {
+    fn forget_unused(&self, table: &Table, kept: Duration) {
         let (own, prefetched) = &self.prefetched;
-        let mut all = locked(&self.all);
-        all.retain(|target, feed| {
+        locked(&table.feeds).retain(|subject, feed| {
             let mut uses = locked(&feed.uses);
             uses.retain(|_, used| used.readers > 0 || used.last.elapsed() < kept);
             let is_needed =
-                |name: &str| uses.contains_key(name) || target == own && prefetched.contains(name);
+                |name: &str| uses.contains_key(name) || subject == own && prefetched.contains(name);
             feed.group.retain(is_needed);
             // A request may have taken the feed, and adds its documents now.
             !feed.group.is_empty() || Arc::strong_count(feed) > 1
@@ -205,24 +330,46 @@ impl Drop for Reading {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use std::net::TcpListener;
+
     use meridian_client::Options;
 
     use super::*;
 
-    #[tokio::test]
-    async fn a_document_without_room_is_followed_when_there_is_room() {
-        // It never answers.
-        let member = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    /// Feeds whose member never answers.
+    fn feeds() -> (Arc<Feeds>, TcpListener) {
+        let member = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = member.local_addr().unwrap().to_string();
         let client = Client::lazy([address], Options::default()).unwrap();
+        (Feeds::new(client, None, &GroupTarget::default(), &[]), member)
+    }
+
+    #[tokio::test]
+    async fn documents_without_readers_make_room_for_others() {
+        let (feeds, _member) = feeds();
         let target = GroupTarget::default();
-        let feeds = Feeds::new(client, None, &target, &[]);
         let all = (0..FEEDS_MAX).map(|number| format!("shop/{number}").into());
         let others = feeds.follow(&target, all.collect()).unwrap();
+        assert_eq!(feeds.why_full(), None);
         let follow = || feeds.follow(&target, vec!["shop/limits".into()]);
         assert!(follow().is_err() && follow().is_err());
+        assert!(feeds.why_full().is_some());
         drop(others);
-        feeds.forget_unused(Duration::ZERO);
         assert!(follow().unwrap().feed.group.follows("shop/limits"));
+    }
+
+    #[tokio::test]
+    async fn the_documents_of_an_ended_process_stay_in_the_common_feed() {
+        let (feeds, _member) = feeds();
+        let target = GroupTarget { instance: "web".into(), process: 7, ..GroupTarget::default() };
+        let reading = feeds.follow(&target, vec!["shop/limits".into()]).unwrap();
+        let processes = || {
+            feeds.forget_unused(&feeds.of_processes, Duration::ZERO);
+            locked(&feeds.of_processes.feeds).len()
+        };
+        assert_eq!(processes(), 1);
+        drop(reading);
+        assert_eq!(processes(), 0);
+        assert!(feeds.of(Subject::common(&target), None).group.follows("shop/limits"));
     }
 }

@@ -21,7 +21,7 @@ use meridian_domain::flags::{DOCUMENT, FlagSet};
 use meridian_http::Body;
 use serde_json::json;
 
-use crate::answer::{Problem, json_response};
+use crate::answer::{Problem, is_unreachable, json_response};
 use crate::refusal::{Refusal, is_refusal};
 use crate::settings::Target;
 
@@ -84,7 +84,7 @@ impl FlagSets {
             if has_cache {
                 match configuration.flags().patience(CACHE_WAIT).await {
                     // Nothing is cached, so a slow member gets more time.
-                    Err(error) if is_unreachable(error.kind()) => {}
+                    Err(error) if is_unreachable(&error) => {}
                     opened => return opened,
                 }
             }
@@ -178,10 +178,4 @@ fn failure(problem: &Problem, flag: Option<&str>) -> Response<Body> {
         members.insert("key".into(), flag.into());
     }
     json_response(problem.status, body.to_string())
-}
-
-/// Whether a live value could not be opened because no member is reachable.
-#[must_use]
-pub fn is_unreachable(kind: &Kind) -> bool {
-    matches!(kind, Kind::Unavailable | Kind::TimedOut | Kind::Busy | Kind::Lost | Kind::Internal)
 }

@@ -4,7 +4,9 @@
 //!   programs --HTTP--> access --> documents, events --> feeds --one stream for each target--> members
 //!                        |                                '--> cache on disk
 //!                        +------> flags      evaluated here
-//!                        '------> relay      secrets and reports, passed on; the last answer while no member is reachable
+//!                        +------> secrets    passed on; the last answer while no member is reachable
+//!                        +------> keys       reads and watches, passed on; reads from memory while no member is reachable
+//!                        '------> relay      reports and counts, passed on
 //! ```
 //!
 //! Programs with the Rust client use gRPC ([`grpc`]), all others HTTP. Programs start and run while all members are away. A document has the same form as that of a member (`meridian_document_http`).
@@ -12,17 +14,20 @@
 
 mod access;
 mod answer;
+mod definitions;
 mod documents;
 mod events;
 mod feeds;
 mod flags;
 mod grpc;
+mod keys;
 mod listen;
 mod probes;
 mod query;
 mod refusal;
 mod relay;
 mod router;
+mod secrets;
 mod settings;
 mod single_run;
 

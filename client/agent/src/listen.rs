@@ -106,6 +106,7 @@ impl Endpoint {
                 () = router.feeds.log_outages() => {}
                 () = router.watch_credential() => {}
                 () = router.relay.send_reports() => {}
+                () = router.keys.follow() => {}
             }
         });
         Ok(Self { addresses, sockets, router: kept, _stop: stop.drop_guard() })
@@ -113,7 +114,7 @@ impl Endpoint {
 
     /// Fails if a member rejects the credential. Succeeds after a short time if none answers.
     pub async fn check_credential(&self) -> Result<(), meridian_client::Error> {
-        let refusal = &self.router.relay.refusal;
+        let refusal = &self.router.refusal;
         refusal.ask().await;
         refusal.current().map_or(Ok(()), Err)
     }

@@ -30,10 +30,13 @@ pub fn live() -> Response<Body> {
     text(StatusCode::OK, "ok\n".into())
 }
 
-/// The agent is ready when it has a value for each prefetched document, and its credential is not rejected.
+/// The agent is ready when it has a value for each prefetched document, its credential is not rejected, and it has room for documents.
 pub fn ready(feeds: &Feeds, refusal: &Refusal) -> Response<Body> {
     if let Some(error) = refusal.current() {
         return text(StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n"));
+    }
+    if let Some(reason) = feeds.why_full() {
+        return text(StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n"));
     }
     let (state, names) = feeds.prefetched();
     let has_value = |name: &str| {

@@ -1,13 +1,15 @@
-//! Parts of requests: names in paths, and the target in the query string.
+//! Parts of requests: names in paths, the target in the query string and in reports, and the process.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use http::{StatusCode, Uri};
+use bytes::Bytes;
+use http::{HeaderMap, StatusCode, Uri};
 use meridian_client::config::group::GroupTarget;
 use meridian_domain::config::layer::Labels;
 use meridian_domain::config::name::{Application, Document, Environment, Region};
 use percent_encoding::percent_decode_str;
+use serde_json::{Value, json};
 
 use crate::answer::Problem;
 use crate::settings::Target;
@@ -57,6 +59,55 @@ pub fn target(
         labels: labels.unwrap_or_else(|| own.labels.clone()),
         ..GroupTarget::default()
     })
+}
+
+/// The random number of the process that sends a request; zero if it has none.
+pub fn process(headers: &HeaderMap) -> u64 {
+    let number =
+        headers.get("meridian-process").and_then(|value| value.to_str().ok()?.parse().ok());
+    number.unwrap_or(0)
+}
+
+/// Completes the targets in the report of an instance as for reads, so that members compare it with the documents that were served.
+pub fn completed_report(body: Bytes, own: &Target) -> Bytes {
+    edited(body, |report| {
+        let documents = report.get_mut("documents").and_then(Value::as_array_mut);
+        for document in documents.into_iter().flatten() {
+            complete(document, "target", json!({}));
+            if let Some(target) = document.get_mut("target") {
+                complete(target, "environment", json!(own.environment));
+                complete(target, "region", json!(own.region));
+                complete(target, "labels", json!(own.labels));
+            }
+        }
+    })
+}
+
+/// The same for the environment in a report of the usage of flags.
+pub fn completed_usage(body: Bytes, own: &Target) -> Bytes {
+    edited(body, |usage| complete(usage, "environment", json!(own.environment)))
+}
+
+/// Invalid JSON stays as it is: a member explains the problem.
+fn edited(body: Bytes, edit: impl FnOnce(&mut Value)) -> Bytes {
+    let Ok(mut value) = serde_json::from_slice::<Value>(&body) else {
+        return body;
+    };
+    edit(&mut value);
+    value.to_string().into()
+}
+
+/// Sets a field of an object if it is absent or empty.
+fn complete(object: &mut Value, name: &str, default: Value) {
+    let is_empty = match object.get(name) {
+        None | Some(Value::Null) => true,
+        Some(Value::String(text)) => text.is_empty(),
+        Some(Value::Object(fields)) => fields.is_empty(),
+        Some(_) => false,
+    };
+    if let (true, Some(fields)) = (is_empty, object.as_object_mut()) {
+        fields.insert(name.to_owned(), default);
+    }
 }
 
 fn labels(text: &str) -> Result<BTreeMap<String, String>, Problem> {
@@ -110,6 +161,18 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
+
+    #[test]
+    fn a_report_names_the_target_that_was_served() {
+        let own = Target { environment: "prod".into(), region: "eu".into(), ..Target::default() };
+        let report = json!({"documents": [{}, {"target": {"environment": "dev", "region": ""}}]});
+        let completed = completed_report(report.to_string().into(), &own);
+        let document =
+            |name: &str| json!({"target": {"environment": name, "region": "eu", "labels": {}}});
+        let expected = json!({"documents": [document("prod"), document("dev")]});
+        assert_eq!(serde_json::from_slice::<Value>(&completed).unwrap(), expected);
+        assert_eq!(completed_report(Bytes::from_static(b"{"), &own), "{");
+    }
 
     #[test]
     fn a_request_without_a_target_is_for_that_of_the_agent() {

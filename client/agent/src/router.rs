@@ -11,28 +11,34 @@ use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, header
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use meridian_client::Client;
+use meridian_client::config::api::{self, WatchConfigResponse, WatchDocumentsResponse};
 use meridian_client::config::group::GroupTarget;
 use meridian_client::config::live::FEEDS_MAX;
 use meridian_document_http::event_id::EventId;
+use meridian_document_http::events::requested_heartbeat;
+use meridian_document_http::sdk::SECRETS;
 use meridian_domain::drift::InstanceName;
 use meridian_http::Body;
 use serde::Deserialize;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::access::Access;
-use crate::answer::Problem;
+use crate::answer::{Problem, json_response, status, with_source};
+use crate::definitions::{Converter, FlagForm};
 use crate::documents;
-use crate::events::{EventStream, Form};
-use crate::feeds::Feeds;
+use crate::events::{EventStream, Form, Subscription};
+use crate::feeds::{Feeds, is_secret};
 use crate::flags::FlagSets;
+use crate::keys::{ServedKeys, gateway, read_only};
 use crate::probes::{self, Counters};
 use crate::query::{self, DocumentQuery, decode, document_name, invalid};
-use crate::refusal::is_refusal;
+use crate::refusal::{Refusal, is_refusal};
 use crate::relay::Relay;
+use crate::secrets::{self, Secrets};
 use crate::settings::{Settings, Target};
 
-/// Maximum number of open event streams. Each needs about 3 KB. A program has one for all documents of an instance; with the
-/// Rust client 0.1.0, one for each document.
+/// Maximum number of open streams, of events and of watches. Each needs about 3 KB. A program has one for all documents of an instance;
+/// with the Rust client 0.1.0, one for each document.
 const STREAMS_MAX: usize = 16_384;
 /// Maximum size of a request, in bytes.
 const REQUEST_BYTES_MAX: usize = 1 << 20;
@@ -51,7 +57,11 @@ pub struct Router {
     pub access: Access,
     pub feeds: Arc<Feeds>,
     flags: FlagSets,
+    converter: Arc<Converter>,
+    secrets: Arc<Secrets>,
+    pub keys: ServedKeys,
     pub relay: Relay,
+    pub refusal: Arc<Refusal>,
     streams: Arc<Semaphore>,
     counters: Counters,
 }
@@ -92,12 +102,17 @@ impl Router {
             ..GroupTarget::default()
         };
         let cache = own.cache.clone();
+        let refusal = Arc::new(Refusal::new(client.clone()));
         Ok(Self {
             client: client.clone(),
             access: Access::new(settings.token_file.clone())?,
             feeds: Feeds::new(client.clone(), cache.clone(), &target, &settings.prefetch),
             flags: FlagSets::new(client.clone(), &own, &settings.prefetch),
-            relay: Relay::new(client.clone(), cache),
+            converter: Arc::default(),
+            secrets: Arc::new(Secrets::new(client.clone(), Arc::clone(&refusal), cache)),
+            keys: ServedKeys::new(client.clone(), Arc::clone(&refusal), &settings.keys),
+            relay: Relay::new(client.clone()),
+            refusal,
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
             counters: Counters::default(),
             settings,
@@ -107,16 +122,18 @@ impl Router {
 
     /// Follows whether the credential is rejected. Runs until the agent ends.
     pub async fn watch_credential(&self) {
-        let refusal = &self.relay.refusal;
+        let refusal = &self.refusal;
         loop {
             tokio::time::sleep(REFUSAL_INTERVAL).await;
             // A stream also ends in this way when its token was only replaced.
             let states = self.feeds.states();
             let mut errors = states.iter().filter_map(|state| state.trouble.as_ref());
-            if errors.any(is_refusal) || self.flags.is_refused() || refusal.current().is_some() {
+            let is_refused =
+                errors.any(is_refusal) || self.flags.is_refused() || self.keys.is_refused();
+            if is_refused || refusal.current().is_some() {
                 refusal.ask().await;
                 if refusal.current().is_some() {
-                    self.relay.forget_secrets().await;
+                    self.secrets.forget().await;
                 }
                 tokio::time::sleep(REFUSAL_PAUSE).await;
             }
@@ -126,14 +143,20 @@ impl Router {
     /// Answers a request of HTTP.
     pub async fn answer(&self, request: Request<Incoming>) -> Response<Body> {
         let (head, body) = request.into_parts();
-        self.route(&head, body).await.unwrap_or_else(|problem| problem.response())
+        self.route(&head, body).await.unwrap_or_else(|problem| {
+            match head.uri.path().strip_prefix("/v3/") {
+                Some(rest) => gateway::error_response(&status(&problem), rest == "watch"),
+                None => problem.response(),
+            }
+        })
     }
 
-    /// Counts a request, and adds the cluster to its response.
+    /// Counts a request, marks its response as that of an agent, and adds the cluster.
     pub fn complete(&self, mut response: Response<Body>) -> Response<Body> {
         self.counters.requests.fetch_add(1, Ordering::Relaxed);
+        let headers = response.headers_mut();
+        headers.insert("meridian-agent", HeaderValue::from_static("true"));
         if let Some((epoch, id)) = self.client.cluster() {
-            let headers = response.headers_mut();
             headers.insert("meridian-epoch", HeaderValue::from(epoch));
             if let Ok(id) = HeaderValue::try_from(format!("{id:x}")) {
                 headers.insert("meridian-cluster", id);
@@ -151,7 +174,7 @@ impl Router {
         match (&head.method, parts.as_slice()) {
             (&Method::GET, ["livez"]) => return Ok(probes::live()),
             (&Method::GET, ["readyz"]) => {
-                return Ok(probes::ready(&self.feeds, &self.relay.refusal));
+                return Ok(probes::ready(&self.feeds, &self.refusal));
             }
             (&Method::GET, ["metrics"]) => {
                 let streams = STREAMS_MAX - self.streams.available_permits();
@@ -173,59 +196,71 @@ impl Router {
                 let body = read_body(body).await?;
                 self.follow_several(&body, &head.headers)
             }
-            (&Method::POST, ["v1", "secrets", "get"]) if self.settings.secrets => {
-                self.relay.secret(&self.settings, read_body(body).await?).await
+            (&Method::POST, ["v1", "secrets", "get"]) => {
+                let (status, body, source) = self.read_secret(read_body(body).await?).await?;
+                Ok(with_source(json_response(status, body), source))
             }
             (&Method::PUT, ["v1", "applications", application, "instances", _]) => {
                 self.served_application(&decode(application)?)?;
-                self.relay.report(path, read_body(body).await?).await
+                let body = query::completed_report(read_body(body).await?, &self.own);
+                let sender = (path.to_owned(), query::process(&head.headers));
+                self.relay.report(sender, body, self.feeds.are_members_away()).await
             }
             (&Method::POST, ["v1", "applications", application, "flag-usage"]) => {
                 self.served_application(&decode(application)?)?;
-                self.relay.pass(Method::POST, path, read_body(body).await?).await
+                let body = query::completed_usage(read_body(body).await?, &self.own);
+                self.relay.count(path, body).await
             }
-            (
-                &Method::POST,
-                ["flags", application, environment, "ofrep", "v1", "evaluate", "flags", flag @ ..],
-            ) if flag.len() < 2 => {
-                self.evaluate(application, Some(decode(environment)?), flag, head, body).await
+            (&Method::POST, ["flags", application, rest @ ..]) => {
+                self.route_flags(&decode(application)?, rest, head, body).await
             }
-            // As for documents, the environment of the agent applies.
-            (
-                &Method::POST,
-                ["flags", application, "ofrep", "v1", "evaluate", "flags", flag @ ..],
-            ) if flag.len() < 2 => self.evaluate(application, None, flag, head, body).await,
-            _ => Err(self.no_such_path(head)),
+            (&Method::POST, ["v3", "kv", "range"]) => {
+                gateway::range(&self.keys, &read_body(body).await?).await
+            }
+            (&Method::POST, ["v3", "watch"]) => {
+                let body = read_body(body).await?;
+                gateway::watch(&self.keys, &head.headers, &body, self.stream_permit()?).await
+            }
+            (&Method::POST, ["v3", "kv" | "lease" | "lock" | "election", ..]) => Err(read_only()),
+            _ => Err(no_such_path(head)),
         }
     }
 
-    /// Evaluates one flag, or all flags.
-    async fn evaluate(
+    /// Answers a request of OFREP. `parts` are those of the path after the application.
+    async fn route_flags(
         &self,
         application: &str,
-        environment: Option<String>,
-        flag: &[&str],
+        parts: &[&str],
         head: &Parts,
         body: Incoming,
     ) -> Result<Response<Body>, Problem> {
-        let application = decode(application)?;
-        self.served(&application, "flags")?;
+        let (environment, rest) = match parts {
+            [environment, "ofrep", "v1", rest @ ..] => (Some(decode(environment)?), rest),
+            // As for documents, the environment of the agent applies.
+            ["ofrep", "v1", rest @ ..] => (None, rest),
+            _ => return Err(no_such_path(head)),
+        };
+        self.served(application, "flags")?;
         let environment = query::target(environment, None, None, &self.own)?.environment;
-        let flag = flag.first().filter(|flag| !flag.is_empty());
-        let flag = flag.map(|flag| decode(flag)).transpose()?;
-        let body = read_body(body).await?;
-        let names = (&*application, &*environment);
-        Ok(self.flags.evaluate(names, flag.as_deref(), head, &body, &self.relay.refusal).await)
+        match rest {
+            ["evaluate", "flags", flag @ ..] if flag.len() < 2 => {
+                let flag = flag.first().filter(|flag| !flag.is_empty());
+                let flag = flag.map(|flag| decode(flag)).transpose()?;
+                let (names, body) = ((application, &*environment), read_body(body).await?);
+                Ok(self.flags.evaluate(names, flag.as_deref(), head, &body, &self.refusal).await)
+            }
+            ["track"] if environment.is_empty() => Err(invalid("events need an environment")),
+            ["track"] => {
+                let path = format!("/flags/{application}/{environment}/ofrep/v1/track");
+                self.relay.count(&path, read_body(body).await?).await
+            }
+            _ => Err(no_such_path(head)),
+        }
     }
 
-    fn no_such_path(&self, head: &Parts) -> Problem {
-        let text = format!("{} {} does not exist here", head.method, head.uri.path());
-        let problem = Problem::new(StatusCode::NOT_FOUND, "NO_SUCH_PATH", text);
-        if head.uri.path() == "/v1/secrets/get" && !self.settings.secrets {
-            return problem
-                .hint("set `secrets = true` in the section [http] of the agent's configuration");
-        }
-        problem.hint("the agent serves documents, flags, secrets and reports; ask a member for everything else")
+    /// Serves `POST /v1/secrets/get`.
+    pub async fn read_secret(&self, body: Bytes) -> Result<secrets::Answer, Problem> {
+        self.secrets.get(&self.settings, &self.feeds, body).await
     }
 
     /// The name of a document that programs can read.
@@ -234,18 +269,14 @@ impl Router {
         if self.settings.serves(&name) {
             return Ok(name);
         }
-        let text = format!("this agent does not serve {name}");
-        let problem = Problem::new(StatusCode::NOT_FOUND, "NOT_SERVED", text);
-        Err(problem.hint("add it to `serve` in the section [http] of the agent's configuration"))
+        Err(Problem::not_served(&name))
     }
 
     pub fn served_application(&self, application: &str) -> Result<(), Problem> {
         if self.settings.serves_application(application) {
             return Ok(());
         }
-        let text = format!("this agent does not serve {application}");
-        let problem = Problem::new(StatusCode::NOT_FOUND, "NOT_SERVED", text);
-        Err(problem.hint("add it to `serve` in the section [http] of the agent's configuration"))
+        Err(Problem::not_served(application))
     }
 
     fn follow_one(
@@ -257,66 +288,147 @@ impl Router {
         if !matches!(&*query.format, "" | "json") {
             return Err(invalid("the events of the agent contain JSON only"));
         }
-        let name: Arc<str> = name.into();
-        let mut known = HashMap::new();
-        if let Some(id) = headers.get("last-event-id") {
+        let known = headers.get("last-event-id").map(|id| {
             let id = id.to_str().ok().and_then(EventId::read);
-            let id = id.ok_or_else(|| {
-                invalid("Last-Event-ID must be the id of an event of this stream")
-            })?;
-            known.insert(Arc::clone(&name), id);
-        }
-        let stream = self.open(query.target, vec![name], Form::One, known, headers)?;
-        Ok(stream.response())
+            id.ok_or_else(|| invalid("Last-Event-ID must be the id of an event of this stream"))
+        });
+        Ok(self.open_one(query.target, name, known.transpose()?, headers)?.response())
     }
 
     fn follow_several(&self, body: &[u8], headers: &HeaderMap) -> Result<Response<Body>, Problem> {
         let request: WatchRequest = serde_json::from_slice(body)
             .map_err(|error| invalid(format!("invalid JSON: {error}")))?;
-        if request.documents.is_empty() || request.documents.len() > FEEDS_MAX {
-            return Err(invalid(format!("name 1 to {FEEDS_MAX} documents in `documents`")));
-        }
         let WatchTarget { environment, region, labels } = request.target;
         let set = |text: String| Some(text).filter(|text| !text.is_empty());
         let labels = Some(labels).filter(|labels| !labels.is_empty());
         let target = query::target(set(environment), set(region), labels, &self.own)?;
-        let (mut names, mut known) = (vec![], HashMap::new());
-        for FollowedDocument { application, document, known: id } in request.documents {
-            let name: Arc<str> = self.served(&application, &document)?.into();
-            if !id.is_empty() {
-                let id = EventId::read(&id);
-                let id = id.ok_or_else(|| {
+        let documents = request.documents.into_iter().map(|followed| {
+            let FollowedDocument { application, document, known } = followed;
+            api::FollowedDocument { application, document, known }
+        });
+        Ok(self.open_several(target, &documents.collect::<Vec<_>>(), headers)?.response())
+    }
+
+    /// Follows one document that is served.
+    pub fn open_one(
+        &self,
+        target: GroupTarget,
+        name: String,
+        known: Option<EventId>,
+        headers: &HeaderMap,
+    ) -> Result<EventStream, Problem> {
+        let name: Arc<str> = name.into();
+        let subscription = Subscription {
+            form: Form::One,
+            flags: match FlagForm::requested(headers) {
+                // As at a member, only streams of several documents have them.
+                FlagForm::Flagd(_) => FlagForm::Plain,
+                form => form,
+            },
+            heartbeat: requested_heartbeat(headers),
+            known: known.map(|id| (Arc::clone(&name), id)).into_iter().collect(),
+            refused: vec![],
+        };
+        self.open(target, vec![name], subscription, headers)
+    }
+
+    /// Follows several documents, or secrets. One that is not served does not end the stream, unless there is no other one.
+    pub fn open_several(
+        &self,
+        target: GroupTarget,
+        documents: &[api::FollowedDocument],
+        headers: &HeaderMap,
+    ) -> Result<EventStream, Problem> {
+        if documents.is_empty() || documents.len() > FEEDS_MAX {
+            return Err(invalid(format!("name 1 to {FEEDS_MAX} documents in `documents`")));
+        }
+        let (mut names, mut known) = (Vec::<Arc<str>>::new(), HashMap::new());
+        let (mut refused, mut reason) = (vec![], None);
+        for followed in documents {
+            let name: Arc<str> = match self.served_entry(followed) {
+                Ok(name) => name.into(),
+                Err(problem) if problem.status == StatusCode::NOT_FOUND => {
+                    refused.push(refusal_event(followed, &problem));
+                    reason = Some(problem);
+                    continue;
+                }
+                Err(problem) => return Err(problem),
+            };
+            if !followed.known.is_empty() {
+                let id = EventId::read(&followed.known).ok_or_else(|| {
                     invalid("`known` must be the `id` of an event with the document")
                 })?;
                 known.insert(Arc::clone(&name), id);
             }
             names.push(name);
         }
-        Ok(self.open(target, names, Form::Several, known, headers)?.response())
+        if let Some(problem) = reason.filter(|_| names.is_empty()) {
+            return Err(problem);
+        }
+        let secrets = names.iter().filter(|name| is_secret(name)).count();
+        if secrets > 0 && secrets < names.len() {
+            return Err(invalid("follow secrets and documents in separate streams"));
+        }
+        let (flags, heartbeat) = (FlagForm::requested(headers), requested_heartbeat(headers));
+        let subscription = Subscription { form: Form::Several, flags, heartbeat, known, refused };
+        self.open(target, names, subscription, headers)
+    }
+
+    /// The name of a document or secret that programs can follow.
+    fn served_entry(&self, followed: &api::FollowedDocument) -> Result<String, Problem> {
+        if followed.application != SECRETS {
+            return self.served(&followed.application, &followed.document);
+        }
+        secrets::check_served(&self.settings, &followed.document)?;
+        Ok(format!("{SECRETS}/{}", followed.document))
     }
 
     /// Follows documents for a program. The headers say whether it takes part in rollouts.
-    pub fn open(
+    fn open(
         &self,
         mut target: GroupTarget,
         names: Vec<Arc<str>>,
-        form: Form,
-        known: HashMap<Arc<str>, EventId>,
+        subscription: Subscription,
         headers: &HeaderMap,
     ) -> Result<EventStream, Problem> {
-        let permit = Arc::clone(&self.streams).try_acquire_owned().map_err(|_| {
-            let text = format!("the agent has {STREAMS_MAX} open streams");
-            Problem::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_STREAMS", text)
-        })?;
-        let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-        let process = text("meridian-process").and_then(|number| number.parse::<u64>().ok());
-        if let (Some(instance), Some(process)) = (text("meridian-instance"), process) {
+        let permit = self.stream_permit()?;
+        let instance = headers.get("meridian-instance").and_then(|value| value.to_str().ok());
+        if let (Some(instance), process @ 1..) = (instance, query::process(headers)) {
             InstanceName::new(instance).map_err(invalid)?;
             // Programs behind one agent take part in rollouts separately.
             (target.instance, target.process) = (instance.to_owned(), process);
         }
         let reading = self.feeds.follow(&target, names)?;
-        Ok(EventStream::new(reading, form, known, permit))
+        Ok(EventStream::new(reading, subscription, Arc::clone(&self.converter), permit))
+    }
+
+    /// Counts an open stream.
+    pub fn stream_permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
+        Arc::clone(&self.streams).try_acquire_owned().map_err(|_| {
+            let text = format!("the agent has {STREAMS_MAX} open streams");
+            Problem::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_STREAMS", text)
+        })
+    }
+}
+
+fn no_such_path(head: &Parts) -> Problem {
+    let text = format!("{} {} does not exist here", head.method, head.uri.path());
+    let problem = Problem::new(StatusCode::NOT_FOUND, "NO_SUCH_PATH", text);
+    problem.hint("the agent serves documents, flags, secrets, keys and reports; ask a member for everything else")
+}
+
+/// The event for a document that is not served.
+fn refusal_event(followed: &api::FollowedDocument, problem: &Problem) -> WatchDocumentsResponse {
+    let hint = problem.hint.as_deref().unwrap_or_default();
+    WatchDocumentsResponse {
+        application: followed.application.clone(),
+        document: followed.document.clone(),
+        state: Some(WatchConfigResponse {
+            problem: problem.code.clone(),
+            ..WatchConfigResponse::default()
+        }),
+        message: format!("{}: {hint}", problem.text()),
+        ..WatchDocumentsResponse::default()
     }
 }
 

@@ -8,6 +8,8 @@ use serde::Deserialize;
 
 /// Maximum number of documents that are read at the start.
 const PREFETCH_MAX: usize = 4_096;
+/// Maximum number of prefixes of keys. The agent has the keys of each in memory.
+const PREFIXES_MAX: usize = 64;
 
 /// The settings of the endpoint.
 #[derive(Clone, Debug, Deserialize)]
@@ -24,6 +26,9 @@ pub struct Settings {
     /// Whether programs can read secrets by their names.
     #[serde(default)]
     pub secrets: bool,
+    /// The prefixes of the keys that programs can read and watch.
+    #[serde(default)]
+    pub keys: Vec<String>,
     /// A file with a token that programs must send.
     pub token_file: Option<PathBuf>,
 }
@@ -61,7 +66,15 @@ impl Settings {
         if self.listen.is_empty() {
             return Err("http.listen: name at least one address, such as 127.0.0.1:2378".into());
         }
-        if self.serve.is_empty() {
+        if self.keys.len() > PREFIXES_MAX {
+            return Err(format!("http.keys: at most {PREFIXES_MAX} prefixes are possible"));
+        }
+        if let Some(pattern) = self.keys.iter().find(|prefix| prefix.ends_with('*')) {
+            return Err(format!(
+                "http.keys: {pattern:?} is a pattern; name the prefix without `*`"
+            ));
+        }
+        if self.serve.is_empty() && self.keys.is_empty() {
             return Err(
                 "http.serve: name the documents that programs can read, such as \"checkout/*\""
                     .into(),
@@ -126,12 +139,14 @@ mod tests {
         assert!(!settings.serves("edge/tls2") && !settings.serves("checkouts/limits"));
         assert!(settings.serves_application("edge") && !settings.serves_application("pay"));
         assert!(read("serve = [\"*\"]").serves("a/b"));
+        assert_eq!(read("serve = []\nkeys = [\"services/\"]").check(), Ok(()));
     }
 
     #[test]
     fn invalid_settings_are_explained() {
         for (text, reason) in [
             ("serve = []", "http.serve"),
+            ("serve = []\nkeys = [\"services/*\"]", "without `*`"),
             ("serve = [\"checkout\"]", "not APPLICATION/DOCUMENT"),
             ("serve = [\"a/*\"]\nprefetch = [\"b/c\"]", "nobody could read it"),
             ("serve = [\"a/*\"]\nprefetch = [\"a/*\"]", "http.prefetch"),

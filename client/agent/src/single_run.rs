@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meridian_client::Client;
-use meridian_client::config::group::{DocumentSource, GroupTarget};
+use meridian_client::config::group::{DocumentSource, GroupOptions, GroupTarget};
 
 use crate::settings::{Settings, Target};
 
@@ -22,7 +22,8 @@ pub async fn read_once(client: &Client, settings: &Settings, own: Target) -> Res
         labels: own.labels,
         ..GroupTarget::default()
     };
-    let group = client.config_group(target, own.cache);
+    let options = GroupOptions::default().cache(own.cache).withholding_flags();
+    let group = client.config_group_with(target, options);
     let names: Vec<Arc<str>> = settings.prefetch.iter().map(|name| name.as_str().into()).collect();
     group.add(names.iter().cloned()).map_err(|error| error.to_string())?;
     let mut states = group.subscribe();

@@ -2,11 +2,13 @@
 //!
 //! ```text
 //!   documents                             from the feeds, as over HTTP
-//!   secrets                               through the relay
-//!   reports, keys of segments             passed on; the client repeats them if no member answers
+//!   secrets                               as over HTTP
+//!   reads and watches of keys             as over HTTP
+//!   reports, events, keys of segments     passed on; the client repeats them if no member answers
 //!   status of a member                    only what the client needs to use the cache of the right cluster
 //! ```
 
+mod keys;
 mod streams;
 
 use std::collections::BTreeMap;
@@ -23,17 +25,19 @@ use meridian_proto::api::v1::{
     ClusterStatusRequest, ClusterStatusResponse, ConfigTarget, GetConfigRequest, GetConfigResponse,
     GetSecretRequest, GetSecretResponse, ReadSegmentKeysRequest, ReadSegmentKeysResponse,
     ReportFlagUsageRequest, ReportFlagUsageResponse, ReportInstanceRequest, ReportInstanceResponse,
+    TrackEventsRequest, TrackEventsResponse,
 };
+use meridian_proto::etcdserverpb::watch_server::WatchServer;
 use meridian_proto::etcdserverpb::{ResponseHeader, StatusRequest, StatusResponse};
 use meridian_proto::rpc::server::{Method, Server, Service};
 use serde::Deserialize;
 use serde_json::json;
-use tonic::metadata::MetadataMap;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 use tower::ServiceExt as _;
 
-use crate::answer::Problem;
+use crate::answer::{Problem, status};
 use crate::documents;
+use crate::keys::read_only;
 use crate::query::{self, invalid};
 use crate::router::Router;
 
@@ -68,6 +72,12 @@ impl Service<Router> for Methods {
             "/meridian.v1.SegmentService/Read" => {
                 Method::unary(move |request| async move { segment_keys(&router, request).await })
             }
+            "/meridian.v1.ExperimentService/Track" => {
+                Method::unary(move |request| async move { track(&router, request).await })
+            }
+            "/etcdserverpb.KV/Range" => {
+                Method::unary(move |request| async move { keys::range(&router, request).await })
+            }
             // The client recognizes Meridian by this method.
             "/meridian.v1.ClusterService/Status" => {
                 Method::unary(|_: Request<ClusterStatusRequest>| async {
@@ -95,8 +105,17 @@ pub fn is_grpc(headers: &HeaderMap) -> bool {
 
 /// Answers a request of gRPC.
 pub async fn answer(router: Arc<Router>, request: http::Request<Incoming>) -> http::Response<Body> {
-    let response = match router.access.check(request.headers()) {
+    let path = request.uri().path();
+    let (is_watch, is_write) = (path == "/etcdserverpb.Watch/Watch", keys::is_write(path));
+    let checked = router.access.check(request.headers());
+    let response = match checked {
         Err(problem) => status(&problem).into_http::<tonic::body::Body>(),
+        Ok(()) if is_write => status(&read_only()).into_http::<tonic::body::Body>(),
+        Ok(()) if is_watch => {
+            let server = WatchServer::new(keys::Watches(Arc::clone(&router)));
+            let answered = server.oneshot(request.map(tonic::body::Body::new)).await;
+            answered.unwrap_or_else(|never| match never {})
+        }
         Ok(()) => {
             let server = Server::<Methods, Router>::from_arc(Arc::clone(&router));
             let answered = server.oneshot(request.map(tonic::body::Body::new)).await;
@@ -110,27 +129,6 @@ pub async fn answer(router: Arc<Router>, request: http::Request<Incoming>) -> ht
         headers.insert("meridian-epoch", HeaderValue::from_static("unknown"));
     }
     response
-}
-
-/// The status of an error, with the code and hint of Meridian.
-fn status(problem: &Problem) -> Status {
-    let code = match problem.status {
-        StatusCode::BAD_REQUEST => Code::InvalidArgument,
-        StatusCode::UNAUTHORIZED => Code::Unauthenticated,
-        StatusCode::FORBIDDEN => Code::PermissionDenied,
-        StatusCode::NOT_FOUND => Code::NotFound,
-        StatusCode::CONFLICT => Code::FailedPrecondition,
-        StatusCode::TOO_MANY_REQUESTS => Code::ResourceExhausted,
-        _ => Code::Unavailable,
-    };
-    let mut metadata = MetadataMap::new();
-    let hint = problem.hint.as_deref().unwrap_or_default();
-    for (name, text) in [("meridian-code", &*problem.code), ("meridian-hint", hint)] {
-        if let Some(value) = text.parse().ok().filter(|_| !text.is_empty()) {
-            metadata.insert(name, value);
-        }
-    }
-    Status::with_metadata(code, format!("meridian agent: {}", problem.message), metadata)
 }
 
 fn of_members(error: &Error) -> Status {
@@ -193,15 +191,10 @@ async fn secret(
     router: &Router,
     request: Request<GetSecretRequest>,
 ) -> Result<Response<GetSecretResponse>, Status> {
-    if !router.settings.secrets {
-        let problem = Problem::new(StatusCode::NOT_FOUND, "NO_SUCH_PATH", "secrets are not served");
-        let hint = "set `secrets = true` in the section [http] of the agent's configuration";
-        return Err(status(&problem.hint(hint)));
-    }
     let GetSecretRequest { name, version, label, masked } = request.into_inner();
     let mut body = json!({"name": name});
     if let Some(body) = body.as_object_mut() {
-        // The relay keeps the answers to requests that only have a name.
+        // The agent keeps the answers to requests that only have a name.
         let fields = [
             ("version", json!(version), version > 0),
             ("label", json!(label), !label.is_empty()),
@@ -210,7 +203,7 @@ async fn secret(
         let given = fields.into_iter().filter(|(.., is_given)| *is_given);
         body.extend(given.map(|(name, value, _)| (name.to_owned(), value)));
     }
-    let answered = router.relay.read_secret(&router.settings, body.to_string().into()).await;
+    let answered = router.read_secret(body.to_string().into()).await;
     let (code, body, _) = answered.map_err(|problem| status(&problem))?;
     if code != StatusCode::OK {
         return Err(status(&Problem::read(code, &body)));
@@ -226,9 +219,17 @@ async fn report(
     router: &Router,
     request: Request<ReportInstanceRequest>,
 ) -> Result<Response<ReportInstanceResponse>, Status> {
-    let request = request.into_inner();
+    let process = query::process(request.metadata().as_ref());
+    let mut request = request.into_inner();
     router.served_application(&request.application).map_err(|problem| status(&problem))?;
-    let answered = router.client.instance_report(request).await;
+    for document in &mut request.documents {
+        let served = target(router, document.target.as_ref());
+        let GroupTarget { environment, region, labels, .. } =
+            served.map_err(|problem| status(&problem))?;
+        let labels = labels.into_iter().collect();
+        document.target = Some(ConfigTarget { environment, region, labels });
+    }
+    let answered = router.client.instance_report_of(process, request).await;
     answered.map(Response::new).map_err(|error| of_members(&error))
 }
 
@@ -236,9 +237,25 @@ async fn flag_usage(
     router: &Router,
     request: Request<ReportFlagUsageRequest>,
 ) -> Result<Response<ReportFlagUsageResponse>, Status> {
-    let request = request.into_inner();
+    let mut request = request.into_inner();
     router.served_application(&request.application).map_err(|problem| status(&problem))?;
+    if request.environment.is_empty() {
+        request.environment.clone_from(&router.own.environment);
+    }
     let answered = router.client.report_flag_usage(request).await;
+    answered.map(Response::new).map_err(|error| of_members(&error))
+}
+
+async fn track(
+    router: &Router,
+    request: Request<TrackEventsRequest>,
+) -> Result<Response<TrackEventsResponse>, Status> {
+    let mut request = request.into_inner();
+    router.served_application(&request.application).map_err(|problem| status(&problem))?;
+    if request.environment.is_empty() {
+        request.environment.clone_from(&router.own.environment);
+    }
+    let answered = router.client.track_events(request).await;
     answered.map(Response::new).map_err(|error| of_members(&error))
 }
 

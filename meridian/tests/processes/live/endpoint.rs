@@ -1,4 +1,4 @@
-//! The HTTP endpoint of `meridian agent` and its secrets.
+//! The HTTP endpoint of `meridian agent` and its secrets and keys.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -34,7 +34,7 @@ impl Host {
         host.member.run_ok(&format!("auth enable --password-file {}", host.file("password")));
         let settings = format!(
             "environment = \"prod\"\ncache = \"{}\"\n[http]\nlisten = [\"127.0.0.1:0\"]\nsecrets = true\n\
-             serve = [\"shop/*\", \"pay/keys/api\"]\nprefetch = [\"shop/limits\"]\n",
+             serve = [\"shop/*\", \"pay/keys/api\"]\nprefetch = [\"shop/limits\"]\nkeys = [\"services/\"]\n",
             host.file("cache")
         );
         fs::write(host.file("agent.toml"), settings).unwrap();
@@ -135,6 +135,8 @@ fn secrets_end_with_the_credential_and_return_with_a_new_one() {
     host.as_root(&format!("access token revoke {first}"));
     wait_until("the agent is not ready", || !agent.is_ready());
     wait_until("the secret has ended", || has_ended(&agent));
+    let (status, response) = agent.secret("shop/pw");
+    assert!(status == 403 && response.contains("AGENT_CREDENTIAL"), "{response}");
     assert!(agent.send("GET /v1/config/shop/limits", "").1.contains(r#""max": 1"#));
 
     let refused = host.command().output().unwrap();
@@ -153,4 +155,34 @@ fn secrets_end_with_the_credential_and_return_with_a_new_one() {
     wait_until("the cache is read", || agent.is_ready());
     assert_eq!(agent.send("GET /v1/config/shop/database", "").0, 503);
     assert_eq!(agent.secret("shop/pw").0, 503);
+}
+
+#[test]
+fn keys_are_read_from_memory_while_the_member_is_away() {
+    let mut host = Host::new();
+    host.issue();
+    host.as_root("kv put services/a 1");
+    let agent = host.start_agent();
+    // From `services/` to `services0`, and to the last key.
+    let read = |end: &str| {
+        let body = format!(r#"{{"key": "c2VydmljZXMv", "range_end": "{end}"}}"#);
+        agent.send("POST /v3/kv/range", &body)
+    };
+    let is_from = |source: &str| {
+        let (_, response) = read("c2VydmljZXMw");
+        response.contains(&format!("meridian-source: {source}")) && response.contains(r#""MQ==""#)
+    };
+    assert!(is_from("member"));
+    assert_eq!(read("AA==").0, 403);
+    // The agent opens its map in the background, and nothing shows when it has.
+    wait_until("the keys come from memory", || {
+        host.member.kill();
+        let has_map = is_from("memory");
+        if !has_map {
+            host.member.spawn();
+            std::thread::sleep(std::time::Duration::from_secs(2));
+        }
+        has_map
+    });
+    assert_eq!(read("AA==").0, 403);
 }
