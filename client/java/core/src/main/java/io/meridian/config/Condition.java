@@ -86,7 +86,7 @@ final class Condition {
     boolean wasInTrouble = problem != null || agentProblem != null;
     if (source.trouble() == null && wasInTrouble && !isOpening) {
       log(Level.INFO, "the document is followed again");
-    } else if (source.trouble() != null && agentProblem == null) {
+    } else if (source.trouble() != null && (agentProblem == null || !agentProblem.code().equals(source.trouble().code()))) {
       log(Level.WARNING, describe(source.trouble()));
     }
     connection = source.state();
@@ -119,7 +119,7 @@ final class Condition {
   }
 
   private String describe(MeridianException why) {
-    if (document.kind() == Document.Kind.FLAGS && why.status() == 403) {
+    if (document.kind() == Document.Kind.FLAGS && why.status() == 403 && Flags.isRefusal(why)) {
       return "each evaluation is a request, because no definitions arrive. If the caller has the permission `evaluate`, an upgrade of "
           + "members and agents to version 0.2 avoids the requests: " + why.getMessage();
     }

@@ -160,7 +160,6 @@ public final class Document {
             Json.number(headers.get("meridian-masked")) > 0,
             Json.items(headers.get("meridian-binary")).stream().map(Json::text).toList(),
             "");
-    return new Read(kind == Kind.SECRET ? Secret.normalised(content, name) : content,
-        Source.of(headers.getOrDefault("meridian-source", "member"), ""));
+    return new Read(kind == Kind.SECRET ? Secret.normalised(content, name) : content, Source.ofHeaders(headers));
   }
 }

@@ -97,6 +97,11 @@ final class Feed extends StreamLoop {
     return isFirst;
   }
 
+  /** How long to collect further documents before the stream starts again. The cost of a stream rises with their number. */
+  long restartMillis() {
+    return Math.min(100 + size(), 1_000);
+  }
+
   /** Ends the current stream or pause, unless it has started since the request. */
   synchronized void restartIfRequested() {
     if (isRestartRequested) {
@@ -159,7 +164,8 @@ final class Feed extends StreamLoop {
       return new Restart();
     } else if (error.code().equals("NOT_SERVED")) {
       return size() > 1 ? isolateUnserved(error) : error;
-    } else if (hasSecrets && error.code().equals("CONFIG_NAME")) {
+    } else if (hasSecrets && error.status() == 400 && error.problem().contains(Document.SECRETS)) {
+      // Older members and agents take this name for an invalid application, with different codes.
       String problem = "following secrets needs members and agents of version 0.2";
       return new MeridianException(MeridianException.UPGRADE_NEEDED, problem, "upgrade them, or use secretGet", error.status(), error);
     } else if (hasSecrets || isSingle || !lacksPath) {
@@ -244,6 +250,8 @@ final class Feed extends StreamLoop {
   /** Replaces all values of one revision, and then lets the callbacks run. */
   void complete(Round round, List<Change> changes, long foundRevision) {
     if (isIncomplete()) {
+      // While the program opens one document after another, members would otherwise resolve all of them without a pause.
+      pause(round.isFirst() ? restartMillis() : 0);
       throw new Restart();
     }
     boolean isOlder = foundRevision < readRevision;

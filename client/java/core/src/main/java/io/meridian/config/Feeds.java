@@ -17,9 +17,6 @@ final class Feeds {
   /** How many documents one stream can have, as members allow. */
   private static final int DOCUMENTS_MAX = 4_096;
 
-  /** Collects documents that are opened one after another, before the stream starts again with all of them. */
-  private static final long RESTART_MILLIS = 100;
-
   private final MeridianClient client;
   private final Map<Key, Feed> feeds = new HashMap<>();
 
@@ -65,7 +62,7 @@ final class Feeds {
       // The program waits for this stream.
       feed.restartIfRequested();
     } else if (isFirstRequest) {
-      client.timers().after(RESTART_MILLIS, feed::restartIfRequested);
+      client.timers().after(feed.restartMillis(), feed::restartIfRequested);
     }
   }
 
@@ -91,7 +88,7 @@ final class Feeds {
   synchronized void unfollow(Follower<?> follower) {
     for (Feed feed : feeds.values()) {
       if (feed.remove(follower) && feed.requestRestart()) {
-        client.timers().after(RESTART_MILLIS, feed::restartIfRequested);
+        client.timers().after(feed.restartMillis(), feed::restartIfRequested);
       }
     }
   }

@@ -67,7 +67,7 @@ public final class Flags {
     MeridianException why = problem;
     if (known == Definitions.NONE) {
       return evaluateWithoutDefinitions(name, context, why);
-    } else if (why != null && why.status() == 403) {
+    } else if (isRefusal(why) && why.status() == 403) {
       // The known definitions come from a newer member than this one, or the caller has lost its permission.
       try {
         return remote.evaluate(name, context, null);
@@ -158,7 +158,7 @@ public final class Flags {
 
   /** Whether a member has answered that it sends no definitions. The problem may be null. */
   static boolean isRefusal(MeridianException problem) {
-    return problem != null && problem.isLasting() && problem.status() != 401;
+    return problem != null && problem.isLasting() && problem.status() != 401 && !problem.code().equals("AGENT_CREDENTIAL");
   }
 
   private void observe(State state, MeridianException why) {

@@ -65,6 +65,13 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
 
   private void list() {
     KeyPage page = KeyPage.read(members, range, Map.of("limit", KeyValues.PAGE_SIZE));
+    MeridianException outdated = page.source().trouble();
+    if (outdated != null && origin != null) {
+      // What the agent remembers can be older than the content.
+      throw outdated;
+    } else if (outdated != null) {
+      lost(outdated);
+    }
     checkSize(page.count());
     KeyTree tree = null;
     while (true) {

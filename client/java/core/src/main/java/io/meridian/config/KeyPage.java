@@ -4,12 +4,12 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * The answer to a linearizable read of keys.
+ * The answer to a read of keys. It is linearizable, unless an agent answers from its memory.
  *
  * @param revision that of the store, or the one that was asked for
  * @param count the number of keys in the whole range
  */
-record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMore, Origin origin) {
+record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMore, Origin origin, Source source) {
   /** The history that revisions belong to. After a restore, the same numbers mean other changes. */
   record Origin(long generation, String cluster) {
     static Origin of(long generation, Map<String, String> header) {
@@ -26,7 +26,8 @@ record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMor
         options.get("revision") instanceof Long asked ? asked : Json.number(header.get("revision")),
         Json.number(fields.get("count")),
         "true".equals(fields.get("more")),
-        Origin.of(answer.generation(), header));
+        Origin.of(answer.generation(), header),
+        Source.ofHeaders(answer.headers()));
   }
 
   /** Reads the page after this one, at the same revision. */

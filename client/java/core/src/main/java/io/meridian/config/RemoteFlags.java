@@ -98,7 +98,8 @@ final class RemoteFlags {
   private static boolean isOutage(MeridianException error) {
     int status = error.status();
     // Status 500 can be the result of one flag.
-    return !error.isOwn() && (status == 0 || status == 401 || status == 408 || status == 429 || status > 500);
+    boolean isCredential = status == 401 || error.code().equals("AGENT_CREDENTIAL");
+    return !error.isOwn() && (status == 0 || isCredential || status == 408 || status == 429 || status > 500);
   }
 
   private Flag ask(Key key, Request request, long millis) {

@@ -52,7 +52,7 @@ final class Round {
         complete(changes, revision);
       }
       case "source" -> {
-        source = Source.of(Json.text(data.get("source")), Json.text(data.get("message")));
+        source = Source.ofEvent(data);
         // Values are not current before the first documents have arrived.
         if (!isFirst || source.trouble() != null || feed.isSingle()) {
           feed.connected(source);

@@ -1,5 +1,7 @@
 package io.meridian.config;
 
+import java.util.Map;
+
 /**
  * Where the agent has its documents from.
  *
@@ -9,12 +11,21 @@ package io.meridian.config;
 record Source(State state, MeridianException trouble) {
   static final Source MEMBER = new Source(State.CONNECTED, null);
 
-  /** Reads the header {@code Meridian-Source} or the event {@code source}. The message may be empty. */
-  static Source of(String name, String message) {
+  static Source ofHeaders(Map<String, String> headers) {
+    return of(headers.getOrDefault("meridian-source", "member"), "", "");
+  }
+
+  /** Reads the event {@code source}. It has a code and a message if members reject the agent's credential. */
+  static Source ofEvent(Map<String, String> data) {
+    return of(Json.text(data.get("source")), Json.text(data.get("code")), Json.text(data.get("message")));
+  }
+
+  private static Source of(String name, String code, String message) {
     if (name.equals("member")) {
       return MEMBER;
     }
-    String problem = message.isEmpty() ? "no member answers the agent" : message;
-    return new Source(name.equals("disk") ? State.FROM_CACHE : State.STALE, new MeridianException(MeridianException.UNAVAILABLE, problem));
+    return new Source(
+        name.equals("disk") ? State.FROM_CACHE : State.STALE,
+        new MeridianException(code.isEmpty() ? MeridianException.UNAVAILABLE : code, message.isEmpty() ? "no member answers the agent" : message));
   }
 }
