@@ -7,6 +7,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Predicate;
 
 /**
  * Follows all documents of an instance on one stream, so that their values are of one revision. The definitions of flags are one of
@@ -163,11 +164,13 @@ final class Feed extends StreamLoop {
       // The error need not apply to the documents that were added meanwhile.
       return new Restart();
     } else if (error.code().equals("NOT_SERVED")) {
-      return size() > 1 ? isolateUnserved(error) : error;
+      return isolate(error, follower -> error.problem().endsWith(" " + follower.document()));
     } else if (hasSecrets && error.status() == 400 && error.problem().contains(Document.SECRETS)) {
       // Older members and agents take this name for an invalid application, with different codes.
       String problem = "following secrets needs members and agents of version 0.2";
       return new MeridianException(MeridianException.UPGRADE_NEEDED, problem, "upgrade them, or use secretGet", error.status(), error);
+    } else if (hasSecrets && error.status() == 400) {
+      return isolate(error, follower -> !follower.hasReceived());
     } else if (hasSecrets || isSingle || !lacksPath) {
       return error;
     }
@@ -176,11 +179,14 @@ final class Feed extends StreamLoop {
     return new Restart();
   }
 
-  /** An agent refuses the whole stream for one document that it does not serve. The others continue without that one. */
-  private Restart isolateUnserved(MeridianException error) {
+  /** One invalid name, or one that an older agent does not serve, fails the whole stream. The others continue without the suspects. */
+  private RuntimeException isolate(MeridianException error, Predicate<Follower<?>> isSuspect) {
+    if (size() <= 1) {
+      return error;
+    }
     List<Follower<?>> all = followers(false);
-    List<Follower<?>> named = all.stream().filter(follower -> error.problem().endsWith(" " + follower.document())).toList();
-    feeds.isolate(this, named.isEmpty() ? all : named);
+    List<Follower<?>> suspects = all.stream().filter(isSuspect).toList();
+    feeds.isolate(this, suspects.isEmpty() ? all : suspects);
     return new Restart();
   }
 

@@ -119,6 +119,10 @@ final class Follower<T> {
     reportIfChanged();
   }
 
+  synchronized boolean hasReceived() {
+    return hasReceived;
+  }
+
   boolean hasCached() {
     return file != null && file.exists();
   }

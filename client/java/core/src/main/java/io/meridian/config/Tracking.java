@@ -86,7 +86,7 @@ final class Tracking {
     if (refusal == null) {
       isLogged = false;
     } else {
-      logLoss(refusal.getMessage());
+      logLoss(refusal.code().equals("NO_SUCH_PATH") ? "they need an environment; select one for the flags" : refusal.getMessage());
     }
   }
 
