@@ -1,7 +1,8 @@
-const RETRY_AFTER_MS_MAX = 30_000;
+/** The errors of the SDK. Their messages never contain values. */
+'use strict';
 
 /** A request failed. `code` is stable; the text says what to do next and never contains values. */
-export class MeridianError extends Error {
+class MeridianError extends Error {
   /**
    * @param {string} message
    * @param {string} code
@@ -23,22 +24,28 @@ export class MeridianError extends Error {
 }
 
 /**
- * The program rejected a document. `path` is where, such as `pool.max`; it is empty for the whole document. `reason` may contain a value
- * of the document, so be careful where you log it.
+ * The program rejected a document. `pointer` is where, such as `/pool/max`, and `path` is the same as `pool.max`; both
+ * are empty for the whole document. `reason` may contain a value of the document, so be careful where you log it.
  */
-export class InvalidDocument extends MeridianError {
+class InvalidDocument extends MeridianError {
   /** @type {string} */
   #reason;
 
   /**
-   * @param {string} path
+   * @param {string | readonly string[]} path names with dots between them, or a list of names
    * @param {string} reason
    * @param {string} [document]
+   * @param {string} [expected] what the schema demands there
    */
-  constructor(path, reason, document = 'the document') {
-    super(`${document} was rejected${path ? ` at ${path}` : ''}`, 'INVALID_DOCUMENT');
+  constructor(path, reason, document = 'the document', expected = '') {
+    const names = typeof path !== 'string' ? path : path ? path.split('.') : [];
+    const pointer = names.map((name) => `/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`).join('');
+    const details = `${pointer && ` at ${pointer}`}${expected && `: expected ${expected}`}`;
+    super(`${document} was rejected${details}`, 'INVALID_DOCUMENT');
     this.name = 'InvalidDocument';
-    this.path = path;
+    this.path = names.join('.');
+    this.pointer = pointer;
+    this.expected = expected;
     this.#reason = reason;
   }
 
@@ -49,24 +56,47 @@ export class InvalidDocument extends MeridianError {
 }
 
 /**
- * The error for members that do not answer.
- * @param {string} message
+ * The names in a JSON pointer.
+ * @param {string} pointer
  */
-export function unavailable(message) {
-  return new MeridianError(message, 'UNAVAILABLE');
+function namesOf(pointer) {
+  const [, ...names] = pointer.split('/');
+  return names.map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 
 /**
- * The error that an answer of a member describes.
- * @param {number} status
- * @param {unknown} answer
- * @param {string} [retryAfter] the header of this name
+ * The error for members that do not answer.
+ * @param {string} message
  */
-export function errorOfAnswer(status, answer, retryAfter = '') {
-  const fields = /** @type {Record<string, unknown>} */ (answer && typeof answer === 'object' ? answer : {});
-  const message = String(fields.message ?? fields.errorDetails ?? `status ${status}`).replace(/^meridian: /, '');
-  const hint = fields.hint ? `; ${fields.hint}` : '';
-  const error = new MeridianError(message + hint, String(fields.code || `HTTP_${status}`), status);
-  if (status === 429 && /^\d+$/.test(retryAfter)) error.retryAfterMs = Math.min(Number(retryAfter) * 1_000, RETRY_AFTER_MS_MAX);
-  return error;
+function unavailable(message) {
+  return new MeridianError(message, 'UNAVAILABLE');
 }
+
+/** The error for calls after `close`. */
+function closed(what = 'the client') {
+  return new MeridianError(`${what} is closed`, 'CLOSED');
+}
+
+/**
+ * The error that the JSON of a member describes.
+ * @param {number} status
+ * @param {any} fields
+ * @param {string} [code] replaces that of the fields
+ */
+function errorOfFields(status, fields, code) {
+  const message = String(fields?.message ?? fields?.errorDetails ?? `status ${status}`).replace(/^meridian: /, '');
+  const hint = fields?.hint ? `; ${fields.hint}` : '';
+  const own = typeof fields?.code === 'string' ? fields.code : '';
+  return new MeridianError(message + hint, code || own || `HTTP_${status}`, status);
+}
+
+/**
+ * Converts what was thrown while an answer was read. Other errors, such as those of `JSON.parse`, can contain values.
+ * @param {any} error
+ */
+function asMeridianError(error) {
+  if (error instanceof MeridianError) return error;
+  return new MeridianError(`an unexpected answer: ${error?.name}`, 'INVALID_ANSWER');
+}
+
+module.exports = { InvalidDocument, MeridianError, asMeridianError, closed, errorOfFields, namesOf, unavailable };

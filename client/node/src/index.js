@@ -1,19 +1,54 @@
 /**
- * Live configuration, secrets and feature flags from Meridian.
+ * Live configuration, secrets, feature flags and keys from Meridian.
  *
  *     const client = new Client();
  *     const limits = await client.config('checkout', { environment: 'prod' }).document('limits').live(Limits);
  *     limits.get().max_items;
+ *
+ * The sources are CommonJS, which both `require` and `import` load, also in Jest. So each class exists once.
  */
+'use strict';
 
-export { Client, Configuration, Document } from './client.js';
-export { InvalidDocument, MeridianError } from './errors.js';
-export { Live } from './live.js';
-export { MeridianProvider } from './openfeature.js';
-export { Secret } from './secret.js';
-export { FakeClient } from './testing.js';
+const { Client } = require('./client.js');
+const { Configuration, Document } = require('./configuration.js');
+const { InvalidDocument, MeridianError } = require('./errors.js');
+const { MeridianProvider } = require('./flags/provider.js');
+const { Entry } = require('./keys/entry.js');
+const { Keys } = require('./keys/keys.js');
+const { Lease, Registration } = require('./keys/lease.js');
+const { KeysSnapshot, LiveKeys } = require('./keys/live-keys.js');
+const { Live } = require('./live/live.js');
+const { Secret } = require('./secret.js');
+const { FakeClient } = require('./testing/fake-client.js');
 
-/** @typedef {import('./client.js').ConfigurationOptions} ConfigurationOptions */
+/** @typedef {import('./configuration.js').ConfigurationOptions} ConfigurationOptions */
 /** @typedef {import('./settings.js').ClientOptions} ClientOptions */
 /** @typedef {import('./settings.js').Logger} Logger */
-/** @typedef {import('./follower.js').Status} Status */
+/** @typedef {import('./live/follower.js').Status} Status */
+/** @typedef {import('./flags/context.js').FlagContext} FlagContext */
+/** @typedef {import('./keys/subscription.js').KeyBatch} KeyBatch */
+/** @typedef {import('./keys/subscription.js').KeyEvent} KeyEvent */
+/** @typedef {import('./keys/live-keys.js').KeysStatus} KeysStatus */
+/**
+ * @template T
+ * @typedef {import('./flags/answer.js').FlagDetails<T>} FlagDetails
+ */
+
+// `import` finds the names by reading this statement, so it must stay a plain list.
+module.exports = {
+  Client,
+  Configuration,
+  Document,
+  Entry,
+  FakeClient,
+  InvalidDocument,
+  Keys,
+  KeysSnapshot,
+  Lease,
+  Live,
+  LiveKeys,
+  MeridianError,
+  MeridianProvider,
+  Registration,
+  Secret,
+};

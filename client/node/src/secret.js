@@ -1,5 +1,8 @@
+/** Secrets, which do not show their value when they are printed. */
+'use strict';
+
 /** A secret. Only its name and version are printed, also as JSON. */
-export class Secret {
+class Secret {
   /** @type {Buffer} */
   #value;
 
@@ -27,3 +30,13 @@ export class Secret {
     return `Secret ${this.name} version ${this.version}`;
   }
 }
+
+/**
+ * The secret in the JSON of a member.
+ * @param {{ name: string, version: number, value?: string }} fields
+ */
+function secretOf({ name, version, value = '' }) {
+  return new Secret(name, version, Buffer.from(value, 'base64'));
+}
+
+module.exports = { Secret, secretOf };

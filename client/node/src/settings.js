@@ -1,7 +1,11 @@
 /** Settings of a client: options, otherwise the variables of the command line (`MERIDIAN_ENDPOINTS` and others). */
+'use strict';
 
-import { readFileSync, statSync } from 'node:fs';
-import { hostname } from 'node:os';
+const { readFileSync, statSync } = require('node:fs');
+const { hostname } = require('node:os');
+
+const { endpointOf } = require('./connection/endpoint.js');
+const { checkOptions } = require('./options.js');
 
 /**
  * @typedef {object} Logger
@@ -13,7 +17,7 @@ import { hostname } from 'node:os';
 
 /**
  * @typedef {object} ClientOptions
- * @property {string | readonly string[]} [endpoints] addresses of members or of `meridian agent`; `MERIDIAN_ENDPOINTS`
+ * @property {string | readonly string[]} [endpoints] addresses of members or of the agent; `MERIDIAN_ENDPOINTS`
  * @property {string} [tenant] `MERIDIAN_TENANT`
  * @property {string} [token] API token, JWT or session; `MERIDIAN_TOKEN`
  * @property {string} [tokenFile] a file with the token, which may be replaced at any time; `MERIDIAN_TOKEN_FILE`
@@ -26,6 +30,7 @@ import { hostname } from 'node:os';
  */
 
 const DEFAULT_ENDPOINT = 'http://127.0.0.1:2379';
+const OPTIONS = 'endpoints tenant token tokenFile cacert cert key instance timeoutMs logger'.split(' ');
 
 /** @type {Logger} */
 const CONSOLE = {
@@ -36,7 +41,7 @@ const CONSOLE = {
 };
 
 /** The settings of a client. */
-export class Settings {
+class Settings {
   /** @type {string | undefined} */
   #token;
   /** @type {string | undefined} */
@@ -44,9 +49,13 @@ export class Settings {
   /** @type {{ state: string, options: import('node:tls').SecureContextOptions } | undefined} */
   #tls;
 
-  /** @param {ClientOptions} options */
-  constructor(options) {
-    const variable = (/** @type {string} */ name) => process.env[`MERIDIAN_${name}`] || undefined;
+  /**
+   * @param {ClientOptions} options
+   * @param {Record<string, string | undefined>} [variables]
+   */
+  constructor(options, variables = process.env) {
+    checkOptions('Client', options, OPTIONS);
+    const variable = (/** @type {string} */ name) => variables[`MERIDIAN_${name}`] || undefined;
     const given = options.endpoints ?? variable('ENDPOINTS') ?? DEFAULT_ENDPOINT;
     const addresses = (typeof given === 'string' ? given.split(',') : given).filter((address) => address.trim());
     if (addresses.length === 0) throw new TypeError('a client needs at least one endpoint');
@@ -62,12 +71,22 @@ export class Settings {
     };
     this.instance = instanceName(options.instance ?? variable('INSTANCE') ?? hostname());
     this.timeoutMs = options.timeoutMs ?? 10_000;
-    this.logger = options.logger ?? CONSOLE;
+    this.logger = options.logger ?? { ...CONSOLE };
+    this.environment = variable('ENVIRONMENT') ?? '';
+    this.region = variable('REGION') ?? '';
+    this.cache = variable('CACHE');
+  }
+
+  /** How messages name the token; undefined if there is none. */
+  get tokenName() {
+    if (this.#tokenFile) return `the token in ${this.#tokenFile}`;
+    return this.#token ? 'the token' : undefined;
   }
 
   /** The token. Its file is read each time, because it may have been replaced. */
   token() {
-    return this.#tokenFile ? oneLine(readFileSync(this.#tokenFile, 'utf8'), `the token in ${this.#tokenFile}`) : this.#token;
+    if (!this.#tokenFile) return this.#token;
+    return oneLine(readFileSync(this.#tokenFile, 'utf8'), `the token in ${this.#tokenFile}`);
   }
 
   /** The certificates. They are read again when their files have changed. */
@@ -75,8 +94,8 @@ export class Settings {
     const files = Object.entries(this.files).filter(([, path]) => path);
     const state = files.map(([, path]) => statSync(/** @type {string} */ (path)).mtimeMs).join();
     if (this.#tls?.state !== state) {
-      const options = Object.fromEntries(files.map(([name, path]) => [name, readFileSync(/** @type {string} */ (path))]));
-      this.#tls = { state, options };
+      const contents = files.map(([name, path]) => [name, readFileSync(/** @type {string} */ (path))]);
+      this.#tls = { state, options: Object.fromEntries(contents) };
     }
     return this.#tls.options;
   }
@@ -93,25 +112,15 @@ function oneLine(text, name) {
   return token;
 }
 
-/** @param {string} text */
-function endpointOf(text) {
-  const address = text.includes('://') ? text.trim() : `http://${text.trim()}`;
-  const url = URL.canParse(address) ? new URL(address) : undefined;
-  // The message must not contain the password.
-  if (url?.username || url?.password) throw new TypeError('an endpoint cannot contain a user: use a token or a client certificate');
-  if (!url || !['http:', 'https:'].includes(url.protocol) || url.pathname !== '/') {
-    throw new TypeError(`'${text}' is not an endpoint: expected http://HOST:PORT or https://HOST:PORT`);
-  }
-  return url;
-}
-
 /**
  * The name of an instance, made of a host name. Members accept only letters, digits, `-`, `_` and `.`.
  * @param {string} name
  */
-export function instanceName(name) {
+function instanceName(name) {
   return name
     .replace(/^[^A-Za-z0-9]+/, '')
     .replace(/[^A-Za-z0-9_.-]/g, '-')
     .slice(0, 253);
 }
+
+module.exports = { Settings, instanceName };

@@ -1,15 +1,22 @@
 /**
- * The error for members that do not answer.
- * @param {string} message
+ * The program rejected a document. `pointer` is where, such as `/pool/max`, and `path` is the same as `pool.max`; both
+ * are empty for the whole document. `reason` may contain a value of the document, so be careful where you log it.
  */
-export function unavailable(message: string): MeridianError;
-/**
- * The error that an answer of a member describes.
- * @param {number} status
- * @param {unknown} answer
- * @param {string} [retryAfter] the header of this name
- */
-export function errorOfAnswer(status: number, answer: unknown, retryAfter?: string): MeridianError;
+export class InvalidDocument extends MeridianError {
+    /**
+     * @param {string | readonly string[]} path names with dots between them, or a list of names
+     * @param {string} reason
+     * @param {string} [document]
+     * @param {string} [expected] what the schema demands there
+     */
+    constructor(path: string | readonly string[], reason: string, document?: string, expected?: string);
+    path: string;
+    pointer: string;
+    expected: string;
+    /** A getter, because `console.log` prints the fields of errors. */
+    get reason(): string;
+    #private;
+}
 /** A request failed. `code` is stable; the text says what to do next and never contains values. */
 export class MeridianError extends Error {
     /**
@@ -26,18 +33,26 @@ export class MeridianError extends Error {
     get isUnavailable(): boolean;
 }
 /**
- * The program rejected a document. `path` is where, such as `pool.max`; it is empty for the whole document. `reason` may contain a value
- * of the document, so be careful where you log it.
+ * Converts what was thrown while an answer was read. Other errors, such as those of `JSON.parse`, can contain values.
+ * @param {any} error
  */
-export class InvalidDocument extends MeridianError {
-    /**
-     * @param {string} path
-     * @param {string} reason
-     * @param {string} [document]
-     */
-    constructor(path: string, reason: string, document?: string);
-    path: string;
-    /** A getter, because `console.log` prints the fields of errors. */
-    get reason(): string;
-    #private;
-}
+export function asMeridianError(error: any): MeridianError;
+/** The error for calls after `close`. */
+export function closed(what?: string): MeridianError;
+/**
+ * The error that the JSON of a member describes.
+ * @param {number} status
+ * @param {any} fields
+ * @param {string} [code] replaces that of the fields
+ */
+export function errorOfFields(status: number, fields: any, code?: string): MeridianError;
+/**
+ * The names in a JSON pointer.
+ * @param {string} pointer
+ */
+export function namesOf(pointer: string): string[];
+/**
+ * The error for members that do not answer.
+ * @param {string} message
+ */
+export function unavailable(message: string): MeridianError;

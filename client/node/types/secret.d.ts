@@ -14,3 +14,12 @@ export class Secret {
     toString(): string;
     #private;
 }
+/**
+ * The secret in the JSON of a member.
+ * @param {{ name: string, version: number, value?: string }} fields
+ */
+export function secretOf({ name, version, value }: {
+    name: string;
+    version: number;
+    value?: string;
+}): Secret;

@@ -1,28 +1,3 @@
-/**
- * The name of an instance, made of a host name. Members accept only letters, digits, `-`, `_` and `.`.
- * @param {string} name
- */
-export function instanceName(name: string): string;
-/** The settings of a client. */
-export class Settings {
-    /** @param {ClientOptions} options */
-    constructor(options: ClientOptions);
-    endpoints: import("url").URL[];
-    tenant: string | undefined;
-    files: {
-        ca: string | undefined;
-        cert: string | undefined;
-        key: string | undefined;
-    };
-    instance: string;
-    timeoutMs: number;
-    logger: Logger;
-    /** The token. Its file is read each time, because it may have been replaced. */
-    token(): string | undefined;
-    /** The certificates. They are read again when their files have changed. */
-    tls(): import("tls").SecureContextOptions;
-    #private;
-}
 export type Logger = {
     debug: (text: string) => void;
     info: (text: string) => void;
@@ -31,7 +6,7 @@ export type Logger = {
 };
 export type ClientOptions = {
     /**
-     * addresses of members or of `meridian agent`; `MERIDIAN_ENDPOINTS`
+     * addresses of members or of the agent; `MERIDIAN_ENDPOINTS`
      */
     endpoints?: string | readonly string[] | undefined;
     /**
@@ -71,3 +46,36 @@ export type ClientOptions = {
      */
     logger?: Logger | undefined;
 };
+/** The settings of a client. */
+export class Settings {
+    /**
+     * @param {ClientOptions} options
+     * @param {Record<string, string | undefined>} [variables]
+     */
+    constructor(options: ClientOptions, variables?: Record<string, string | undefined>);
+    endpoints: import("./connection/endpoint.js").Endpoint[];
+    tenant: string | undefined;
+    files: {
+        ca: string | undefined;
+        cert: string | undefined;
+        key: string | undefined;
+    };
+    instance: string;
+    timeoutMs: number;
+    logger: Logger;
+    environment: string;
+    region: string;
+    cache: string | undefined;
+    /** How messages name the token; undefined if there is none. */
+    get tokenName(): string | undefined;
+    /** The token. Its file is read each time, because it may have been replaced. */
+    token(): string | undefined;
+    /** The certificates. They are read again when their files have changed. */
+    tls(): import("tls").SecureContextOptions;
+    #private;
+}
+/**
+ * The name of an instance, made of a host name. Members accept only letters, digits, `-`, `_` and `.`.
+ * @param {string} name
+ */
+export function instanceName(name: string): string;

@@ -1,0 +1,268 @@
+/** The adapter for the conformance program, `client/conformance/README.md`. `fork` starts workers of `cluster`. */
+
+import cluster from 'node:cluster';
+import { once } from 'node:events';
+import { writeSync } from 'node:fs';
+import Module from 'node:module';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { inspect } from 'node:util';
+
+import { OpenFeature } from '@openfeature/server-sdk';
+import { z } from 'zod';
+
+import { Client, MeridianError, Secret } from '../src/index.js';
+
+/** @typedef {import('../src/index.js').Live<any>} AnyLive */
+
+const TYPES = {
+  limits: z.object({ max_items: z.number().int(), countries: z.array(z.string()).default([]) }),
+  numbers: z.object({
+    large: z.union([z.bigint(), z.number().int()]),
+    ratio: z.number(),
+    zero: z.number(),
+    exponent: z.number(),
+  }),
+  credentials: z.object({ user: z.string(), password: z.string() }),
+  any: (/** @type {any} */ value) => value,
+};
+
+if (process.env.CONFORMANCE_EVALUATOR === 'none') {
+  const { require } = Module.prototype;
+  Module.prototype.require = function (/** @type {string} */ name) {
+    return require.call(this, name === '@openfeature/flagd-core' ? './not-installed' : name);
+  };
+}
+
+/** @param {Record<string, any>} fields */
+function write(fields) {
+  /** @type {string[]} */
+  const large = [];
+  const mark = (/** @type {string} */ _, /** @type {unknown} */ value) =>
+    typeof value === 'bigint' ? `#${large.push(String(value)) - 1}#` : value;
+  writeSync(1, `${JSON.stringify(fields, mark).replace(/"#(\d+)#"/g, (_, index) => large[index] ?? '')}\n`);
+}
+
+const log = (/** @type {string} */ level) => (/** @type {string} */ text) => write({ event: 'log', level, text });
+const options = { logger: { debug: log('debug'), info: log('info'), warn: log('warning'), error: log('error') } };
+const client = new Client(options);
+/**
+ * Live values, live maps, leases and registrations.
+ * @type {Map<string, any>}
+ */
+const opened = new Map();
+/**
+ * The commands that have opened documents, for workers.
+ * @type {Map<string, unknown>}
+ */
+const orders = new Map();
+/**
+ * How the callbacks of a value behave, or with undefined those of all.
+ * @type {Map<string | undefined, { sleep: number, fail: boolean }>}
+ */
+const behaviours = new Map();
+/** @type {Map<string, import('@openfeature/server-sdk').Client>} */
+const providers = new Map();
+
+/** @param {string} id */
+const live = (id) => /** @type {AnyLive} */ (opened.get(id));
+/** @param {unknown} value */
+const shown = (value) => (value instanceof Secret ? value.text() : value);
+/** @param {import('../src/index.js').Entry} entry */
+const entryOf = (entry) => ({ key: entry.key, value: entry.text(), revision: entry.revision, version: entry.version });
+
+/**
+ * @param {string} id
+ * @param {AnyLive} value
+ * @param {() => Promise<object>} [further] more fields of the event
+ */
+function follow(id, value, further) {
+  opened.set(id, value);
+  value.onChange(async (now) => {
+    const event = { event: 'changed', id, value: shown(now), revision: value.status().revision };
+    write({ ...event, ...(cluster.isWorker ? { pid: process.pid } : {}), ...(await further?.()) });
+    const behaviour = behaviours.get(id) ?? behaviours.get(undefined);
+    if (behaviour?.sleep) await sleep(behaviour.sleep * 1_000, undefined, { ref: false });
+    if (behaviour?.fail) throw new Error(`the callback fails with ${JSON.stringify(shown(now))}`);
+  });
+  return { state: value.status().state };
+}
+
+/** @param {any} order */
+async function flagsOf({ application, environment, cache }) {
+  const domain = JSON.stringify([application, environment, cache]);
+  const flags = providers.get(domain) ?? OpenFeature.getClient(domain);
+  if (!providers.has(domain)) {
+    await OpenFeature.setProviderAndWait(
+      domain,
+      client.config(application, { environment, cache }).openFeatureProvider(),
+    );
+    providers.set(domain, flags);
+  }
+  return flags;
+}
+
+/**
+ * @param {import('@openfeature/server-sdk').Client} flags
+ * @param {any} order
+ */
+async function evaluate(flags, { name, type, default: fallback, context = {} }) {
+  const methods = {
+    boolean: () => flags.getBooleanDetails(name, fallback, context),
+    string: () => flags.getStringDetails(name, fallback, context),
+    number: () => flags.getNumberDetails(name, fallback, context),
+    object: () => flags.getObjectDetails(name, fallback, context),
+  };
+  const { value, variant = null, reason, errorCode = null } = await methods[/** @type {keyof methods} */ (type)]();
+  return { value, variant, reason, error: errorCode };
+}
+
+/** @param {any} order */
+async function open(order) {
+  const { id, application, document, type, environment, region, cache, beside, beside_flag: flag } = order;
+  const check = async (/** @type {any} */ value) => {
+    if (value.max_items > 1000) throw new Error(`${value.max_items} items are too many`);
+  };
+  const parser = /** @type {any} */ (TYPES[/** @type {keyof TYPES} */ (type)]);
+  const fallback =
+    'default' in order ? { default: type === 'limits' ? parser.parse(order.default) : order.default } : {};
+  const found = client.config(application, { environment, region, cache }).document(document);
+  const value = await found.live(parser, { ...(type === 'limits' ? { check } : {}), ...fallback });
+  orders.set(id, order);
+  return follow(id, value, async () => ({
+    ...(beside ? { beside: live(beside)?.get() } : {}),
+    ...(flag ? { beside_flag: await (await flagsOf(order)).getBooleanValue(flag, false) } : {}),
+  }));
+}
+
+/** @type {Record<string, (order: any) => Promise<object | void> | object | void>} */
+const commands = {
+  open,
+  open_secret: async ({ id, name, cache }) => follow(id, await client.secretLive(name, { cache })),
+  get({ id, times = 1 }) {
+    const began = performance.now();
+    let value;
+    for (let count = 0; count < times; count += 1) value = live(id).get();
+    return { value: shown(value), revision: live(id).status().revision, seconds: (performance.now() - began) / 1_000 };
+  },
+  status({ id }) {
+    const { state, revision, rejected, rollout = null, trouble, cacheTrouble = null } = live(id).status();
+    const problems = { trouble: trouble?.message ?? null, cache_trouble: cacheTrouble };
+    const rejection = rejected ? { revision: rejected.revision, path: rejected.pointer } : null;
+    return { state, revision, rejected: rejection, rollout, ...problems };
+  },
+  async secret({ name }) {
+    const secret = await client.secretGet(name);
+    return { value: secret.text(), shown: `${secret} ${inspect(secret)} ${JSON.stringify(secret)}` };
+  },
+  async flag(order) {
+    const flags = await flagsOf(order);
+    const began = performance.now();
+    return { ...(await evaluate(flags, order)), seconds: (performance.now() - began) / 1_000 };
+  },
+  async flags(order) {
+    const flags = await flagsOf(order);
+    const results = [];
+    for (const one of order.cases) results.push(await evaluate(flags, one));
+    return { results };
+  },
+  async kv_get({ key }) {
+    const entry = await client.kv.get(key);
+    return { entry: entry ? entryOf(entry) : null };
+  },
+  kv_put: async ({ key, value, lease }) => ({
+    revision: await client.kv.put(key, value, { lease: opened.get(lease) }),
+  }),
+  kv_delete: async ({ key, prefix }) => ({
+    deleted: await (prefix ? client.kv.deletePrefix(key) : client.kv.delete(key)),
+  }),
+  async kv_list({ key, page }) {
+    const entries = [];
+    for await (const entry of client.kv.list(key, { pageSize: page })) entries.push(entryOf(entry));
+    return { entries };
+  },
+  kv_swap: async ({ key, expected, value }) => ({
+    swapped: (await client.kv.compareAndSwap(key, expected, value)).swapped,
+  }),
+  async watch({ id, key, prefix }) {
+    const onChange = (/** @type {import('../src/index.js').KeyBatch} */ batch) => {
+      const events = batch.events.map(({ type, key, entry, revision }) => ({
+        type,
+        key,
+        value: entry?.text() ?? null,
+        revision,
+      }));
+      write({ event: 'keys', id, revision: batch.revision, reset: batch.reset, events });
+    };
+    const keys = await (prefix ? client.kv.watchPrefix(key, { onChange }) : client.kv.watch(key, { onChange }));
+    opened.set(id, keys);
+    return { revision: keys.status().revision };
+  },
+  keys({ id }) {
+    const keys = /** @type {import('../src/index.js').LiveKeys} */ (opened.get(id));
+    const { state, revision, trouble } = keys.status();
+    const entries = Object.fromEntries([...keys.snapshot()].map((entry) => [entry.key, entry.text()]));
+    return { entries, revision, state, trouble: trouble?.message ?? null };
+  },
+  async lease({ id, ttl }) {
+    const lease = await client.kv.lease(ttl);
+    lease.signal.onabort = () => lease.signal.reason.code === 'LEASE_LOST' && write({ event: 'lease_lost', id });
+    opened.set(id, lease);
+  },
+  register: async ({ id, key, value, ttl }) => void opened.set(id, await client.kv.register(key, value, ttl)),
+  callbacks({ id, sleep = 0, fail = false }) {
+    if (id === undefined) behaviours.clear();
+    behaviours.set(id, { sleep, fail });
+  },
+  async fork({ id, workers, stay = false }) {
+    cluster.setupPrimary({ stdio: ['ignore', 1, 2, 'ipc'] });
+    const started = Array.from({ length: workers }, (_, number) => {
+      return cluster.fork({ CONFORMANCE_WORKER: JSON.stringify({ order: orders.get(id), number, stay }) });
+    });
+    await Promise.all(started.map((worker) => once(worker, 'message')));
+    return { workers, pids: started.map((worker) => worker.process.pid) };
+  },
+  async cycle({ times, application, document, environment }) {
+    for (let count = 0; count < times; count += 1) {
+      const one = new Client(options);
+      await one.config(application, { environment }).document(document).live();
+      await one.close();
+    }
+    return commands.count?.({});
+  },
+  count: () => ({ tasks: process.getActiveResourcesInfo().length }),
+  clock: () => ({ unix_ms: Date.now() }),
+  close: ({ id }) => (id ? opened.get(id) : client).close(),
+};
+
+async function serve() {
+  for await (const line of createInterface({ input: process.stdin })) {
+    const order = JSON.parse(line);
+    try {
+      write({ n: order.n, ...(await commands[order.command]?.(order)) });
+    } catch (error) {
+      const { message } = /** @type {Error} */ (error);
+      write({ n: order.n, code: error instanceof MeridianError ? error.code : 'INTERNAL', message });
+    }
+  }
+  cluster.disconnect();
+}
+
+/** @param {{ order: any, number: number, stay: boolean }} task */
+async function work({ order, number, stay }) {
+  await open(order);
+  const value = live(order.id);
+  const change = new Promise((resolve) => value.onChange(resolve));
+  process.send?.('opened');
+  if (stay) {
+    await once(process, 'disconnect');
+    return;
+  }
+  await Promise.race([change, sleep(10_000, undefined, { ref: false })]);
+  await client.close();
+  write({ event: 'worker', number, value: value.get(), closed: true });
+  cluster.worker?.disconnect();
+}
+
+await (cluster.isWorker ? work(JSON.parse(process.env.CONFORMANCE_WORKER ?? '')) : serve());
+await client.close();

@@ -1,0 +1,281 @@
+/**
+ * Requests and streams to the members of a cluster, or to an agent.
+ *
+ * All of them use the same member. After a failure, the next one is used. The answer of a proxy is a failure, whatever
+ * its status.
+ */
+'use strict';
+
+const { setMaxListeners } = require('node:events');
+
+const { MeridianError, closed, unavailable } = require('../errors.js');
+const { Pauses, pause } = require('../time.js');
+const { errorOfAnswer, isFromMeridian, isMarked, retryAfterMsOf } = require('./answer.js');
+const { Cluster } = require('./cluster.js');
+const { Rotation, requestedPause } = require('./rotation.js');
+const { Transport } = require('./transport.js');
+
+/** @typedef {import('./answer.js').Answer} Answer */
+/** @typedef {import('./endpoint.js').Endpoint} Endpoint */
+
+/**
+ * @typedef {object} Repetition
+ * @property {number} [timeoutMs] default: that of the client
+ * @property {number} [began] when this time has begun, by `performance.now`; default: now
+ * @property {number} [attemptMs] how long to wait for one member at first
+ * @property {boolean} [cannotWait] asks each member once at most, and waits for no refusal to end
+ * @property {boolean} [isUrgent] is sent although members have asked for a pause
+ * @property {boolean} [isWrite] the error says if the outcome is unknown
+ * @property {number[]} [accept] statuses besides 2xx that are no errors
+ * @property {string} [field] one that the JSON of a successful answer has
+ */
+
+/** @typedef {import('./transport.js').Request & Repetition} Call */
+
+/**
+ * @typedef {object} Stream
+ * @property {string} path
+ * @property {unknown} body
+ * @property {Record<string, string>} headers
+ * @property {AbortSignal} signal
+ * @property {number} failures the number of attempts that have failed before
+ * @property {number} silenceMs the limit for members that send no heartbeats on request
+ * @property {(hasHeartbeats: boolean) => void} [onOpen]
+ * @property {(line: string) => void} onLine
+ */
+
+const ATTEMPT_MS = 2_000;
+const ATTEMPT_MS_MAX = 5_000;
+// Less time is not divided between members.
+const SHORTEST_ATTEMPT_MS = 500;
+const HEARTBEAT_MS = 1_000;
+const HEARTBEATS_MISSED = 3;
+// Refusals with status 429 that waiting does not end.
+const LASTING_LIMITS = ['QUOTA_EXCEEDED', 'NO_SPACE_ALARM', 'DISK_FULL'];
+
+class Members {
+  /** Whether the last request found no member. Then documents are opened from the cache without waiting again. */
+  isAway = false;
+  /** Whether the last stream came from a member before version 0.2. */
+  lacksHeartbeats = false;
+  #settings;
+  #rotation;
+  #transport;
+  #closing = new AbortController();
+  /** @type {Set<{ endpoint: Endpoint, hasHeartbeats: boolean, abort: AbortController }>} */
+  #streams = new Set();
+
+  /** @param {import('../settings.js').Settings} settings */
+  constructor(settings) {
+    this.#settings = settings;
+    this.#rotation = new Rotation(settings.endpoints);
+    this.#transport = new Transport(settings);
+    this.cluster = new Cluster(settings.logger);
+    setMaxListeners(0, this.#closing.signal);
+  }
+
+  get size() {
+    return this.#settings.endpoints.length;
+  }
+
+  /**
+   * The error for a call that no member has answered.
+   * @param {number} timeoutMs
+   * @param {string} problem
+   */
+  timedOut(timeoutMs, problem) {
+    this.isAway = true;
+    const addresses = this.#settings.endpoints.map(({ name }) => name).join(', ');
+    const time = timeoutMs > 0 ? ` within ${timeoutMs / 1_000} s` : '';
+    return unavailable(`no member answered${time} at ${addresses}: ${problem}`);
+  }
+
+  close() {
+    this.#closing.abort();
+    this.#transport.close();
+  }
+
+  /**
+   * Sends a request until a member answers.
+   * @param {Call} call
+   * @returns {Promise<Answer>}
+   */
+  async request(call) {
+    const { timeoutMs = this.#settings.timeoutMs, began = performance.now(), signal = this.#closing.signal } = call;
+    const left = () => began + timeoutMs - performance.now();
+    const pauses = new Pauses();
+    let last = unavailable('no answer');
+    let failures = 0;
+    let hasNewToken = false;
+    let isUncertain = false;
+    while (left() > 0 && !(call.cannotWait && failures >= this.size)) {
+      if (signal.aborted || this.#closing.signal.aborted) throw closed();
+      const refusal = call.isUrgent ? undefined : this.#rotation.refusal();
+      if (refusal) {
+        last = refusal;
+        if (call.cannotWait || refusal.retryAfterMs >= left()) break;
+        const latest = (refusal.retryAfterMs + left()) / 2;
+        await pause(Math.min(requestedPause(refusal), latest), signal, { keepsRunning: true });
+        continue;
+      }
+      const result = await this.#attempt({ ...call, signal }, failures, left());
+      if (result === undefined) {
+        isUncertain = true;
+      } else if (!(result instanceof MeridianError)) {
+        return result;
+      } else if (result.status === 401 && !hasNewToken) {
+        // The file with the token may have been replaced since it was read.
+        hasNewToken = true;
+      } else if (!result.isUnavailable || LASTING_LIMITS.includes(result.code)) {
+        throw this.#explain(result);
+      } else {
+        last = result;
+        isUncertain ||= result.status !== 429;
+        failures += 1;
+        const hasAskedAll = failures % this.size === 0 && !call.cannotWait;
+        if (hasAskedAll) await pause(Math.min(pauses.next(), left()), signal, { keepsRunning: true });
+      }
+    }
+    const isRefusal = last.status === 429 || (last.status > 0 && last.retryAfterMs > 0);
+    const error = isRefusal ? last : this.timedOut(call.cannotWait ? 0 : timeoutMs, last.message);
+    if (call.isWrite && isUncertain) error.message += '; the outcome of the write is unknown';
+    throw error;
+  }
+
+  /**
+   * Asks the current member. The result is undefined if the call was aborted, or the member had closed an idle
+   * connection.
+   * @param {Call} call
+   * @param {number} failures
+   * @param {number} totalMs
+   * @returns {Promise<Answer | MeridianError | undefined>}
+   */
+  async #attempt(call, failures, totalMs) {
+    const endpoint = this.#rotation.current;
+    // Leaves time to ask another member, also if the caller has little of it.
+    const isDivided = this.size > 1 && totalMs >= SHORTEST_ATTEMPT_MS;
+    const headMs = Math.min(isDivided ? totalMs / 2 : totalMs, this.#headMs(failures, call.attemptMs));
+    const request = { ...call, headers: { ...this.cluster.headers(), ...call.headers } };
+    let error;
+    try {
+      const answer = /** @type {Answer} */ (await this.#transport.exchange(endpoint, request, { headMs, totalMs }));
+      this.#checkAnswer(endpoint, answer, call.field);
+      if (answer.status < 300 || call.accept?.includes(answer.status)) return answer;
+      error = errorOfAnswer(answer);
+      if (!error.isUnavailable) return error;
+      this.#rotation.hold(endpoint, error);
+    } catch (/** @type {any} */ caught) {
+      if (call.signal?.aborted || (caught.wasIdle && ['ECONNRESET', 'EPIPE'].includes(caught.code))) return undefined;
+      error = unavailable(messageOf(caught));
+      // Without heartbeats, a stream would notice much later that its member is gone.
+      for (const stream of this.size > 1 ? this.#streams : []) {
+        if (stream.endpoint === endpoint && !stream.hasHeartbeats) stream.abort.abort(error);
+      }
+    }
+    const [path] = call.path.split('?');
+    this.#settings.logger.debug(`${call.method} ${path} at ${endpoint.name} failed: ${error.message}`);
+    this.#rotation.leave(endpoint);
+    return error;
+  }
+
+  /**
+   * How long to wait for the beginning of an answer: longer each time that all members were too slow.
+   * @param {number} failures
+   */
+  #headMs(failures, firstMs = this.size > 1 ? ATTEMPT_MS : ATTEMPT_MS_MAX) {
+    return Math.min(firstMs * 2 ** Math.floor(failures / this.size), ATTEMPT_MS_MAX);
+  }
+
+  /**
+   * Fails for the answer of a proxy or of a replaced cluster.
+   * @param {Endpoint} endpoint
+   * @param {Answer} answer
+   * @param {string} [field]
+   */
+  #checkAnswer(endpoint, answer, field) {
+    if (isFromMeridian(answer, field)) {
+      this.#checkCluster(answer.headers);
+      if (answer.status < 500) this.isAway = false;
+      return;
+    }
+    const error = unavailable(`the answer with status ${answer.status} is not from Meridian`);
+    error.retryAfterMs = retryAfterMsOf(answer);
+    this.#rotation.hold(endpoint, error);
+    throw new Error(error.message);
+  }
+
+  /** @param {import('./answer.js').Headers} headers */
+  #checkCluster(headers) {
+    if (!this.cluster.check(headers)) return;
+    // Members of the earlier cluster can still run, and send heartbeats.
+    for (const { abort } of this.#streams) abort.abort(new Error('the client uses another cluster now'));
+  }
+
+  /** @param {MeridianError} error */
+  #explain(error) {
+    const name = this.#settings.tokenName;
+    if (error.status !== 401 || error.code === 'AGENT_CREDENTIAL' || !name) return error;
+    return new MeridianError(`${name} was rejected; it may have expired (${error.message})`, error.code, error.status);
+  }
+
+  /**
+   * Reads a stream of the current member, and fails with the reason of its end, which can be an error of `onLine`.
+   * @param {Stream} stream
+   * @returns {Promise<never>}
+   */
+  async stream(stream) {
+    const refusal = this.#rotation.refusal();
+    if (refusal) throw refusal;
+    if (stream.signal.aborted) throw closed('the stream');
+    const open = { endpoint: this.#rotation.current, hasHeartbeats: true, abort: new AbortController() };
+    const { endpoint, abort } = open;
+    const end = () => abort.abort();
+    stream.signal.addEventListener('abort', end);
+    try {
+      const answer = await this.#read(stream, open);
+      if (!answer) throw new Error('the member has ended the stream');
+      this.#checkAnswer(endpoint, answer);
+      throw errorOfAnswer(answer);
+    } catch (caught) {
+      const error = caught instanceof MeridianError ? caught : unavailable(`${endpoint.name}: ${messageOf(caught)}`);
+      this.#rotation.hold(endpoint, error);
+      if (error.isUnavailable && !stream.signal.aborted) this.#rotation.leave(endpoint);
+      throw this.#explain(error);
+    } finally {
+      this.#streams.delete(open);
+      stream.signal.removeEventListener('abort', end);
+    }
+  }
+
+  /**
+   * @param {Stream} stream
+   * @param {{ endpoint: Endpoint, hasHeartbeats: boolean, abort: AbortController }} open
+   */
+  #read({ path, body, headers: own, failures, silenceMs, onOpen, onLine }, open) {
+    const headers = { ...this.cluster.headers(), 'Meridian-Heartbeat-Ms': String(HEARTBEAT_MS), ...own };
+    const request = { method: 'POST', path, body, headers, signal: open.abort.signal };
+    const headMs = this.#headMs(failures);
+    return this.#transport.exchange(open.endpoint, request, { headMs, totalMs: 2 * headMs }, (status, found) => {
+      if (status !== 200 || !(isMarked(found) || found['content-type']?.startsWith('text/event-stream'))) {
+        return undefined;
+      }
+      this.#checkCluster(found);
+      const heartbeatMs = Number(found['meridian-heartbeat-ms']);
+      open.hasHeartbeats = heartbeatMs > 0;
+      this.lacksHeartbeats = !open.hasHeartbeats;
+      this.isAway = false;
+      this.#streams.add(open);
+      onOpen?.(open.hasHeartbeats);
+      return { silenceMs: open.hasHeartbeats ? HEARTBEATS_MISSED * heartbeatMs : silenceMs, onLine };
+    });
+  }
+}
+
+/** @param {any} error */
+function messageOf(error) {
+  // Node wraps the reason of an abort, and the errors of several addresses.
+  const inner = error?.name === 'AbortError' ? error.cause : error?.errors?.[0];
+  return String(inner?.message ?? error?.message ?? error);
+}
+
+module.exports = { Members };

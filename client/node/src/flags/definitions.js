@@ -1,0 +1,97 @@
+/** The definitions of an application's flags at one revision, and their evaluation in the program. */
+'use strict';
+
+const { InvalidDocument, namesOf } = require('../errors.js');
+const { compileRules, loadEngine } = require('./engine.js');
+
+/** @typedef {import('./answer.js').FlagAnswer} FlagAnswer */
+
+/** A flag in flagd's format. It is compiled at its first evaluation. */
+class Flag {
+  #definition;
+  #evaluators;
+  /** @type {Map<string | null, FlagAnswer>} */
+  #answers = new Map();
+  /** @type {import('./engine.js').Rules | undefined} */
+  #rules;
+
+  /**
+   * @param {any} definition
+   * @param {any} flagd the document that contains it
+   * @param {string[] | undefined} attributes
+   */
+  constructor(definition, flagd, attributes) {
+    this.#definition = definition;
+    this.#evaluators = flagd.$evaluators ?? {};
+    /** The first names of the paths that the rules read. */
+    this.attributes = attributes;
+    const entries = Object.entries({ ...flagd.metadata, ...definition.metadata });
+    const metadata = Object.freeze(Object.fromEntries(entries.filter(([, value]) => value !== null)));
+    const { state, variants, defaultVariant: variant, targeting } = definition;
+    for (const [name, value] of Object.entries(variants)) {
+      this.#answers.set(name, { value, variant: name, reason: 'TARGETING_MATCH', metadata });
+    }
+    const isOn = state === 'ENABLED';
+    const otherwise = isOn ? this.#answers.get(variant) : undefined;
+    const reason = !isOn ? 'DISABLED' : otherwise && !targeting ? 'STATIC' : 'DEFAULT';
+    this.#answers.set(null, { ...otherwise, reason, metadata });
+    if (!isOn || !targeting) this.#rules = () => null;
+  }
+
+  /**
+   * Undefined if only a member knows the result.
+   * @param {import('./context.js').FlagContext} context
+   */
+  evaluate(context) {
+    const variant = (this.#rules ??= this.#compile())(context);
+    return variant === undefined ? undefined : this.#answers.get(variant);
+  }
+
+  #compile() {
+    const engine = loadEngine();
+    try {
+      if (engine) return compileRules(engine, this.#definition, this.#evaluators);
+    } catch {
+      // Later versions of members can write logic of another form.
+    }
+    return () => undefined;
+  }
+}
+
+class Definitions {
+  /** @type {Map<string, Flag>} */
+  flags = new Map();
+
+  /** @param {any} json */
+  constructor({ flagd, needs = {}, remote = [] }) {
+    /**
+     * The flags that only a member evaluates exactly.
+     * @type {Set<string>}
+     */
+    this.remote = new Set(remote);
+    for (const [name, flag] of Object.entries(flagd.flags ?? {})) {
+      this.flags.set(name, new Flag(flag, flagd, needs[name]?.attributes));
+    }
+    // Loading takes some time, which the first evaluation should not have to spend.
+    if (Object.keys(needs).length > 0) loadEngine();
+  }
+}
+
+/**
+ * Null for the plain document, which members and agents before version 0.2 send.
+ * @param {{ text: string }} content
+ */
+function parseDefinitions({ text }) {
+  const json = JSON.parse(text);
+  if (json?.flagd === undefined) return null;
+  if (json.flagd === null) {
+    throw new InvalidDocument(
+      namesOf(json.invalid ?? ''),
+      'the definitions are invalid',
+      'the document with the flags',
+    );
+  }
+  return new Definitions(json);
+}
+
+module.exports = { Definitions, parseDefinitions };

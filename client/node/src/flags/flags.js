@@ -1,0 +1,170 @@
+/**
+ * The flags of an application. Their definitions are a live value, in the same feed as its documents.
+ *
+ * The program evaluates a flag itself if the result is certain to be that of a member, and otherwise asks one.
+ */
+'use strict';
+
+const { createFollower, open } = require('../live/opening.js');
+const { failure } = require('./answer.js');
+const { parseDefinitions } = require('./definitions.js');
+const { loadEngine } = require('./engine.js');
+const { RemoteFlags } = require('./remote.js');
+const { Tracking } = require('./tracking.js');
+const { Usage } = require('./usage.js');
+
+/** @typedef {import('./answer.js').FlagAnswer} FlagAnswer */
+/** @typedef {import('./context.js').FlagContext} FlagContext */
+/** @typedef {import('../live/address.js').Address} Address */
+/** @typedef {import('../session.js').Session} Session */
+
+const UPGRADE = 'each evaluation needs a request; an upgrade of members and agents to version 0.2 avoids this';
+const INSTALL = 'each evaluation of a flag with rules needs a request; install @openfeature/flagd-core to avoid this';
+
+class Flags {
+  /**
+   * The value is undefined without definitions, and null if members cannot send them.
+   * @type {import('../live/follower.js').Follower<import('./definitions.js').Definitions | null | undefined>}
+   */
+  follower;
+  #session;
+  #remote;
+  #usage;
+  /** @type {Promise<void> | undefined} */
+  #opening;
+  #isOpen = false;
+  /** @type {Set<string>} */
+  #advised = new Set();
+
+  /**
+   * The flags that all configurations of a client with this address and cache share.
+   * @param {Session} session
+   * @param {Address} address
+   * @param {string | undefined} cache
+   */
+  static of(session, address, cache) {
+    const key = JSON.stringify([address, cache]);
+    const flags = session.flags.get(key) ?? new Flags(session, address, cache);
+    if (!session.isClosed) session.own(flags);
+    session.flags.set(key, flags);
+    return flags;
+  }
+
+  /**
+   * @param {Session} session
+   * @param {Address} address
+   * @param {string | undefined} cache
+   */
+  constructor(session, address, cache) {
+    const { application, target } = address;
+    const place = [application, target.environment].filter(Boolean).map(encodeURIComponent).join('/');
+    const path = `/flags/${place}/ofrep/v1`;
+    this.#session = session;
+    this.follower = createFollower(undefined, { session, address, parse: parseDefinitions, isKept: Boolean }, cache);
+    this.#remote = new RemoteFlags(session, path, this.follower.name);
+    this.#usage = new Usage(session, address);
+    this.tracking = new Tracking(session, target.environment ? path : undefined);
+    /** @type {import('../live/follower.js').Link | undefined} */
+    let known;
+    this.follower.observers.add(() => {
+      const { link } = this.follower;
+      if (link === known) return;
+      known = link;
+      // An agent without members still has an open stream, and evaluates flags.
+      const trouble = link?.stream === undefined ? link?.trouble : undefined;
+      this.#remote.mayBeDenied = trouble?.status === 403;
+      if (!trouble) this.#remote.setTrouble(undefined);
+      else if (trouble.isUnavailable && trouble.status !== 429) this.#remote.setTrouble(trouble);
+    });
+  }
+
+  /** Waits up to 2 seconds for the definitions, and never fails. */
+  open() {
+    return (this.#opening ??= open(this.follower, { hasDefault: true, neverFails: true })
+      .catch((error) => void (this.follower.absence = error))
+      .finally(() => (this.#isOpen = true)));
+  }
+
+  /**
+   * Never fails. The result is a promise only at the start, and if a member is asked.
+   * @param {string} name
+   * @param {FlagContext} context
+   * @returns {FlagAnswer | Promise<FlagAnswer>}
+   */
+  evaluate(name, context) {
+    if (!this.#isOpen) return this.open().then(() => this.evaluate(name, context));
+    const definitions = this.follower.value;
+    // Members before version 0.2 send a plain document, or need the permission `read` for it.
+    if (definitions === null || this.#remote.mayBeDenied) return this.#askInstead(name, context);
+    if (definitions === undefined) {
+      const { link, absence } = this.follower;
+      const trouble = link?.trouble ?? absence;
+      const code = trouble?.code === 'CONFIG_NOT_FOUND' ? 'FLAG_NOT_FOUND' : 'GENERAL';
+      return failure(`there are no definitions of flags: ${trouble?.message}`, code);
+    }
+    const flag = definitions.flags.get(name);
+    if (!flag && !definitions.remote.has(name)) {
+      return failure(`${this.follower.name} has no flag '${name}'`, 'FLAG_NOT_FOUND');
+    }
+    const answer = this.#evaluateHere(name, flag, context);
+    if (answer) return answer;
+    if (flag && !loadEngine()) this.#advise(INSTALL);
+    return this.#ask(name, context, flag?.attributes);
+  }
+
+  /** Sends the counts and events that are waiting. */
+  async close() {
+    await Promise.all([this.#usage.flush(), this.tracking.flush()]);
+  }
+
+  /**
+   * @param {string} name
+   * @param {{ evaluate(context: FlagContext): FlagAnswer | undefined } | undefined} flag
+   * @param {FlagContext} context
+   */
+  #evaluateHere(name, flag, context) {
+    try {
+      const answer = flag?.evaluate(context);
+      if (answer) this.#usage.count(name, answer.variant);
+      return answer;
+    } catch {
+      return invalidContext();
+    }
+  }
+
+  /**
+   * Asks a member that sends no definitions. If it does not answer either, the last definitions apply.
+   * @param {string} name
+   * @param {FlagContext} context
+   */
+  async #askInstead(name, context) {
+    const answer = await this.#ask(name, context);
+    if (!answer.errorCode) this.#advise(UPGRADE);
+    if (answer.errorCode !== 'GENERAL') return answer;
+    return this.#evaluateHere(name, this.follower.value?.flags.get(name), context) ?? answer;
+  }
+
+  /**
+   * @param {string} name
+   * @param {FlagContext} context
+   * @param {string[]} [attributes]
+   */
+  async #ask(name, context, attributes) {
+    const answer = await this.#remote.evaluate(name, context, attributes).catch(invalidContext);
+    // Members count the evaluations that they answer.
+    if (answer.reason === 'STALE') this.#usage.count(name, answer.variant);
+    return answer;
+  }
+
+  /** @param {string} advice */
+  #advise(advice) {
+    if (!this.#advised.has(advice)) this.#session.logger.warn(`${this.follower.name}: ${advice}`);
+    this.#advised.add(advice);
+  }
+}
+
+function invalidContext() {
+  return failure('the context cannot be converted to JSON', 'INVALID_CONTEXT');
+}
+
+module.exports = { Flags };

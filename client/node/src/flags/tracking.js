@@ -1,0 +1,98 @@
+/** Events for experiments, which are sent in batches. */
+'use strict';
+
+const { randomUUID } = require('node:crypto');
+
+const { asMeridianError } = require('../errors.js');
+const { after } = require('../time.js');
+const { jsonContext } = require('./context.js');
+
+const DELAY_MS = 1_000;
+const TIMEOUT_MS = 2_000;
+const WAITING_BYTES_MAX = 8 << 20;
+// Members accept requests of 1 MiB.
+const BATCH_BYTES_MAX = 256 << 10;
+
+class Tracking {
+  #session;
+  #path;
+  /** @type {{ event: object, bytes: number }[]} */
+  #waiting = [];
+  #bytes = 0;
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+  #sending = Promise.resolve();
+  #isWarned = false;
+
+  /**
+   * @param {import('../session.js').Session} session
+   * @param {string | undefined} path that of OFREP for the application; undefined without an environment
+   */
+  constructor(session, path) {
+    this.#session = session;
+    this.#path = path;
+  }
+
+  /** @param {{ name?: string, flag?: string, context: import('./context.js').FlagContext, details?: object }} given */
+  add(given) {
+    // With the id, members recognise an event that is sent again.
+    const event = jsonContext({ ...given, id: randomUUID(), timestamp: Date.now() });
+    const bytes = Buffer.byteLength(JSON.stringify(event));
+    if (this.#path === undefined) this.#warn('they need the option `environment` of `config`');
+    else if (this.#session.isClosed) this.#warn('the client is closed');
+    else if (this.#bytes + bytes > WAITING_BYTES_MAX) this.#warn('too many are waiting for a member');
+    else {
+      this.#waiting.push({ event, bytes });
+      this.#bytes += bytes;
+      this.#schedule();
+    }
+  }
+
+  flush() {
+    return (this.#sending = this.#sending.then(() => this.#sendAll()));
+  }
+
+  #schedule() {
+    if (!this.#session.isClosed) this.#timer ??= after(DELAY_MS, () => void this.flush()).unref();
+  }
+
+  async #sendAll() {
+    clearTimeout(this.#timer);
+    for (let rest = this.#waiting.length; rest > 0;) {
+      let bytes = 0;
+      const end = this.#waiting.findIndex((one, place) => (bytes += one.bytes) > BATCH_BYTES_MAX && place > 0);
+      const batch = this.#waiting.slice(0, end < 0 ? undefined : end);
+      if (!(await this.#send(batch.map(({ event }) => event)))) break;
+      for (const sent of this.#waiting.splice(0, batch.length)) this.#bytes -= sent.bytes;
+      rest -= batch.length;
+    }
+    this.#timer = undefined;
+    if (this.#waiting.length > 0) this.#schedule();
+  }
+
+  /**
+   * Returns false if the events should be sent again later.
+   * @param {object[]} events
+   */
+  async #send(events) {
+    try {
+      const path = `${this.#path}/track`;
+      await this.#session.members.request({ method: 'POST', path, body: { events }, timeoutMs: TIMEOUT_MS });
+      this.#isWarned = false;
+    } catch (caught) {
+      const error = asMeridianError(caught);
+      if (error.isUnavailable && !this.#session.isClosed) return false;
+      this.#warn(error.message);
+      return !error.isUnavailable;
+    }
+    return true;
+  }
+
+  /** @param {string} reason */
+  #warn(reason) {
+    if (!this.#isWarned) this.#session.logger.warn(`events for experiments are lost: ${reason}`);
+    this.#isWarned = true;
+  }
+}
+
+module.exports = { Tracking };

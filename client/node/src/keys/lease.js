@@ -1,0 +1,250 @@
+/** Leases that renew themselves, and keys that stay present with them. Neither keeps a program running. */
+'use strict';
+
+const { once } = require('node:events');
+
+const { MeridianError, asMeridianError, closed } = require('../errors.js');
+const { randomId } = require('../session.js');
+const { Pauses, after, pause } = require('../time.js');
+const { call, write } = require('./gateway.js');
+
+/** @typedef {import('../session.js').Session} Session */
+
+const REVOKE_MS = 2_000;
+const ATTEMPT_MS_MAX = 2_000;
+
+/** A lease. Its keys are deleted when it ends. */
+class Lease {
+  #session;
+  #ending = new AbortController();
+  /** @type {NodeJS.Timeout | undefined} */
+  #expiry;
+  /** @type {Promise<void> | undefined} */
+  #closing;
+
+  /**
+   * Use `Keys.lease`.
+   * @param {Session} session
+   * @param {string} id
+   * @param {number} ttl
+   */
+  constructor(session, id, ttl) {
+    this.#session = session;
+    /** @readonly */
+    this.id = id;
+    /**
+     * The seconds that the lease lasts without a renewal. Members can grant more than was asked for.
+     * @readonly
+     */
+    this.ttl = ttl;
+  }
+
+  /**
+   * Use `Keys.lease`.
+   * @param {Session} session
+   * @param {number} ttl
+   * @param {AbortSignal} [signal]
+   */
+  static async grant(session, ttl, signal) {
+    // The client chooses the id, so that it is known even if the answer is not.
+    const id = randomId();
+    let renewedAt = performance.now();
+    const { json } = await write(session, 'lease/grant', { ID: id, TTL: ttl }, { signal });
+    const lease = new Lease(session, id, Number(json?.TTL ?? ttl));
+    // After repetitions, it is unknown which of them has started the time.
+    if (performance.now() - renewedAt > lease.#periodMs) renewedAt = await lease.#renew({ signal });
+    session.own(lease);
+    void lease.#keepAlive(renewedAt);
+    return lease;
+  }
+
+  /**
+   * Aborted when the program can no longer rely on the lease. The `code` of its reason is `LEASE_LOST` or `CLOSED`.
+   * @returns {AbortSignal}
+   */
+  get signal() {
+    return this.#ending.signal;
+  }
+
+  /** Revokes the lease. If no member answers, it expires. */
+  close() {
+    return (this.#closing ??= this.#revoke());
+  }
+
+  async [Symbol.asyncDispose]() {
+    await this.close();
+  }
+
+  get #periodMs() {
+    return (this.ttl * 1_000) / 3;
+  }
+
+  /** @param {number} renewedAt */
+  async #keepAlive(renewedAt) {
+    const { signal } = this;
+    const ttlMs = this.ttl * 1_000;
+    let pauses = new Pauses();
+    let waitMs = renewedAt + this.#periodMs - performance.now();
+    let problem = 'no member has answered';
+    while (!signal.aborted) {
+      clearTimeout(this.#expiry);
+      const expire = () => this.#lose(`it was not renewed within ${this.ttl} s: ${problem}`);
+      this.#expiry = after(renewedAt + ttlMs - performance.now(), expire).unref();
+      await pause(waitMs, signal);
+      try {
+        const attemptMs = Math.min(this.#periodMs / 2, ATTEMPT_MS_MAX);
+        renewedAt = await this.#renew({
+          signal,
+          attemptMs,
+          timeoutMs: Math.min(ttlMs, this.#session.settings.timeoutMs),
+        });
+        waitMs = renewedAt + this.#periodMs - performance.now();
+        pauses = new Pauses();
+      } catch (caught) {
+        const error = asMeridianError(caught);
+        if (error.code === 'LEASE_NOT_FOUND') this.#lose('it was revoked or has expired');
+        problem = error.message;
+        waitMs = Math.min(pauses.next(), this.#periodMs / 2);
+      }
+    }
+  }
+
+  /**
+   * Returns a time at which the member had not yet renewed the lease.
+   * @param {import('./gateway.js').Options} options
+   */
+  async #renew(options) {
+    const { json, sentAt } = await call(
+      this.#session,
+      'lease/keepalive',
+      { ID: this.id },
+      { isUrgent: true, ...options },
+    );
+    if (Number(json.result?.TTL ?? 0) > 0) return sentAt;
+    throw new MeridianError(`the lease ${this.id} does not exist any more`, 'LEASE_NOT_FOUND', 404);
+  }
+
+  /** @param {string} reason */
+  #lose(reason) {
+    if (this.signal.aborted) return;
+    const error = new MeridianError(`the lease ${this.id} is lost: ${reason}`, 'LEASE_LOST');
+    this.#session.logger.warn(error.message);
+    this.#session.release(this);
+    this.#end(error);
+  }
+
+  /** @param {MeridianError} reason */
+  #end(reason) {
+    clearTimeout(this.#expiry);
+    this.#ending.abort(reason);
+  }
+
+  async #revoke() {
+    this.#end(closed('the lease'));
+    try {
+      await write(this.#session.members, 'lease/revoke', { ID: this.id }, { timeoutMs: REVOKE_MS });
+    } catch (caught) {
+      const { code, message } = asMeridianError(caught);
+      if (code !== 'LEASE_NOT_FOUND' && code !== 'CLOSED') {
+        this.#session.logger.warn(`the lease ${this.id} was not revoked, and expires within ${this.ttl} s: ${message}`);
+      }
+    }
+    this.#session.release(this);
+  }
+}
+
+/** A key that is present while the program runs: if its lease is lost, it is written again with a new one. */
+class Registration {
+  #session;
+  #put;
+  #ttl;
+  #ending = new AbortController();
+  /**
+   * The lease with which the key was written last.
+   * @type {Lease | undefined}
+   */
+  #lease;
+  /** @type {Promise<void> | undefined} */
+  #running;
+
+  /**
+   * Use `Keys.register`.
+   * @param {Session} session
+   * @param {{ key: string, value: string }} put both in Base64
+   * @param {number} ttl
+   */
+  constructor(session, put, ttl) {
+    this.#session = session;
+    this.#put = put;
+    this.#ttl = ttl;
+  }
+
+  /**
+   * Use `Keys.register`.
+   * @param {Session} session
+   * @param {{ key: string, value: string }} put
+   * @param {number} ttl
+   */
+  static async open(session, put, ttl) {
+    const registration = new Registration(session, put, ttl);
+    await registration.#write();
+    session.own(registration);
+    registration.#running = registration.#maintain();
+    return registration;
+  }
+
+  /** False from the loss of the lease until the key is written again, and after `close`. */
+  get isPresent() {
+    return this.#lease?.signal.aborted === false;
+  }
+
+  /** Removes the key. If no member answers, it expires. */
+  async close() {
+    this.#ending.abort();
+    await this.#running;
+    await this.#lease?.close();
+    this.#session.release(this);
+  }
+
+  async [Symbol.asyncDispose]() {
+    await this.close();
+  }
+
+  async #write() {
+    const { signal } = this.#ending;
+    const lease = await Lease.grant(this.#session, this.#ttl, signal);
+    try {
+      await write(this.#session, 'kv/put', { ...this.#put, lease: lease.id }, { signal });
+    } catch (error) {
+      await lease.close();
+      throw error;
+    }
+    this.#lease = lease;
+  }
+
+  async #maintain() {
+    const { signal } = this.#ending;
+    const { logger } = this.#session;
+    const name = `the key '${Buffer.from(this.#put.key, 'base64')}'`;
+    let pauses = new Pauses();
+    let lastCode = '';
+    while (!signal.aborted && !this.#session.isClosed) {
+      if (this.#lease && this.isPresent) {
+        await once(this.#lease.signal, 'abort', { signal }).catch(() => {});
+        continue;
+      }
+      try {
+        await this.#write();
+        logger.info(`${name} is registered again`);
+        [pauses, lastCode] = [new Pauses(), ''];
+      } catch (caught) {
+        const { code, message } = asMeridianError(caught);
+        if (code !== lastCode && code !== 'CLOSED') logger.warn(`${name} cannot be registered again yet: ${message}`);
+        lastCode = code;
+        await pause(pauses.next(), signal);
+      }
+    }
+  }
+}
+
+module.exports = { Lease, Registration };

@@ -1,0 +1,277 @@
+/**
+ * Keeps a map equal to a range of keys: lists it at one revision, and watches from the next.
+ *
+ * After a failure, the watch resumes behind the last complete revision. If that is impossible, because the history was
+ * compacted or the cluster restored, the range is listed again.
+ */
+'use strict';
+
+const { jsonOf } = require('../connection/answer.js');
+const { StreamLoop } = require('../connection/stream-loop.js');
+const { MeridianError, closed, unavailable } = require('../errors.js');
+const { within } = require('../time.js');
+const { Entry } = require('./entry.js');
+const { call, errorOfCancellation, errorOfLine, pages } = require('./gateway.js');
+
+/** @typedef {import('./subscription.js').Change} Change */
+/** @typedef {'compaction' | 'restore' | 'overflow'} Gap */
+
+const FIRST_STREAM_MS = 2_000;
+// Progress notifications keep the revision ahead of compactions. Without heartbeats, they are the signs of life, too.
+const PROGRESS_MS = 30_000;
+const FREQUENT_PROGRESS_MS = 1_000;
+const SILENCE_MS = 3_500;
+const GAPS = {
+  compaction: 'the missed changes were compacted',
+  restore: 'the cluster was restored',
+  overflow: 'there were too many keys',
+};
+
+class Watch {
+  /**
+   * By the key in Base64.
+   * @type {Map<string, Entry>}
+   */
+  entries = new Map();
+  revision = 0;
+  /** Rises with each change of the entries. */
+  version = 0;
+  /**
+   * Why the keys are not followed.
+   * @type {MeridianError | undefined}
+   */
+  trouble = unavailable('no member has opened the watch yet');
+  /** @type {Set<import('./subscription.js').Subscription>} */
+  subscriptions = new Set();
+  #session;
+  #range;
+  #keysMax;
+  #loop;
+  /**
+   * The cluster whose revisions the map has.
+   * @type {{ epoch: number, id: string | undefined }}
+   */
+  #cluster = { epoch: 0, id: undefined };
+  /** @type {Gap | undefined} */
+  #gap;
+  /** Whether a member had a lower revision than the map: it is behind, or the cluster was restored. */
+  #isAhead = false;
+  /** @type {(() => void) | undefined} */
+  #onFirstResult;
+
+  /**
+   * @param {import('../session.js').Session} session
+   * @param {import('./entry.js').Range} range
+   * @param {number} keysMax
+   */
+  constructor(session, range, keysMax) {
+    this.#session = session;
+    this.#range = range;
+    this.#keysMax = keysMax;
+    this.logger = session.logger;
+    this.name = `${range.range_end ? 'prefix' : 'key'} '${Buffer.from(range.key, 'base64')}'`;
+    this.#loop = new StreamLoop(session.members.size, {
+      follow: (signal, failures) => this.#follow(signal, failures),
+      lost: (error) => this.#setTrouble(error),
+    });
+  }
+
+  /** Fails if the keys cannot be listed, or members refuse the watch. An agent without members only lists them. */
+  async open() {
+    await this.#list();
+    this.#session.own(this);
+    const first = new Promise((resolve) => (this.#onFirstResult = () => resolve(undefined)));
+    this.#loop.open();
+    await within(FIRST_STREAM_MS, first);
+    this.#onFirstResult = undefined;
+    const { trouble } = this;
+    if (!trouble || trouble.isUnavailable) return;
+    await this.close();
+    throw trouble;
+  }
+
+  async close() {
+    this.#session.release(this);
+    this.trouble = closed('the live map');
+    this.#onFirstResult?.();
+    for (const subscription of this.subscriptions) subscription.end();
+    this.subscriptions.clear();
+    await this.#loop.close();
+  }
+
+  /**
+   * Replaces the entries, and returns the differences.
+   * @param {AbortSignal} [signal]
+   */
+  async #list(signal) {
+    /** @type {Map<string, Entry>} */
+    const entries = new Map();
+    let revision = 0;
+    let cluster;
+    for await (const page of pages(this.#session, this.#range, undefined, { signal })) {
+      for (const fields of page.kvs) entries.set(fields.key ?? '', new Entry(fields));
+      this.#checkSize(Math.max(page.count, entries.size));
+      revision = page.revision;
+      cluster ??= { epoch: this.#session.members.cluster.epoch, id: page.clusterId };
+    }
+    if (signal?.aborted) throw closed('the live map');
+    const changes = differences(this.entries, entries, revision);
+    this.entries = entries;
+    this.revision = revision;
+    this.version += 1;
+    this.#cluster = cluster ?? this.#cluster;
+    return changes;
+  }
+
+  /** @param {number} size */
+  #checkSize(size) {
+    if (size <= this.#keysMax) return;
+    const advice = 'watch a longer prefix, or raise the option maxKeys';
+    throw new MeridianError(`the ${this.name} has more than ${this.#keysMax} keys: ${advice}`, 'TOO_MANY_KEYS');
+  }
+
+  /**
+   * @param {AbortSignal} signal
+   * @param {number} failures
+   */
+  async #follow(signal, failures) {
+    await this.#closeGap(signal);
+    const { members } = this.#session;
+    const isFrequent = members.lacksHeartbeats;
+    return members.stream({
+      path: '/v3/watch',
+      body: { create_request: { ...this.#range, start_revision: this.revision + 1, progress_notify: true } },
+      headers: {
+        'Grpc-Metadata-Hasleader': 'true',
+        'Meridian-Progress-Interval-Ms': String(isFrequent ? FREQUENT_PROGRESS_MS : PROGRESS_MS),
+      },
+      signal,
+      failures,
+      silenceMs: SILENCE_MS,
+      onOpen: (hasHeartbeats) => {
+        if (!hasHeartbeats && !isFrequent) throw unavailable('the member sends no heartbeats');
+      },
+      onLine: (line) => line.trim() && this.#receive(jsonOf(line)),
+    });
+  }
+
+  /**
+   * Lists the range again if the watch cannot resume.
+   * @param {AbortSignal} signal
+   */
+  async #closeGap(signal) {
+    if (this.#isAhead && !this.#gap) {
+      // A linearizable read has at least every revision that a client has seen of the same history.
+      const { json, headers } = await call(this.#session, 'kv/range', { ...this.#range, count_only: true }, { signal });
+      const isCurrent = (headers['meridian-source'] ?? 'member') === 'member';
+      if (isCurrent && Number(json.header?.revision ?? 0) < this.revision) this.#gap = 'restore';
+    }
+    this.#isAhead = false;
+    const reason = this.#gap;
+    if (!reason) return;
+    const changes = await this.#list(signal);
+    this.#gap = undefined;
+    this.logger.warn(`the ${this.name} was read again, because ${GAPS[reason]}; callbacks get only the differences`);
+    this.#publish({ revision: this.revision, changes, reason });
+  }
+
+  /** @param {any} line */
+  #receive(line) {
+    if (line?.error) throw errorOfLine(line.error);
+    if (!line?.result) throw unavailable('a line of the watch is not from Meridian');
+    const { header = {}, created, canceled, compact_revision: compacted = 0, events = [] } = line.result;
+    const revision = Number(header.revision ?? 0);
+    if (Number(compacted) > 0) this.#gap = 'compaction';
+    else if (canceled) throw errorOfCancellation(line.result.cancel_reason);
+    else if (created && this.#isOtherCluster(header.cluster_id)) this.#gap = 'restore';
+    if (this.#gap) throw unavailable(GAPS[this.#gap]);
+    if (created) {
+      this.#isAhead = revision < this.revision;
+      if (this.#isAhead) throw unavailable('the member is behind');
+      this.#loop.working();
+      this.#setTrouble(undefined);
+    } else if (events.length > 0) {
+      this.#apply(events);
+    } else {
+      this.revision = Math.max(this.revision, revision);
+    }
+  }
+
+  /** @param {string | undefined} id */
+  #isOtherCluster(id) {
+    const known = this.#cluster;
+    return this.#session.members.cluster.epoch !== known.epoch || Boolean(id && known.id && id !== known.id);
+  }
+
+  /** @param {{ type?: string, kv: Record<string, string> }[]} events those of whole revisions */
+  #apply(events) {
+    /** @type {Change[]} */
+    const changes = [];
+    for (const { type, kv } of events) {
+      const [id = '', revision] = [kv.key, Number(kv.mod_revision)];
+      const entry = type === 'DELETE' ? undefined : new Entry(kv);
+      const previous = this.entries.get(id);
+      if (revision <= this.revision || !(entry || previous)) continue;
+      changes.push({ id, entry, previous, revision });
+      this.#set(id, entry);
+    }
+    if (this.entries.size > this.#keysMax) {
+      const { size } = this.entries;
+      // The map stays at its last revision.
+      for (const { id, previous } of changes.reverse()) this.#set(id, previous);
+      this.#gap = 'overflow';
+      this.#checkSize(size);
+    }
+    const last = changes.at(-1);
+    if (!last) return;
+    this.revision = last.revision;
+    this.version += 1;
+    this.#publish({ revision: last.revision, changes });
+  }
+
+  /**
+   * @param {string} id
+   * @param {Entry | undefined} entry
+   */
+  #set(id, entry) {
+    if (entry) this.entries.set(id, entry);
+    else this.entries.delete(id);
+  }
+
+  /** @param {import('./subscription.js').Changes} changes */
+  #publish(changes) {
+    // A copy, because a callback can add another one, for which these changes are in the past.
+    for (const subscription of [...this.subscriptions]) {
+      if (this.subscriptions.has(subscription)) subscription.add(changes);
+    }
+  }
+
+  /** @param {MeridianError | undefined} trouble */
+  #setTrouble(trouble) {
+    if (this.#onFirstResult) this.#onFirstResult();
+    else if (trouble && trouble.code !== this.trouble?.code) {
+      this.logger.warn(`the ${this.name} cannot be followed: ${trouble.message}`);
+    } else if (!trouble && this.trouble) this.logger.info(`the ${this.name} is followed again`);
+    this.trouble = trouble;
+  }
+}
+
+/**
+ * @param {Map<string, Entry>} before
+ * @param {Map<string, Entry>} now
+ * @param {number} revision that of deletions, whose own is unknown
+ */
+function differences(before, now, revision) {
+  /** @type {Change[]} */
+  const changes = [];
+  for (const [id, previous] of before) if (!now.has(id)) changes.push({ id, entry: undefined, previous, revision });
+  for (const [id, entry] of now) {
+    const previous = before.get(id);
+    // After a restore, the same revision can have another value.
+    const isSame = previous?.revision === entry.revision && previous.value.equals(entry.value);
+    if (!isSame) changes.push({ id, entry, previous, revision: entry.revision });
+  }
+  return changes;
+}
+
+module.exports = { Watch, differences };

@@ -1,0 +1,222 @@
+/**
+ * The last valid documents on disk.
+ *
+ * In a folder that others can write to, such as a volume of Kubernetes, the files and their key are in a private
+ * subfolder.
+ */
+'use strict';
+
+const { randomBytes } = require('node:crypto');
+const { link, lstat, mkdir, open, readFile, realpath, rename, rm, stat } = require('node:fs/promises');
+const { hostname } = require('node:os');
+const { basename, dirname, join } = require('node:path');
+
+const { decode, decrypt, encode, encrypt, identityOf, isEncrypted, sha256 } = require('./cache-format.js');
+
+/** @typedef {import('./cache-format.js').Entry} Entry */
+
+const FILE_BYTES_MAX = (64 << 20) + (128 << 10);
+// After this time, an unfinished file is that of a program that was killed.
+const UNFINISHED_MS = 60_000;
+const UNFINISHED_MAX = 1_000;
+let counter = 0;
+// Distinguishes containers that share a folder: their processes have the same ids.
+const HOST = sha256(Buffer.from(hostname())).toString('hex').slice(0, 8);
+
+/** The cache file of a document. */
+class CacheFile {
+  #given;
+  /** The given folder, or the private one in it. */
+  #folder;
+  #identity;
+  #name;
+
+  /**
+   * @param {string} folder
+   * @param {string[]} identity
+   */
+  constructor(folder, identity) {
+    this.#given = folder;
+    this.#folder = folder;
+    this.#identity = identityOf(identity);
+    this.#name = `${sha256(this.#identity).toString('hex').slice(0, 32)}.last`;
+  }
+
+  get #path() {
+    return join(this.#folder, this.#name);
+  }
+
+  /**
+   * The entry, if there is one. Fails if the file cannot be used.
+   * @returns {Promise<Entry | undefined>}
+   */
+  async read() {
+    try {
+      await this.#chooseFolder(false);
+      const found = await lstat(this.#path);
+      if (!found.isFile() || isOpenToOthers(found)) {
+        throw new Error('it is not a regular file, or other users can write to it');
+      }
+      if (found.size > FILE_BYTES_MAX) throw new Error('it is too large for a cache file');
+      const content = await readFile(this.#path);
+      return decode(isEncrypted(content) ? decrypt(await this.#key(), this.#name, content) : content, this.#identity);
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return undefined;
+      throw this.#error(error);
+    }
+  }
+
+  /**
+   * Replaces the file. The promise is resolved when it is on the disk.
+   * @param {Entry} entry
+   */
+  async write(entry) {
+    try {
+      const content = encode(entry, this.#identity);
+      if (content.length > FILE_BYTES_MAX) throw new Error('the document is too large for the cache');
+      await mkdir(this.#given, { recursive: true, mode: 0o700 });
+      await this.#chooseFolder(true);
+      const sealed = encrypt((await this.#key()) ?? (await this.#createKey()), this.#name, content);
+      const temporary = await this.#writeBeside(sealed);
+      try {
+        await rename(temporary, this.#path);
+        await flush(this.#folder);
+      } finally {
+        await rm(temporary, { force: true });
+      }
+    } catch (error) {
+      throw this.#error(error);
+    }
+  }
+
+  /**
+   * Writes an unfinished file. If its name exists, another version of this package in the same process may be using it.
+   * @param {Buffer} content
+   */
+  async #writeBeside(content) {
+    for (let attempts = 0; attempts < UNFINISHED_MAX; attempts += 1) {
+      const path = join(this.#folder, `${this.#name.slice(0, 32)}.${HOST}-${process.pid}-${(counter += 1)}.new`);
+      try {
+        await create(path, content);
+        return path;
+      } catch (error) {
+        if (codeOf(error) !== 'EEXIST') throw error;
+        const found = await stat(path).catch(() => undefined);
+        if (found && Date.now() - found.mtimeMs > UNFINISHED_MS) await rm(path, { force: true });
+      }
+    }
+    throw new Error('the folder has too many unfinished files: remove those with the ending .new');
+  }
+
+  /** @param {unknown} error */
+  #error(error) {
+    return new Error(`${this.#path}: ${/** @type {Error} */ (error).message}`);
+  }
+
+  /** @param {boolean} creates */
+  async #chooseFolder(creates) {
+    if (!isOpenToOthers(await stat(this.#given))) {
+      this.#folder = this.#given;
+      return;
+    }
+    this.#folder = join(this.#given, `meridian-${user()}`);
+    if (creates) await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    const found = await lstat(this.#folder);
+    if (!found.isDirectory() || found.uid !== user() || isOpenToOthers(found)) {
+      throw new Error('its folder is a link, or other users own it or can write to it: remove this folder');
+    }
+  }
+
+  /** Beside the folder, so that a copy of the folder lacks the key; in it, if others or another volume are above. */
+  async #keyPlaces() {
+    if (this.#folder !== this.#given) return [join(this.#folder, 'cache.key')];
+    const folder = await realpath(this.#folder);
+    const above = dirname(folder);
+    const isBeside = above !== folder && (await stat(above)).dev === (await stat(folder)).dev;
+    return [...(isBeside ? [join(above, `${basename(folder)}.key`)] : []), join(folder, 'cache.key')];
+  }
+
+  async #key() {
+    for (const place of await this.#keyPlaces()) {
+      try {
+        const key = await readFile(place);
+        if (key.length !== 32) throw new Error('the key of the cache is damaged');
+        return key;
+      } catch (error) {
+        if (codeOf(error) !== 'ENOENT') throw error;
+      }
+    }
+    return undefined;
+  }
+
+  async #createKey() {
+    /** @type {unknown} */
+    let problem;
+    for (const place of await this.#keyPlaces()) {
+      const temporary = `${place}.${randomBytes(8).toString('hex')}.new`;
+      try {
+        await create(temporary, randomBytes(32));
+        // A link appears with its whole content, and never replaces the key of another program.
+        await link(temporary, place).catch((error) => {
+          if (codeOf(error) !== 'EEXIST') throw error;
+        });
+        await flush(dirname(place));
+        return await readFile(place);
+      } catch (error) {
+        problem = error;
+      } finally {
+        await rm(temporary, { force: true }).catch(() => {});
+      }
+    }
+    throw problem;
+  }
+}
+
+/**
+ * Whether other users than this one and root can change a file or folder.
+ * @param {import('node:fs').Stats} found
+ */
+function isOpenToOthers({ mode, uid }) {
+  const own = user();
+  // Root can have a reason to use a folder of another user, such as one of the host in a container.
+  const isForeign = own !== 0 && uid !== 0 && uid !== own;
+  return isForeign || (mode & 0o022) !== 0;
+}
+
+function user() {
+  return process.geteuid?.() ?? 0;
+}
+
+/** @param {unknown} error */
+function codeOf(error) {
+  return /** @type {NodeJS.ErrnoException} */ (error).code;
+}
+
+/**
+ * @param {string} path
+ * @param {Buffer} content
+ */
+async function create(path, content) {
+  const file = await open(path, 'wx', 0o600);
+  try {
+    await file.writeFile(content);
+    await file.sync();
+  } catch (error) {
+    await rm(path, { force: true });
+    throw error;
+  } finally {
+    await file.close();
+  }
+}
+
+/** @param {string} folder */
+async function flush(folder) {
+  const file = await open(folder, 'r');
+  try {
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+module.exports = { CacheFile };

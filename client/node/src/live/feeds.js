@@ -1,0 +1,83 @@
+/** The feeds of a client, and which live value belongs to which. */
+'use strict';
+
+const { Feed } = require('./feed.js');
+
+/** @typedef {import('./address.js').Address} Address */
+/** @typedef {import('./follower.js').Follower<any>} AnyFollower */
+
+class Feeds {
+  #session;
+  /** @type {Map<string, Feed>} */
+  #feeds = new Map();
+
+  /** @param {import('../session.js').Session} session */
+  constructor(session) {
+    this.#session = session;
+  }
+
+  get followers() {
+    return [...this.#feeds.values()].flatMap((feed) => feed.followers);
+  }
+
+  /** @param {AnyFollower} follower */
+  add(follower) {
+    const { address } = follower.bound;
+    const key = keyOf(address);
+    const feed = this.#feeds.get(key) ?? new Feed(this.#session, address, this.#headers(address));
+    this.#feeds.set(key, feed);
+    feed.add(follower);
+  }
+
+  /** @param {AnyFollower} follower */
+  remove(follower) {
+    const key = keyOf(follower.bound.address);
+    const feed = this.#feeds.get(key);
+    feed?.remove(follower);
+    if (!feed?.isEmpty) return;
+    this.#feeds.delete(key);
+    void feed.close();
+  }
+
+  /**
+   * Returns the number of a stream that has all changes before this call.
+   * @param {AnyFollower} follower
+   */
+  refresh(follower) {
+    return this.#feeds.get(keyOf(follower.bound.address))?.refresh() ?? 0;
+  }
+
+  async close() {
+    const feeds = [...this.#feeds.values()];
+    for (const follower of this.followers) follower.end();
+    this.#feeds.clear();
+    await Promise.all(feeds.map((feed) => feed.close()));
+  }
+
+  /** @param {Address} address */
+  #headers(address) {
+    const { settings, process } = this.#session;
+    /** @type {Record<string, string>} */
+    const headers = {};
+    if (address.kind === 'secret') return headers;
+    if (!isPlainFlags(address)) headers['Meridian-Flags'] = 'flagd-js';
+    if (settings.instance) headers['Meridian-Instance'] = settings.instance;
+    if (settings.instance && !address.target.committedOnly) headers['Meridian-Process'] = process;
+    return headers;
+  }
+}
+
+/**
+ * A stream has either the documents `flags` as they are stored, or the definitions for SDKs.
+ * @param {Address} address
+ */
+function isPlainFlags({ kind, document }) {
+  return kind === 'document' && document === 'flags';
+}
+
+/** @param {Address} address */
+function keyOf(address) {
+  return address.kind === 'secret' ? 'secrets' : JSON.stringify([address.target, isPlainFlags(address)]);
+}
+
+module.exports = { Feeds };

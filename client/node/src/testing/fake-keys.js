@@ -1,0 +1,133 @@
+/** Keys and leases in memory, which answer the requests that `Keys` sends to etcd's gateway. */
+'use strict';
+
+const { MeridianError } = require('../errors.js');
+
+/** @typedef {import('../keys/entry.js').Range} Range */
+/** @typedef {{ key: string, value?: string, mod_revision: number, [field: string]: unknown }} Stored */
+/** @typedef {{ type?: string, kv: Stored }} Event */
+
+class FakeKeys {
+  #revision = 1;
+  /**
+   * All events, for reads and watches at earlier revisions.
+   * @type {Event[]}
+   */
+  #history = [];
+  /** @type {Map<string, Stored>} */
+  #stored = new Map();
+  /** @type {Set<string>} */
+  #leases = new Set();
+  /** @type {Set<(events: Event[]) => void>} */
+  #watches = new Set();
+
+  /**
+   * @param {string} method such as `kv/range`
+   * @param {any} body
+   */
+  answer(method, body) {
+    /** @type {Record<string, () => object | void>} */
+    const methods = {
+      'kv/range': () => this.#range(body),
+      'kv/put': () => this.#put(body),
+      'kv/deleterange': () => ({ deleted: this.#delete(({ key }) => contains(body, key)) }),
+      'kv/txn': () => {
+        const [{ key, mod_revision: expected }] = body.compare;
+        const succeeded = (this.#stored.get(key)?.mod_revision ?? 0) === expected;
+        if (succeeded) this.#put(body.success[0].request_put);
+        return { succeeded, responses: [{ response_range: this.#range({ key }) }] };
+      },
+      'lease/grant': () => void this.#leases.add(body.ID),
+      'lease/keepalive': () => ({ result: { TTL: Number(this.#leases.has(body.ID)) } }),
+      'lease/revoke': () => {
+        this.#leases.delete(body.ID);
+        this.#delete(({ lease }) => lease === body.ID);
+      },
+    };
+    return { ...methods[method]?.(), header: { revision: this.#revision } };
+  }
+
+  /**
+   * Sends the results of a watch until the returned function is called.
+   * @param {Range & { start_revision: number }} request
+   * @param {(result: object) => void} send
+   */
+  watch(request, send) {
+    const watch = (/** @type {Event[]} */ all) => {
+      const events = all.filter(({ kv }) => contains(request, kv.key) && kv.mod_revision >= request.start_revision);
+      if (events.length > 0) send({ events });
+    };
+    send({ created: true, header: { revision: this.#revision } });
+    watch(this.#history);
+    this.#watches.add(watch);
+    return () => this.#watches.delete(watch);
+  }
+
+  /** @param {Range & { limit?: number, revision?: number }} request */
+  #range({ limit = Infinity, revision, ...range }) {
+    let stored = this.#stored;
+    if (revision) {
+      stored = new Map();
+      for (const event of this.#history) if (event.kv.mod_revision <= revision) apply(stored, event);
+    }
+    const found = [...stored.values()].filter(({ key }) => contains(range, key));
+    found.sort((one, other) => compare(one.key, other.key));
+    return { kvs: found.slice(0, limit), more: found.length > limit, count: found.length };
+  }
+
+  /** @param {{ key: string, value: string, lease?: string }} request */
+  #put({ key, value, lease }) {
+    if (lease && !this.#leases.has(lease)) throw new MeridianError('requested lease not found', 'LEASE_NOT_FOUND', 404);
+    const revision = this.#revision + 1;
+    const { create_revision = revision, version = 0 } = this.#stored.get(key) ?? /** @type {Partial<Stored>} */ ({});
+    this.#commit([
+      { kv: { key, value, lease, create_revision, mod_revision: revision, version: Number(version) + 1 } },
+    ]);
+  }
+
+  /** @param {(stored: Stored) => boolean} isDeleted */
+  #delete(isDeleted) {
+    const deleted = [...this.#stored.values()].filter(isDeleted);
+    this.#commit(deleted.map(({ key }) => ({ type: 'DELETE', kv: { key, mod_revision: this.#revision + 1 } })));
+    return deleted.length;
+  }
+
+  /** @param {Event[]} events */
+  #commit(events) {
+    if (events.length === 0) return;
+    this.#revision += 1;
+    for (const event of events) {
+      this.#history.push(event);
+      apply(this.#stored, event);
+    }
+    for (const watch of this.#watches) watch(events);
+  }
+}
+
+/**
+ * @param {Map<string, Stored>} stored
+ * @param {Event} event
+ */
+function apply(stored, { type, kv }) {
+  if (type === 'DELETE') stored.delete(kv.key);
+  else stored.set(kv.key, kv);
+}
+
+/**
+ * @param {string} one
+ * @param {string} other
+ */
+function compare(one, other) {
+  return Buffer.compare(Buffer.from(one, 'base64'), Buffer.from(other, 'base64'));
+}
+
+/**
+ * @param {Range} range
+ * @param {string} key
+ */
+function contains({ key: first, range_end: end }, key) {
+  if (end === undefined) return key === first;
+  return compare(key, first) >= 0 && (end === 'AA==' || compare(key, end) < 0);
+}
+
+module.exports = { FakeKeys };

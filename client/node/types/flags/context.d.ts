@@ -1,0 +1,30 @@
+/**
+ * The attributes of a user or request. `targetingKey` identifies the user. Dates count as their ISO text.
+ */
+export type FlagContext = {
+    targetingKey?: string | undefined;
+    [attribute: string]: unknown;
+};
+/**
+ * Returns a function that finds an attribute, or null. Dots lead into objects and lists, but an attribute whose own
+ * name is the whole path has precedence.
+ * @param {string} path
+ * @returns {(context: FlagContext) => any}
+ */
+export function finderOf(path: string): (context: FlagContext) => any;
+/**
+ * A copy that JSON can express, and that later changes by the program do not affect. Fails for cycles.
+ * @param {FlagContext} context
+ * @returns {Record<string, unknown>}
+ */
+export function jsonContext(context: FlagContext): Record<string, unknown>;
+/**
+ * The attributes of a user or request. `targetingKey` identifies the user. Dates count as their ISO text.
+ * @typedef {{ targetingKey?: string | undefined, [attribute: string]: unknown }} FlagContext
+ */
+/**
+ * A value as JSON has it, without converting its parts. Undefined if JSON omits it.
+ * @param {any} value
+ * @returns {any}
+ */
+export function plain(value: any): any;

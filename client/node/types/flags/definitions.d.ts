@@ -1,0 +1,38 @@
+export type FlagAnswer = import("./answer.js").FlagAnswer;
+export class Definitions {
+    /** @param {any} json */
+    constructor({ flagd, needs, remote }: any);
+    /** @type {Map<string, Flag>} */
+    flags: Map<string, Flag>;
+    /**
+     * The flags that only a member evaluates exactly.
+     * @type {Set<string>}
+     */
+    remote: Set<string>;
+}
+/**
+ * Null for the plain document, which members and agents before version 0.2 send.
+ * @param {{ text: string }} content
+ */
+export function parseDefinitions({ text }: {
+    text: string;
+}): Definitions | null;
+/** @typedef {import('./answer.js').FlagAnswer} FlagAnswer */
+/** A flag in flagd's format. It is compiled at its first evaluation. */
+declare class Flag {
+    /**
+     * @param {any} definition
+     * @param {any} flagd the document that contains it
+     * @param {string[] | undefined} attributes
+     */
+    constructor(definition: any, flagd: any, attributes: string[] | undefined);
+    /** The first names of the paths that the rules read. */
+    attributes: string[] | undefined;
+    /**
+     * Undefined if only a member knows the result.
+     * @param {import('./context.js').FlagContext} context
+     */
+    evaluate(context: import("./context.js").FlagContext): import("./answer.js").FlagAnswer | undefined;
+    #private;
+}
+export {};

@@ -1,0 +1,20 @@
+export type Address = import("./address.js").Address;
+export type AnyFollower = import("./follower.js").Follower<any>;
+/** @typedef {import('./address.js').Address} Address */
+/** @typedef {import('./follower.js').Follower<any>} AnyFollower */
+export class Feeds {
+    /** @param {import('../session.js').Session} session */
+    constructor(session: import("../session.js").Session);
+    get followers(): import("./follower.js").Follower<any>[];
+    /** @param {AnyFollower} follower */
+    add(follower: AnyFollower): void;
+    /** @param {AnyFollower} follower */
+    remove(follower: AnyFollower): void;
+    /**
+     * Returns the number of a stream that has all changes before this call.
+     * @param {AnyFollower} follower
+     */
+    refresh(follower: AnyFollower): number;
+    close(): Promise<void>;
+    #private;
+}

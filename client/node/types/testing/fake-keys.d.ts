@@ -1,0 +1,34 @@
+export type Range = import("../keys/entry.js").Range;
+export type Stored = {
+    key: string;
+    value?: string;
+    mod_revision: number;
+    [field: string]: unknown;
+};
+export type Event = {
+    type?: string;
+    kv: Stored;
+};
+/** @typedef {import('../keys/entry.js').Range} Range */
+/** @typedef {{ key: string, value?: string, mod_revision: number, [field: string]: unknown }} Stored */
+/** @typedef {{ type?: string, kv: Stored }} Event */
+export class FakeKeys {
+    /**
+     * @param {string} method such as `kv/range`
+     * @param {any} body
+     */
+    answer(method: string, body: any): {
+        header: {
+            revision: number;
+        };
+    };
+    /**
+     * Sends the results of a watch until the returned function is called.
+     * @param {Range & { start_revision: number }} request
+     * @param {(result: object) => void} send
+     */
+    watch(request: Range & {
+        start_revision: number;
+    }, send: (result: object) => void): () => boolean;
+    #private;
+}
