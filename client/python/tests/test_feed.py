@@ -142,6 +142,18 @@ class Streams(WithMember):
         eventually(lambda: limits.get() > 2)
         self.assertEqual(limits.status().state, meridian.State.CONNECTED)
 
+    def test_an_invalid_name_does_not_stop_the_others(self) -> None:
+        def stream(_: int, __: str, write: Write) -> None:
+            write(document(2) + revision(2))
+            heartbeats(write)
+
+        refusal = Reply(400, {"code": "CONFIG_NAME", "message": '"Check out" is not an application'})
+        member, client = self.client(stream)
+        member.replies["/v1/config/watch"] = lambda body: refusal if "Check out" in str(body) else None
+        self.assertEqual(client.config("Check out").flag("basket", 7), 7)
+        limits = client.config("checkout").document("limits").live(int)
+        eventually(lambda: limits.get() == 2)
+
     def test_members_without_shared_streams_have_one_for_each_document(self) -> None:
         def stream(_: int, __: str, write: Write) -> None:
             write('id: 2-2\nevent: document\ndata: {"document":2,"revision":2,"read_revision":2}\n\n')

@@ -130,6 +130,7 @@ class Binding(Generic[T]):
         """Notes why the start has not got the current document, unless the feed has by now."""
         with self._changed:
             if not self.has_answer and not self._was_offered:
+                self.trouble = None if self.newest.content else self.trouble
                 self.lost(error)
 
     def set_local(self, value: T) -> None:
@@ -166,6 +167,9 @@ class Binding(Generic[T]):
             self.source.session.report()
 
     def _warn_of_trouble(self, error: MeridianError) -> None:
+        if self.newest.content is None and self.source is not None and self.source.address.kind is Kind.SECRET:
+            # The opening raises the error, or logs it when it has used the cache.
+            return
         what = "has no document" if self.newest.content is None else "cannot be followed"
         log.warning("%s: the value %s: %s", self.name, what, error)
 

@@ -98,8 +98,8 @@ _BY_STATUS: dict[int, type[MeridianError]] = {
 _CODES = {401: "INVALID_TOKEN", 403: "PERMISSION_DENIED", 429: "TOO_MANY_REQUESTS", 503: "UNAVAILABLE"}
 # etcd's gateway has the status 400 for these.
 _UNAUTHENTICATED = ("AUTH_OLD", "USER_NAME_EMPTY")
-# These have the status 429, but waiting does not help, and reads still work.
-_FULL = ("QUOTA_EXCEEDED", "NO_SPACE_ALARM")
+# These have the status 429, but a short pause does not help, and other requests still work.
+_LASTING = ("DISK_FULL", "MESSAGE_TOO_LARGE", "NO_SPACE_ALARM", "QUOTA_EXCEEDED")
 
 
 def error_of_answer(status: int, answer: object, headers: Mapping[str, str] | None = None) -> MeridianError:
@@ -115,5 +115,5 @@ def error_of_answer(status: int, answer: object, headers: Mapping[str, str] | No
         status = 401
     message = str(fields.get("message") or fields.get("errorDetails") or f"status {status}").removeprefix("meridian: ")
     hint = fields.get("hint") or headers.get("grpc-metadata-meridian-hint")
-    kind = MeridianError if code in _FULL else _BY_STATUS.get(status, MeridianError)
+    kind = MeridianError if code in _LASTING else _BY_STATUS.get(status, MeridianError)
     return kind(f"{message}; {hint}" if hint else message, code=code, status=status)

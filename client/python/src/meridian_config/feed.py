@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
-from .address import Address, Content, Kind
+from .address import SECRETS, Address, Content, Kind
 from .binding import Binding
 from .errors import MeridianError, Unavailable, closed, error_of_answer
 from .follower import Follower
@@ -182,18 +182,16 @@ class Feed(Follower):
 
     def _lost(self, error: MeridianError) -> None:
         with self._condition:
-            addresses = [followed.address for followed in self._followed.values()]
+            all_followed = list(self._followed.values())
         if (error.code == "NO_SUCH_PATH" or error.status == 405) and not self._is_single:
-            self._session.separate(self, addresses, is_single=True)
+            self._session.separate(self, [one.address for one in all_followed], is_single=True)
             return
-        # An agent refuses the whole stream because of one document, which it names.
-        refused = [one for one in addresses if _names(error, one)] if error.code == "NOT_SERVED" else []
-        if refused and len(addresses) > 1:
-            self._session.separate(self, refused, is_single=False)
-            return
-        if error.status == 400 and "$secret" in str(error):
+        if error.status == 400 and SECRETS in str(error):
             message = "following secrets needs members and agents of version 0.2: upgrade them, or use `secret_get`"
             error = MeridianError(message, code=error.code, status=error.status)
+        elif len(all_followed) > 1 and (causes := _causes(error, all_followed)):
+            self._session.separate(self, causes, is_single=False)
+            return
         self._trouble = error
         for binding in self.bindings():
             binding.lost(error)
@@ -365,10 +363,19 @@ class Feed(Follower):
         self._session.background.submit(key, switch, seconds)
 
 
-def _names(error: MeridianError, address: Address) -> bool:
-    """Whether the message of an error has the name of a document."""
-    name = address.document if address.kind is Kind.SECRET else f"{address.application}/{address.document}"
-    return name in (word.strip("`;,") for word in str(error).split())
+def _causes(error: MeridianError, all_followed: list[_Followed]) -> list[Address]:
+    """The documents because of which a whole stream was refused: with an invalid name, or one that an old agent does not serve."""
+    if error.code != "NOT_SERVED" and error.status != 400:
+        return []
+    words = {word.strip("`;,") for word in str(error).split()}
+
+    def is_named(address: Address) -> bool:
+        is_quoted = any(f'"{name}"' in str(error) for name in (address.application, address.document))
+        return is_quoted or f"{address.application}/{address.document}".removeprefix(f"{SECRETS}/") in words
+
+    unanswered = [one.address for one in all_followed if not one.event]
+    named = [one.address for one in all_followed if is_named(one.address)]
+    return named or (unanswered if len(unanswered) < len(all_followed) else [])
 
 
 def _within(limits: tuple[float, float], value: float) -> float:

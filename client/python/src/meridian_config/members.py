@@ -157,7 +157,7 @@ class Members:
         if is_refusal and not (request.is_write and failures):
             return last
         self.is_away = self.is_away or not request.is_hasty
-        within = "" if request.is_hasty else f" within {timeout:g} s"
+        within = "" if request.is_hasty else f" within {timeout:.3g} s"
         message = f"no member answered{within} at {self.addresses()}: {last}"
         if request.is_write:
             return OutcomeUnknown(

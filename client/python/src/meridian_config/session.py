@@ -116,7 +116,7 @@ class Session:
         for binding in feed.bindings():
             if binding.source is not None and binding.source.address in moved:
                 feed.remove(binding, binding.source.address)
-                if not self.is_closed and not binding.is_closed:
+                if binding in self._feed_of:
                     self.follow(binding, is_alone=True)
 
     def forget(self, binding: Binding[Any]) -> None:

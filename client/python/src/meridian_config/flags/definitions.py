@@ -7,7 +7,7 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import Any
 
-from ..errors import InvalidDocument
+from ..errors import InvalidDocument, MeridianError
 from .context import Context
 from .result import NO_VALUE, Result
 from .usage import Usage
@@ -119,5 +119,6 @@ class Definitions:
         return Result(value, variant or "", reason, metadata, count=self._usage.counter(name, variant or ""))
 
 
-def not_found(name: str) -> Result:
-    return Result(error="FLAG_NOT_FOUND", details=f"there is no flag {name!r}")
+def not_found(name: str, cause: MeridianError | None = None) -> Result:
+    """``cause`` says why there are no flags at all, for example because the environment is misspelt."""
+    return Result(error="FLAG_NOT_FOUND", details=f"there is no flag {name!r}" + (f": {cause}" if cause else ""))

@@ -122,7 +122,7 @@ class Flags:
         followed = self.definitions
         definitions = followed.held.value
         if definitions is None:
-            return not_found(name) if followed.is_missing else None
+            return not_found(name, followed.trouble) if followed.is_missing else None
         # An old member refuses the definitions to a caller for whom it evaluates flags.
         if followed.is_refused and time.monotonic() >= self._denied_until:
             return None
