@@ -169,7 +169,7 @@ final class Feed extends StreamLoop {
       // Older members and agents take this name for an invalid application, with different codes.
       String problem = "following secrets needs members and agents of version 0.2";
       return new MeridianException(MeridianException.UPGRADE_NEEDED, problem, "upgrade them, or use secretGet", error.status(), error);
-    } else if (hasSecrets && error.status() == 400) {
+    } else if (error.status() == 400) {
       return isolate(error, follower -> !follower.hasReceived());
     } else if (hasSecrets || isSingle || !lacksPath) {
       return error;
@@ -181,12 +181,11 @@ final class Feed extends StreamLoop {
 
   /** One invalid name, or one that an older agent does not serve, fails the whole stream. The others continue without the suspects. */
   private RuntimeException isolate(MeridianException error, Predicate<Follower<?>> isSuspect) {
-    if (size() <= 1) {
+    List<Follower<?>> suspects = followers(false).stream().filter(isSuspect).toList();
+    if (size() <= 1 || suspects.isEmpty()) {
       return error;
     }
-    List<Follower<?>> all = followers(false);
-    List<Follower<?>> suspects = all.stream().filter(isSuspect).toList();
-    feeds.isolate(this, suspects.isEmpty() ? all : suspects);
+    feeds.isolate(this, suspects);
     return new Restart();
   }
 

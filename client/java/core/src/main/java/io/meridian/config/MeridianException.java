@@ -31,7 +31,7 @@ public final class MeridianException extends RuntimeException {
   private static final long serialVersionUID = 1;
 
   /** Limits that a repetition does not escape, although members answer most of them with status 429. */
-  private static final Set<String> LIMITS = Set.of("QUOTA_EXCEEDED", "NO_SPACE_ALARM", "DISK_FULL", TOO_MANY_KEYS);
+  private static final Set<String> LIMITS = Set.of("MESSAGE_TOO_LARGE", "QUOTA_EXCEEDED", "NO_SPACE_ALARM", "DISK_FULL", TOO_MANY_KEYS);
 
   private final String code;
   private final String problem;
