@@ -56,6 +56,8 @@ var errNotCached = errors.New("there is no cached value")
 type cacheFile struct {
 	folder, name string
 	identity     []byte
+	// isPrivate says that the folder is a subfolder of one that others can write to.
+	isPrivate bool
 }
 
 // cacheEntry is its content.
@@ -69,7 +71,11 @@ func newCacheFile(tenant string, document Document) *cacheFile {
 		tenant = "default"
 	}
 	target := document.config.target
-	parts := []string{tenant, document.config.application, document.name, target.Environment, target.Region}
+	name := document.name
+	if document.kind == flagsKind {
+		name += ".flagd"
+	}
+	parts := []string{tenant, document.config.application, name, target.Environment, target.Region}
 	for _, label := range target.sortedLabels() {
 		parts = append(parts, label, target.Labels[label])
 	}
@@ -79,7 +85,12 @@ func newCacheFile(tenant string, document Document) *cacheFile {
 		identity = append(identity, part...)
 	}
 	sum := sha256.Sum256(identity)
-	return &cacheFile{folder: target.Cache, name: hex.EncodeToString(sum[:16]) + ".last", identity: identity}
+	file := &cacheFile{folder: target.Cache, name: hex.EncodeToString(sum[:16]) + ".last", identity: identity}
+	// A pod cannot change the permissions of its volumes.
+	if found, err := os.Stat(file.folder); err == nil && found.IsDir() && isOpenToOthers(found) {
+		file.folder, file.isPrivate = filepath.Join(file.folder, fmt.Sprint("meridian-", os.Geteuid())), true
+	}
+	return file
 }
 
 func (f *cacheFile) path() string { return filepath.Join(f.folder, f.name) }
@@ -126,7 +137,7 @@ func (f *cacheFile) read() (*cacheEntry, error) {
 }
 
 func (f *cacheFile) unseal(sealed []byte) ([]byte, error) {
-	key, err := readCacheKey(f.folder)
+	key, err := readCacheKey(f.keyPaths())
 	if err != nil {
 		return nil, err
 	}
@@ -141,6 +152,10 @@ func (f *cacheFile) unseal(sealed []byte) ([]byte, error) {
 }
 
 func (f *cacheFile) checkFolder() error {
+	// Another user could have created it first.
+	if found, err := os.Lstat(f.folder); f.isPrivate && (err != nil || !found.IsDir() || !isOwn(found)) {
+		return errors.New("its folder is a link, or belongs to another user: remove this folder")
+	}
 	found, err := os.Stat(f.folder)
 	if err != nil {
 		return err
@@ -162,9 +177,9 @@ func (f *cacheFile) write(entry *cacheEntry) error {
 	if err := f.checkFolder(); err != nil {
 		return f.fail(err)
 	}
-	key, err := readCacheKey(f.folder)
+	key, err := readCacheKey(f.keyPaths())
 	if errors.Is(err, errNoCacheKey) {
-		key, err = createCacheKey(f.folder)
+		key, err = createCacheKey(f.keyPaths())
 	}
 	if err != nil {
 		return f.fail(err)
@@ -303,12 +318,12 @@ func (f *cacheFile) decode(file []byte) (*cacheEntry, error) {
 
 var errNoCacheKey = errors.New("the key of the cache is missing")
 
-// cacheKeyPaths returns where the key of a folder can be, the preferred place first. A copy of the folder does not contain a key
+// keyPaths returns where the key of a folder can be, the preferred place first. A copy of the folder does not contain a key
 // that is beside it.
-func cacheKeyPaths(folder string) []string {
-	inside := filepath.Join(folder, "cache.key")
-	real, err := filepath.EvalSymlinks(folder)
-	if err != nil {
+func (f *cacheFile) keyPaths() []string {
+	inside := filepath.Join(f.folder, "cache.key")
+	real, err := filepath.EvalSymlinks(f.folder)
+	if err != nil || f.isPrivate {
 		return []string{inside}
 	}
 	if real, err = filepath.Abs(real); err != nil || !isSameVolume(real, filepath.Dir(real)) {
@@ -317,8 +332,8 @@ func cacheKeyPaths(folder string) []string {
 	return []string{real + ".key", inside}
 }
 
-func readCacheKey(folder string) (cipher.AEAD, error) {
-	for _, path := range cacheKeyPaths(folder) {
+func readCacheKey(paths []string) (cipher.AEAD, error) {
+	for _, path := range paths {
 		key, err := os.ReadFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -339,11 +354,11 @@ func readCacheKey(folder string) (cipher.AEAD, error) {
 }
 
 // createCacheKey creates the key of a folder, unless another program does so at the same time.
-func createCacheKey(folder string) (cipher.AEAD, error) {
+func createCacheKey(paths []string) (cipher.AEAD, error) {
 	var last error
-	for _, path := range cacheKeyPaths(folder) {
+	for _, path := range paths {
 		if last = createKeyFile(path); last == nil {
-			return readCacheKey(folder)
+			return readCacheKey(paths)
 		}
 	}
 	return nil, last

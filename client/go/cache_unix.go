@@ -14,6 +14,12 @@ func isOpenToOthers(found os.FileInfo) bool {
 	return isKnown && isForeign(int(detail.Uid), os.Geteuid()) || found.Mode().Perm()&0o022 != 0
 }
 
+// isOwn reports whether a file belongs to the user of this program.
+func isOwn(found os.FileInfo) bool {
+	detail, isKnown := found.Sys().(*syscall.Stat_t)
+	return isKnown && int(detail.Uid) == os.Geteuid()
+}
+
 // isForeign compares the owner of a file with the user of this program. Root can have a reason to use a folder of another user, such as
 // one of the host in a container.
 func isForeign(owner, own int) bool { return own != 0 && owner != 0 && owner != own }

@@ -1,4 +1,4 @@
-// Package meridian reads live configuration, secrets and feature flags from Meridian: from `meridian agent` on the same host, or
+// Package meridian reads live configuration, keys, secrets and feature flags from Meridian: from `meridian agent` on the same host, or
 // from the members of a cluster.
 //
 //	client, err := meridian.NewClient(meridian.Options{})
@@ -12,12 +12,15 @@
 package meridian
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -32,9 +35,14 @@ const closeTimeout = 2 * time.Second
 
 // Client sends requests to an agent or to members, and follows documents. It is safe for concurrent use. A program needs one.
 type Client struct {
-	options  Options
-	members  *members
-	process  uint64
+	options Options
+	members *members
+	// process is random, and distinguishes the processes of an instance.
+	process string
+	// defaults has the variables of the environment for targets.
+	defaults Target
+	// turn is full while a callback has its turn.
+	turn     chan struct{}
 	reports  reporter
 	caches   cacheWriter
 	requests atomic.Uint64
@@ -50,7 +58,6 @@ type Client struct {
 	feeds    map[string]*feed
 	// hasSingleStreams is set if members are too old to send several documents on one stream.
 	hasSingleStreams bool
-	callbacks        callbackQueue
 	// showing is held while the values of one revision are replaced, so that a callback does not begin with a part of them.
 	showing sync.Mutex
 	// reportedGeneration is that of the last restored cluster in the log.
@@ -63,12 +70,14 @@ func NewClient(options Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := &Client{options: complete, feeds: map[string]*feed{}, process: max(rand.Uint64(), 1)}
+	client := &Client{options: complete, feeds: map[string]*feed{}, turn: make(chan struct{}, 1)}
+	client.process = strconv.FormatUint(max(rand.Uint64(), 1), 10)
+	client.defaults = Target{Environment: os.Getenv("MERIDIAN_ENVIRONMENT"), Region: os.Getenv("MERIDIAN_REGION"), Cache: os.Getenv("MERIDIAN_CACHE")}
 	client.members = newMembers(&client.options)
 	if _, err := client.members.credentials.current(); err != nil {
 		return nil, err
 	}
-	client.caches.client, client.reports.client, client.callbacks.client = client, client, client
+	client.caches.client, client.reports.client = client, client
 	client.reports.wake, client.reports.done = make(chan struct{}, 1), make(chan struct{})
 	client.reports.reported = map[string]bool{}
 	client.ctx, client.cancel = context.WithCancel(context.Background())
@@ -78,7 +87,8 @@ func NewClient(options Options) (*Client, error) {
 	return client, nil
 }
 
-// Close ends all live values, which keep their last content. It waits for running callbacks, so do not call it in one. Afterwards the
+// Close ends all live values, which keep their last content, and revokes all leases.
+// It waits for running callbacks, so do not call it in one. Afterwards the
 // client has no goroutine and no connection.
 func (c *Client) Close() {
 	c.mu.Lock()
@@ -136,7 +146,9 @@ func (c *Client) show(changed []*follower) {
 		each.show()
 	}
 	c.showing.Unlock()
-	c.callbacks.add(changed)
+	for _, each := range changed {
+		each.startCallbacks()
+	}
 }
 
 // CountRequest counts a request that the program has served. During a staged rollout, instances with new and old values are compared
@@ -148,7 +160,8 @@ func (c *Client) CountRequest(failed bool) {
 	}
 }
 
-// Target selects the instance for which documents are resolved.
+// Target selects the instance for which documents are resolved. Empty fields are read from MERIDIAN_ENVIRONMENT, MERIDIAN_REGION and
+// MERIDIAN_CACHE.
 type Target struct {
 	Environment, Region string
 	Labels              map[string]string
@@ -178,17 +191,32 @@ type Config struct {
 // Config selects the configuration of an application.
 func (c *Client) Config(application string, target Target) Config {
 	target.Labels = maps.Clone(target.Labels)
+	target.Environment = cmp.Or(target.Environment, c.defaults.Environment)
+	target.Region = cmp.Or(target.Region, c.defaults.Region)
+	target.Cache = cmp.Or(target.Cache, c.defaults.Cache)
 	return Config{client: c, application: application, target: target}
 }
 
 // Document selects a document.
-func (c Config) Document(name string) Document { return Document{config: c, name: name} }
+func (c Config) Document(name string) Document {
+	return Document{config: c, name: name, kind: plainKind}
+}
 
 // Document is a configuration document, resolved for the target of its [Config].
 type Document struct {
 	config Config
 	name   string
+	kind   kind
 }
+
+// kind says what a stream of documents sends for a name.
+type kind string
+
+const (
+	plainKind  kind = "document"
+	flagsKind  kind = "flags"
+	secretKind kind = "secret"
+)
 
 // String returns the name of the document, such as checkout/limits.
 func (d Document) String() string { return d.config.application + "/" + d.name }

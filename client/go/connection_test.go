@@ -254,9 +254,11 @@ func TestRedirectIsNoDocument(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	_, err = meridian.Get[json.RawMessage](t.Context(), client.Config("shop", meridian.Target{}).Document("limits"))
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	_, err = meridian.Get[json.RawMessage](ctx, client.Config("shop", meridian.Target{}).Document("limits"))
 	var known *meridian.Error
-	if !errors.As(err, &known) || known.Status != http.StatusFound || len(tokens) > 0 {
+	if !errors.As(err, &known) || known.Code != meridian.CodeUnavailable || len(tokens) > 0 {
 		t.Errorf("%v %v", err, tokens)
 	}
 }

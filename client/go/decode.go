@@ -41,17 +41,26 @@ func (e *InvalidDocument) Error() string {
 	return e.Path + ": " + e.Reason
 }
 
-// decode parses a document with [encoding/json], which has two gaps for configuration: a missing field becomes zero, and a large
-// integer in a floating-point field is rounded. Both are errors here.
+// decode parses a document with [encoding/json], which has gaps for configuration: a missing field or null becomes zero, and a large
+// integer in a floating-point field is rounded. Those are errors here. It also reads durations.
 func decode[T any](body []byte) (*T, error) {
-	value := new(T)
-	if err := json.Unmarshal(body, value); err != nil {
-		return nil, invalidJSON(err)
-	}
 	var tree any
 	reader := json.NewDecoder(bytes.NewReader(body))
 	reader.UseNumber()
 	if err := reader.Decode(&tree); err != nil {
+		return nil, invalidJSON(err)
+	}
+	var found durations
+	tree = found.convert("", tree, reflect.TypeFor[T]())
+	if found.problem != nil {
+		return nil, found.problem
+	}
+	if found.count > 0 {
+		// It was read from JSON.
+		body, _ = json.Marshal(tree)
+	}
+	value := new(T)
+	if err := json.Unmarshal(body, value); err != nil {
 		return nil, invalidJSON(err)
 	}
 	if err := compare("", tree, reflect.ValueOf(value).Elem()); err != nil {
@@ -78,10 +87,18 @@ var (
 	textReader = reflect.TypeFor[encoding.TextUnmarshaler]()
 )
 
+func readsItself(of reflect.Type) bool {
+	pointer := reflect.PointerTo(of)
+	return pointer.Implements(jsonReader) || pointer.Implements(textReader)
+}
+
 // compare finds what was lost between a document and the value that was parsed from it.
 func compare(path string, found any, value reflect.Value) error {
-	if pointer := reflect.PointerTo(value.Type()); pointer.Implements(jsonReader) || pointer.Implements(textReader) {
+	if readsItself(value.Type()) {
 		return nil
+	}
+	if found == nil && isRequired(value.Type(), "") {
+		return &InvalidDocument{Path: path, Reason: fmt.Sprintf("found null instead of %s; use a pointer if it may be", value.Type()), isPublic: true}
 	}
 	switch value.Kind() {
 	case reflect.Pointer, reflect.Interface:
@@ -148,8 +165,8 @@ func compareFields(path string, members map[string]any, value reflect.Value) err
 		if name == "" {
 			name = field.Name
 		}
-		member, exists := memberOf(members, name)
-		if !exists {
+		member := members[memberName(members, name)]
+		if member == nil {
 			if isRequired(field.Type, options) {
 				return &InvalidDocument{Path: path + "/" + escape(name), Reason: "the field is missing; add omitempty to its tag if it may be", isPublic: true}
 			}
@@ -165,17 +182,17 @@ func compareFields(path string, members map[string]any, value reflect.Value) err
 	return nil
 }
 
-// memberOf finds a member like [encoding/json]: by its exact name, otherwise in upper or lower case.
-func memberOf(members map[string]any, name string) (any, bool) {
-	if member, exists := members[name]; exists {
-		return member, true
+// memberName finds a member like [encoding/json]: by its exact name, otherwise in upper or lower case.
+func memberName(members map[string]any, name string) string {
+	if _, exists := members[name]; exists {
+		return name
 	}
-	for other, member := range members {
+	for other := range members {
 		if strings.EqualFold(other, name) {
-			return member, true
+			return other
 		}
 	}
-	return nil, false
+	return name
 }
 
 // isRequired reports whether a field must be in the document: its zero value would look like a value.

@@ -57,3 +57,27 @@ func TestInstanceNames(t *testing.T) {
 		}
 	}
 }
+
+func TestDurationsHaveAUnitAndListsNoNull(t *testing.T) {
+	type value struct {
+		Timeout time.Duration            `json:"timeout"`
+		Pauses  []*time.Duration         `json:"pauses"`
+		ByName  map[string]time.Duration `json:"by_name"`
+		Ports   []int                    `json:"ports"`
+	}
+	found, err := decode[value]([]byte(`{"timeout": "1m30s", "pauses": [null, 5000000000], "by_name": {"a": "2ms"}}`))
+	if err != nil || found.Timeout != 90*time.Second || *found.Pauses[1] != 5*time.Second || found.ByName["a"] != 2*time.Millisecond {
+		t.Errorf("%+v %v", found, err)
+	}
+	for document, path := range map[string]string{
+		`{"timeout": 5}`:                          "/timeout",
+		`{"timeout": null}`:                       "/timeout",
+		`{"timeout": 0, "pauses": ["soon"]}`:      "/pauses/0",
+		`{"timeout": "1s", "ports": [1, null]}`:   "/ports/1",
+		`{"timeout": "1s", "by_name": {"a": 30}}`: "/by_name/a",
+	} {
+		if _, err := decode[value]([]byte(document)); err == nil || asInvalid(err).Path != path {
+			t.Errorf("%s: %v, expected %s", document, err, path)
+		}
+	}
+}

@@ -1,12 +1,14 @@
 package meridian
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -18,6 +20,10 @@ const (
 	CodeInvalidDocument = "INVALID_DOCUMENT"
 	// CodeInvalidSettings means that an option or a variable of the environment cannot be used.
 	CodeInvalidSettings = "INVALID_SETTINGS"
+	// CodeInvalidArgument means that a call cannot succeed with its arguments.
+	CodeInvalidArgument = "INVALID_ARGUMENT"
+	// CodeCallbackFailed means that a callback has panicked, returned an error, or run for too long.
+	CodeCallbackFailed = "CALLBACK_FAILED"
 	// CodeClosed means that the client was closed.
 	CodeClosed = "CLOSED"
 )
@@ -38,16 +44,19 @@ type Error struct {
 	body []byte
 	// retryAfter is the time that a busy member asks to wait.
 	retryAfter time.Duration
+	// flagCode is the error code of OpenFeature in the answer for a flag.
+	flagCode string
 }
 
 const retryAfterMax = 30 * time.Second
 
-// readRetryAfter takes the time to wait from the headers of an answer.
-func (e *Error) readRetryAfter(headers http.Header) {
+// retryAfter returns the time to wait from the headers of an answer; zero if there is none.
+func retryAfter(headers http.Header) time.Duration {
 	seconds, err := strconv.ParseUint(headers.Get("Retry-After"), 10, 32)
-	if err == nil && e.Status == http.StatusTooManyRequests {
-		e.retryAfter = min(time.Duration(seconds)*time.Second, retryAfterMax)
+	if err != nil {
+		return 0
 	}
+	return min(time.Duration(seconds)*time.Second, retryAfterMax)
 }
 
 // requestedPause returns that time, and up to half of it more, so that refused programs do not return together.
@@ -68,6 +77,9 @@ func (e *Error) Unwrap() error { return e.cause }
 
 // isLasting reports whether another member would answer the same.
 func (e *Error) isLasting() bool {
+	if e.flagCode != "" && e.Status == http.StatusInternalServerError {
+		return true
+	}
 	return e.Status >= 300 && e.Status < 500 && e.Status != http.StatusTooManyRequests && e.Status != http.StatusRequestTimeout
 }
 
@@ -87,6 +99,12 @@ func invalidSettings(format string, arguments ...any) *Error {
 	err := fmt.Errorf(format, arguments...)
 	return &Error{Code: CodeInvalidSettings, Message: err.Error(), cause: errors.Unwrap(err)}
 }
+
+func invalidArgument(format string, arguments ...any) *Error {
+	return &Error{Code: CodeInvalidArgument, Message: fmt.Sprintf(format, arguments...)}
+}
+
+var errClosed = &Error{Code: CodeClosed, Message: "the client is closed"}
 
 // problem is the body of an unsuccessful answer, and the content of the event `end`.
 type problem struct {
@@ -109,17 +127,31 @@ func (p *problem) error() *Error {
 	return err
 }
 
-// readProblem converts the body of an unsuccessful answer. Proxies answer with other bodies than members.
-func readProblem(status int, body []byte) *Error {
-	var found problem
-	if json.Unmarshal(body, &found) != nil {
-		found = problem{}
+// readProblem converts an unsuccessful answer of the HTTP API, of etcd's gateway or of OFREP. It also returns whether the body has one of
+// their codes: proxies answer with other bodies.
+func readProblem(status int, headers http.Header, body []byte) (*Error, bool) {
+	var found struct {
+		// The gateway has a number here, and the stable code in a header.
+		Code         any    `json:"code"`
+		Message      string `json:"message"`
+		Hint         string `json:"hint"`
+		ErrorCode    string `json:"errorCode"`
+		ErrorDetails string `json:"errorDetails"`
+		// A text; an object with the message if a stream of the gateway fails.
+		Error any `json:"error"`
 	}
-	found.Status = status
-	if found.Message == "" {
-		found.Message = fmt.Sprintf("the answer has status %d %s", status, http.StatusText(status))
-	}
-	err := found.error()
-	err.body = body
-	return err
+	// What cannot be read stays empty.
+	_ = json.Unmarshal(body, &found)
+	code, _ := found.Code.(string)
+	inner, _ := found.Error.(map[string]any)
+	innerMessage, _ := inner["message"].(string)
+	code = cmp.Or(code, headers.Get("Grpc-Metadata-Meridian-Code"), found.ErrorCode)
+	return &Error{
+		Code:     cmp.Or(code, CodeUnavailable),
+		Message:  cmp.Or(found.Message, found.ErrorDetails, innerMessage, fmt.Sprintf("the answer has status %d %s", status, http.StatusText(status))),
+		Hint:     cmp.Or(found.Hint, headers.Get("Grpc-Metadata-Meridian-Hint")),
+		Status:   status,
+		body:     body,
+		flagCode: found.ErrorCode,
+	}, code != "" && code == strings.ToUpper(code)
 }

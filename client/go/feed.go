@@ -6,24 +6,21 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 )
 
 const (
 	// documentsMax limits the documents of one target, as members do.
 	documentsMax = 4096
-	// streamSilence ends a stream: three heartbeats are missing.
-	streamSilence = 45 * time.Second
-	// lastingStream is how long a stream must work until the next pause is short again.
-	lastingStream = 5 * time.Second
 	// restartDelay collects documents that are opened one after another, before the stream is opened again with all of them.
 	restartDelay = 100 * time.Millisecond
 	// switchWaitMax limits the wait for a synchronised switch. The clock of this host may be wrong.
 	switchWaitMax = 10 * time.Second
+	// codeNotServed is the answer of an agent for what its settings exclude.
+	codeNotServed = "NOT_SERVED"
+	processHeader = "Meridian-Process"
 )
 
 // feed follows all documents of a target on one stream, so that their values are of one revision:
@@ -51,8 +48,6 @@ type feed struct {
 	readRevision int64
 	generation   uint64
 	isKnown      bool
-	// workingSince is when the last stream has sent its first event; zero if it has sent none.
-	workingSince time.Time
 }
 
 type followedDocument struct {
@@ -67,16 +62,14 @@ type followedDocument struct {
 var (
 	errRestart = errors.New("the stream starts again")
 	errEnded   = &Error{Code: CodeUnavailable, Message: "the member ended the stream"}
-	// errAgentAlone is the trouble of values that the agent remembers.
-	errAgentAlone = &Error{Code: CodeUnavailable, Message: "no member answers the agent"}
 )
 
-// follow adds a live value to the feed of its target.
+// follow adds a live value to the feed of its target, which sends its document again.
 func (c *Client) follow(f *follower) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	target := f.document.config.target
-	key := target.key()
+	key := f.document.feedKey()
 	if c.hasSingleStreams {
 		key = singleKey(f.document)
 	}
@@ -86,7 +79,7 @@ func (c *Client) follow(f *follower) error {
 		generation, cluster := c.members.epoch.current()
 		found.generation, found.isKnown = generation, cluster != 0
 		if !c.startLocked(found.run) {
-			return &Error{Code: CodeClosed, Message: "the client is closed"}
+			return errClosed
 		}
 		c.feeds[key] = found
 	}
@@ -99,15 +92,25 @@ func (c *Client) follow(f *follower) error {
 		entry = &followedDocument{document: f.document}
 		found.documents[name] = entry
 	}
-	entry.followers = append(entry.followers, f)
+	if !slices.Contains(entry.followers, f) {
+		entry.followers = append(entry.followers, f)
+	}
 	// The stream may have sent a newer document after this value was read.
 	entry.id = ""
 	found.restartSoon()
 	return nil
 }
 
+// feedKey identifies the feed of a document. A stream has either the definitions of flags or the plain document with them.
+func (d Document) feedKey() string {
+	if d.kind == secretKind || d.kind == plainKind && d.name == flagsDocument {
+		return d.config.target.key() + "\x00\x00" + string(d.kind)
+	}
+	return d.config.target.key()
+}
+
 func singleKey(document Document) string {
-	return document.config.target.key() + "\x00\x00" + document.String()
+	return document.feedKey() + "\x00\x00" + document.String()
 }
 
 // unfollow removes a live value.
@@ -171,38 +174,19 @@ func (f *feed) begin() (context.Context, []followedDocument, bool) {
 
 // run opens one stream after another, until no live value is left.
 func (f *feed) run() {
-	hasNewToken := false
-	// Streams that have failed since a member has sent something, and that have ended since one has lasted.
-	failures, ended := 0, 0
+	retry := reconnection{members: f.client.members}
 	for {
 		ctx, documents, isNeeded := f.begin()
 		if !isNeeded {
 			return
 		}
-		hasWorked, err := f.stream(ctx, documents)
-		if hasWorked {
-			failures, hasNewToken = 0, false
+		err := f.stream(ctx, documents, &retry)
+		if ctx.Err() != nil {
+			err = errRestart
 		}
-		if !f.workingSince.IsZero() && time.Since(f.workingSince) >= lastingStream {
-			ended = 0
-		}
-		problem := asError(err)
-		pause := pauseAfter(ended) + problem.requestedPause()
-		switch {
-		case context.Cause(ctx) == errRestart || errors.Is(err, errRestart):
-			pause = 0
-		case problem.Status == http.StatusUnauthorized && !hasNewToken:
-			hasNewToken, pause = true, 0
-			f.client.members.credentials.expire()
-		case problem.isLasting():
-			f.lost(problem)
-			pause = 2500*time.Millisecond + time.Duration(rand.Int64N(int64(5*time.Second)))
-		default:
-			ended++
-			// The end of one stream is no news: another member may continue it.
-			if failures++; failures > 1 {
-				f.lost(f.client.members.unavailable(problem))
-			}
+		pause, trouble := retry.after(err)
+		if trouble != nil {
+			f.lost(trouble)
 		}
 		sleep(ctx, pause)
 		f.restart(nil)
@@ -211,11 +195,14 @@ func (f *feed) run() {
 
 // request asks for all documents that have changed since the last stream.
 func (f *feed) request(documents []followedDocument) request {
-	headers := http.Header{"Accept": {"text/event-stream"}, "Grpc-Metadata-Hasleader": {"true"}}
-	if options := f.client.options; options.Instance != "" {
+	headers := http.Header{"Accept": {"text/event-stream"}}
+	if slices.ContainsFunc(documents, func(each followedDocument) bool { return each.document.kind == flagsKind }) {
+		headers.Set("Meridian-Flags", "flagd")
+	}
+	if options := f.client.options; options.Instance != "" && documents[0].document.kind != secretKind {
 		headers.Set("Meridian-Instance", options.Instance)
 		if !options.CommittedOnly {
-			headers.Set("Meridian-Process", strconv.FormatUint(f.client.process, 10))
+			headers.Set(processHeader, f.client.process)
 		}
 	}
 	if f.isSingle {
@@ -242,48 +229,40 @@ func (f *feed) request(documents []followedDocument) request {
 	return request{method: http.MethodPost, path: "/v1/config/watch", headers: headers, body: text}
 }
 
-// stream follows the documents at one member. It returns whether the member has sent anything, and why the stream has ended.
-func (f *feed) stream(ctx context.Context, documents []followedDocument) (hasWorked bool, err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	timer := time.AfterFunc(attemptTimeout, func() { cancel(errSilent) })
-	defer timer.Stop()
-	f.workingSince = time.Time{}
+// stream follows the documents at one member, and returns why the stream has ended.
+func (f *feed) stream(ctx context.Context, documents []followedDocument, retry *reconnection) error {
 	members := f.client.members
-	response, err := members.open(ctx, f.request(documents))
+	response, err := members.openStream(ctx, f.request(documents), retry.failures)
 	if err != nil {
-		if status := asError(err).Status; !f.isSingle && (status == http.StatusNotFound || status == http.StatusMethodNotAllowed) {
+		problem := asError(err)
+		isUnknown := problem.Status == http.StatusNotFound && problem.Code != codeNotServed || problem.Status == http.StatusMethodNotAllowed
+		if isUnknown && !f.isSingle {
 			f.split()
-			return true, errRestart
+			return errRestart
 		}
-		return false, err
+		return err
 	}
-	defer response.Body.Close()
+	defer response.close()
 	round := round{feed: f, leave: response.leave, isFirst: true, generation: response.generation}
 	if f.isSingle && documents[0].id != "" {
 		// There is no event if the document has not changed.
 		f.connected()
 	}
-	events := eventReader{input: bufio.NewReaderSize(response.Body, 16<<10)}
+	events := eventReader{input: bufio.NewReaderSize(response, 16<<10)}
 	for {
-		timer.Reset(streamSilence)
 		event, err := events.next()
 		if err != nil {
-			if cause := context.Cause(ctx); cause == nil || cause == errSilent {
-				response.leave()
-			}
-			return hasWorked, asError(err)
+			return err
 		}
 		if event.name != "" {
 			if err := round.add(ctx, event); err != nil {
-				return hasWorked, err
+				members.credentials.explain(asError(err))
+				return err
 			}
-		} else if members.isReplaced(response) {
-			return true, errRestart
+		} else if members.isReplaced(response.opened) {
+			return errRestart
 		}
-		if !hasWorked {
-			hasWorked, f.workingSince = true, time.Now()
-		}
+		retry.works()
 	}
 }
 
@@ -323,6 +302,9 @@ func (f *feed) connected() {
 
 func (f *feed) lost(err error) {
 	for _, each := range f.followers(false) {
-		each.lost(err)
+		each.lost(err, "")
+		if asError(err).isLasting() {
+			each.hear(err)
+		}
 	}
 }

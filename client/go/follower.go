@@ -1,60 +1,14 @@
 package meridian
 
 import (
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
-
-// startPatience is how long opening waits for a member if there is a cached value or a default.
-const startPatience = 2 * time.Second
-
-// State says where a value comes from.
-type State string
-
-const (
-	// Connected values follow all changes.
-	Connected State = "connected"
-	// Stale values are the last known ones: the document cannot be followed. The reason is in [Status].Trouble.
-	Stale State = "stale"
-	// FromCache means that no member was reachable yet, and the value comes from the cache.
-	FromCache State = "from-cache"
-	// FromDefault means that there was neither a document nor a cached one.
-	FromDefault State = "from-default"
-)
-
-// Status describes a live value.
-type Status struct {
-	State State
-	// Since is the time of the last change of State.
-	Since time.Time
-	// Revision is that of the value in use; zero for a default.
-	Revision int64
-	// Rejected is the last received document, if the program cannot use it; otherwise nil.
-	Rejected *Rejected
-	// Trouble says why the document does not exist or cannot be followed; otherwise nil.
-	Trouble error
-	// CacheTrouble says why the cached value was not used, or cannot be written; otherwise nil.
-	CacheTrouble error
-	// Rollout is the change that the value belongs to, if it is being rolled out and not committed yet.
-	Rollout string
-}
-
-// Rejected is a document that the program cannot use. The last good value stays.
-type Rejected struct {
-	Revision int64
-	// Path is a JSON pointer; empty for the whole document.
-	Path string
-	// Reason may contain a value of the document, so be careful where you log it.
-	Reason string
-
-	why *InvalidDocument
-}
 
 // follower applies the contents of one document to one live value.
 type follower struct {
@@ -67,10 +21,10 @@ type follower struct {
 	next func(revision int64)
 	// restamp changes the revision of the value.
 	restamp func(revision int64)
-	// notify calls the callbacks.
-	notify func()
-	// isQueued says whether notify will be called soon. Guarded by the lock of the client.
-	isQueued bool
+	// notify calls the callbacks, and returns the error of the first one that has failed.
+	notify func() error
+	// isReported is false for secrets, and for flags until their definitions have arrived.
+	isReported atomic.Bool
 
 	mu     sync.Mutex
 	status Status
@@ -79,11 +33,19 @@ type follower struct {
 	readRevision int64
 	// used is the hash of the content in use, rejected that of the last rejected one.
 	used, rejected [sha256.Size]byte
-	report         documentReport
+	// hasContent is false while the value is the default.
+	hasContent bool
+	// newest is the last accepted content, and shown that of the value.
+	newest, shown contentID
+	callbacks     callbackState
+	report        documentReport
+	// waiting has those who wait for the next event of the stream.
+	waiting map[chan error]bool
 }
 
 func newFollower(document Document) *follower {
-	f := &follower{client: document.config.client, document: document}
+	f := &follower{client: document.config.client, document: document, waiting: map[chan error]bool{}}
+	f.isReported.Store(document.kind == plainKind)
 	f.status = Status{State: FromDefault, Since: time.Now()}
 	if document.config.target.Cache != "" {
 		f.file = newCacheFile(f.client.options.Tenant, document)
@@ -96,82 +58,11 @@ func (f *follower) log() *slog.Logger { return f.client.log() }
 func (f *follower) currentStatus() Status {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.status
-}
-
-// open gets the first value, and follows the document from then on.
-func (f *follower) open(ctx context.Context, hasDefault bool) error {
-	hasCached := f.file != nil && f.file.exists()
-	if err := f.readFirst(ctx, hasDefault || hasCached); err != nil {
-		if err := f.substitute(ctx, asError(err), hasDefault, hasCached); err != nil {
-			return err
-		}
+	status := f.status
+	if status.Trouble == nil {
+		status.Trouble = f.callbacks.trouble
 	}
-	if err := f.client.follow(f); err != nil {
-		return err
-	}
-	f.client.reports.changed()
-	return nil
-}
-
-// substitute lets the value start without a valid document. It returns an error if that is not possible.
-func (f *follower) substitute(ctx context.Context, problem *Error, hasDefault, hasCached bool) error {
-	isInvalid := problem.Code == CodeInvalidDocument
-	switch {
-	case errors.Is(ctx.Err(), context.Canceled) || problem.isOwn():
-		return problem
-	case problem.Status == http.StatusNotFound && hasDefault:
-		f.missing(problem, 0, 0)
-		return nil
-	case problem.isLasting():
-		return problem
-	case hasCached && f.useCached(isInvalid) || hasDefault:
-	case hasCached && !isInvalid:
-		// The cached value cannot be used, so only a member can help.
-		return f.readFirst(ctx, false)
-	default:
-		return problem
-	}
-	if !isInvalid {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.status.Trouble = problem
-		f.log().Warn("meridian: a live value starts without a member", "document", f.document.String(), "state", f.status.State, "error", problem)
-	}
-	return nil
-}
-
-// readFirst asks members for the document. If another value is available, it waits only briefly: all documents of a program together
-// wait once.
-func (f *follower) readFirst(ctx context.Context, hasAlternative bool) error {
-	if hasAlternative {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, startPatience-min(f.client.members.silence(), startPatience))
-		defer cancel()
-	}
-	return f.refresh(ctx)
-}
-
-// refresh reads the document, and fails if it cannot be used.
-func (f *follower) refresh(ctx context.Context) error {
-	found, err := f.document.fetch(ctx)
-	if err != nil {
-		return err
-	}
-	f.mu.Lock()
-	restores := f.restores
-	f.mu.Unlock()
-	f.connected()
-	if f.accept(found, restores) {
-		// At once: the stream may reject a newer document before the next line.
-		f.client.show([]*follower{f})
-	}
-	if rejected := f.currentStatus().Rejected; rejected != nil {
-		return rejection(f.document, rejected.why)
-	}
-	// Also if the stream has accepted the same document, and not shown it yet.
-	f.client.show([]*follower{f})
-	return nil
+	return status
 }
 
 // rejection returns an error without values. The complete reason is in the [InvalidDocument] that it wraps.
@@ -205,13 +96,20 @@ func (f *follower) useCached(isConnected bool) bool {
 		f.setCacheTrouble(err)
 		return false
 	}
-	replace(entry.content.revision)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.hasContent {
+		// The stream was faster.
+		return true
+	}
+	replace(entry.content.revision)
+	f.hasContent = true
 	f.used = sha256.Sum256(entry.content.body)
 	f.status.Revision = entry.content.revision
-	f.report = documentReport{revision: entry.content.revision, since: time.Now()}
-	if !isConnected {
+	f.report.use(contentID{revision: entry.content.revision})
+	if isConnected {
+		f.setState(Connected)
+	} else {
 		f.setState(FromCache)
 	}
 	return true
@@ -227,9 +125,9 @@ func (f *follower) setCacheTrouble(err error) {
 	}
 }
 
-// setState needs the lock.
+// setState needs the lock. A default stays one, whatever happens to the connection.
 func (f *follower) setState(state State) {
-	if f.status.State != state {
+	if f.hasContent && f.status.State != state {
 		f.status.State, f.status.Since = state, time.Now()
 	}
 }
@@ -272,11 +170,13 @@ func (f *follower) accept(found *content, restores uint64) bool {
 		f.restamp(found.revision)
 	}
 	wasRollout := f.status.Rollout != ""
-	f.used = sum
+	f.used, f.hasContent, f.newest = sum, true, contentID{found.revision, found.sha256}
 	f.status.Revision, f.status.Rollout, f.status.Rejected = found.revision, found.rollout, nil
-	if f.report.update(found) {
+	if f.report.rejectedRevision != 0 {
+		f.report.reject(0, "")
 		f.client.reports.changed()
 	}
+	f.settle()
 	// A program that starts without a member must not use the values of an aborted rollout.
 	if f.file != nil && found.rollout == "" && !found.masked && (!isSame || wasRollout || !f.file.exists()) {
 		f.client.caches.add(cacheJob{file: f.file, content: found, written: f.setCacheTrouble})
@@ -290,7 +190,7 @@ func (f *follower) show() {
 	defer f.mu.Unlock()
 	if f.next != nil {
 		f.next(f.status.Revision)
-		f.next = nil
+		f.next, f.shown, f.callbacks.isDue = nil, f.newest, true
 	}
 }
 
@@ -342,13 +242,15 @@ func (f *follower) connected() {
 	f.status.Trouble = nil
 }
 
-// lost records why the document cannot be followed.
-func (f *follower) lost(err error) {
+// lost records why the document cannot be followed, and the state that an agent names for its content.
+func (f *follower) lost(err error, named State) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	isNew := f.status.Trouble == nil || asError(f.status.Trouble).Code != asError(err).Code
 	f.status.Trouble = err
-	if f.status.State == Connected {
+	if named != "" {
+		f.setState(named)
+	} else if f.status.State == Connected {
 		f.setState(Stale)
 	}
 	if isNew {
@@ -357,44 +259,3 @@ func (f *follower) lost(err error) {
 }
 
 func (f *follower) close() { f.client.unfollow(f) }
-
-// callbackQueue calls the callbacks of all live values, one after another.
-type callbackQueue struct {
-	client    *Client
-	waiting   []*follower
-	isRunning bool
-}
-
-// add lets callbacks run. A live value waits at most once, so a slow callback gets only the newest value.
-func (q *callbackQueue) add(changed []*follower) {
-	if len(changed) == 0 {
-		return
-	}
-	q.client.mu.Lock()
-	defer q.client.mu.Unlock()
-	for _, f := range changed {
-		if !f.isQueued {
-			f.isQueued = true
-			q.waiting = append(q.waiting, f)
-		}
-	}
-	if !q.isRunning {
-		q.isRunning = q.client.startLocked(q.run)
-	}
-}
-
-func (q *callbackQueue) run() {
-	for {
-		q.client.mu.Lock()
-		if len(q.waiting) == 0 || q.client.isClosed {
-			q.waiting, q.isRunning = nil, false
-			q.client.mu.Unlock()
-			return
-		}
-		next := q.waiting[0]
-		q.waiting = q.waiting[1:]
-		next.isQueued = false
-		q.client.mu.Unlock()
-		next.notify()
-	}
-}

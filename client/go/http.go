@@ -9,9 +9,11 @@ import (
 )
 
 // FlagsURL returns the base URL of OFREP, the protocol of OpenFeature, for the flags of the application. Use it with [Client.HTTPClient].
-func (c Config) FlagsURL() string {
+func (c Config) FlagsURL() string { return "http://meridian" + c.flagsPath() }
+
+func (c Config) flagsPath() string {
 	environment := c.target.Environment
-	path := "http://meridian/flags/" + url.PathEscape(c.application)
+	path := "/flags/" + url.PathEscape(c.application)
 	if environment != "" {
 		path += "/" + url.PathEscape(environment)
 	}
@@ -37,7 +39,7 @@ func (r roundTripper) RoundTrip(call *http.Request) (*http.Response, error) {
 		}
 		body = read
 	}
-	found, err := r.members.do(call.Context(), request{method: call.Method, path: call.URL.RequestURI(), headers: call.Header, body: body})
+	found, err := r.members.do(call.Context(), request{method: call.Method, path: call.URL.RequestURI(), headers: call.Header, body: body, expects: "{"})
 	if err != nil {
 		problem := asError(err)
 		if problem.Status == 0 {

@@ -1,8 +1,8 @@
 package meridian
 
 import (
+	"cmp"
 	"context"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,7 +25,7 @@ type revised[T any] struct {
 }
 
 type callback[T any] struct {
-	call func(*T)
+	call func(*T) error
 	// seen is the last value that it was called with, or that existed when it was added.
 	seen *T
 }
@@ -51,7 +51,7 @@ func Check[T any](check func(*T) error) LiveOption[T] {
 // OpenLive reads a document as a value of type T, and follows it until the client or the value is closed.
 //
 // The document is parsed like JSON with [encoding/json]. In addition, each field must exist in the document, unless its type is a
-// pointer, slice, map or interface, or its tag has omitempty or omitzero.
+// pointer, slice, map or interface, or its tag has omitempty or omitzero. A [time.Duration] is a text such as "30s".
 //
 // If no member answers within two seconds, the value starts with the cached document or the default. Without both, opening fails after
 // ten seconds, or when ctx ends. A missing permission is always an error, a missing document unless there is a default.
@@ -60,10 +60,19 @@ func OpenLive[T any](ctx context.Context, document Document, options ...LiveOpti
 	for _, option := range options {
 		option(&chosen)
 	}
+	live := newLive(document, decode[T], chosen)
+	if err := live.follower.open(ctx, chosen.fallback != nil); err != nil {
+		return nil, err
+	}
+	return live, nil
+}
+
+// newLive returns a value whose follower is not open yet.
+func newLive[T any](document Document, parse func([]byte) (*T, error), chosen liveOptions[T]) *Live[T] {
 	live := &Live[T]{}
 	live.follower = newFollower(document)
 	live.follower.parse = func(body []byte) (func(int64), error) {
-		value, err := decode[T](body)
+		value, err := parse(body)
 		if err != nil {
 			return nil, err
 		}
@@ -76,13 +85,8 @@ func OpenLive[T any](ctx context.Context, document Document, options ...LiveOpti
 	}
 	live.follower.restamp = func(revision int64) { live.current.Store(&revised[T]{live.Get(), revision}) }
 	live.follower.notify = live.notify
-	if chosen.fallback != nil {
-		live.current.Store(&revised[T]{value: chosen.fallback})
-	}
-	if err := live.follower.open(ctx, chosen.fallback != nil); err != nil {
-		return nil, err
-	}
-	return live, nil
+	live.current.Store(&revised[T]{value: chosen.fallback})
+	return live
 }
 
 // LocalLive returns a value that follows no document, for unit tests and for programs without a cluster.
@@ -104,13 +108,25 @@ func (l *Live[T]) SetLocal(value T) {
 		panic("meridian: SetLocal works only for values of LocalLive")
 	}
 	l.current.Store(&revised[T]{&value, l.Revision() + 1})
-	l.notify()
+	// The callback itself has seen its error.
+	_ = l.notify()
 }
 
 // OnChange calls a function after each change of the value, until stop is called. If several changes arrive while a callback runs, the
-// next call has the last value. All callbacks of a client run one after another, on one goroutine. Add a callback before the first Get,
-// so that no change is missed in between.
+// next call has the last value. The callbacks of a client run one after another, except that those of other values do not wait long for a
+// slow one. Add a callback before the first Get, so that no change is missed in between.
+//
+// If a callback panics or runs for ten seconds, the instance is reported as failed, which aborts a rollout.
 func (l *Live[T]) OnChange(call func(now *T)) (stop func()) {
+	return l.Apply(func(now *T) error {
+		call(now)
+		return nil
+	})
+}
+
+// Apply is like [Live.OnChange] for a function that can fail. After an error, the instance is reported as failed until the function
+// succeeds with a later value.
+func (l *Live[T]) Apply(call func(now *T) error) (stop func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	added := &callback[T]{call: call, seen: l.Get()}
@@ -132,7 +148,7 @@ func (l *Live[T]) shown() *T {
 }
 
 // notify calls all callbacks that have not seen the current value.
-func (l *Live[T]) notify() {
+func (l *Live[T]) notify() (trouble error) {
 	l.mu.Lock()
 	callbacks := l.callbacks
 	l.mu.Unlock()
@@ -143,21 +159,17 @@ func (l *Live[T]) notify() {
 		each.seen = now
 		l.mu.Unlock()
 		if isNew {
-			l.call(each.call, now)
+			trouble = cmp.Or(trouble, l.call(each.call, now))
 		}
 	}
+	return trouble
 }
 
-// call keeps a panic away from other callbacks. Its text may contain a value, so only the stack is logged.
-func (l *Live[T]) call(function func(*T), value *T) {
-	if l.follower != nil {
-		defer func() {
-			if recover() != nil {
-				l.follower.log().Error("meridian: a callback panicked", "document", l.follower.document.String(), "stack", string(debug.Stack()))
-			}
-		}()
+func (l *Live[T]) call(function func(*T) error, value *T) error {
+	if l.follower == nil {
+		return function(value)
 	}
-	function(value)
+	return l.follower.client.guard(l.follower.document.String(), func() error { return function(value) })
 }
 
 // Status returns the state of the connection and of the last received document.

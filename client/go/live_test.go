@@ -340,9 +340,48 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 	if _, err := client.SecretGet(ctx, "shop/db"); codeOf(err) != "NO_LEADER" && codeOf(err) != meridian.CodeUnavailable {
 		t.Errorf("%v", err)
 	}
-	for _, endpoint := range []string{"ftp://host", "http://host/path", "http://user:password@host", "http://"} {
+	for _, endpoint := range []string{"ftp://host", "http://host?query", "http://user:password@host", "http://"} {
 		if _, err := meridian.NewClient(meridian.Options{Endpoints: []string{endpoint}}); codeOf(err) != meridian.CodeInvalidSettings {
 			t.Errorf("%s: %v", endpoint, err)
 		}
+	}
+}
+
+func TestErrorOfACallbackIsReportedUntilItSucceeds(t *testing.T) {
+	t.Setenv("MERIDIAN_INSTANCE", "web")
+	server := meridiantest.NewServer(t)
+	server.SetDocument("shop/limits", `{"max_items": 1}`)
+	live := open[limits](t, server.Client(t), "limits")
+	live.Apply(func(now *limits) error {
+		if now.MaxItems == 13 {
+			return os.ErrInvalid
+		}
+		return nil
+	})
+	server.SetDocument("shop/limits", `{"max_items": 13}`)
+	eventually(t, "the failure is reported", func() bool { return strings.Contains(string(server.Report("shop", "web")), `"failed"`) })
+	if trouble := live.Status().Trouble; !errors.Is(trouble, os.ErrInvalid) {
+		t.Errorf("trouble: %v", trouble)
+	}
+	server.SetDocument("shop/limits", `{"max_items": 2}`)
+	eventually(t, "the success is reported", func() bool { return strings.Contains(string(server.Report("shop", "web")), `"applied"`) })
+}
+
+func TestLiveSecretIsRefreshed(t *testing.T) {
+	server := meridiantest.NewServer(t)
+	server.SetSecret("shop/db", "first")
+	client := server.Client(t)
+	live, err := client.SecretLive(t.Context(), "shop/db", "")
+	if err != nil || string(live.Get().Value()) != "first" {
+		t.Fatalf("%v", err)
+	}
+	for name, code := range map[string]string{"shop/other": "SECRET_NOT_FOUND", "no name": meridian.CodeInvalidArgument} {
+		if _, err := client.SecretLive(t.Context(), name, ""); codeOf(err) != code {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	server.SetSecret("shop/db", "second")
+	if err := live.Refresh(t.Context()); err != nil || string(live.Get().Value()) != "second" {
+		t.Errorf("after a refresh: %v", err)
 	}
 }

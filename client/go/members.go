@@ -3,13 +3,14 @@ package meridian
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
-	"net"
 	"net/http"
-	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -35,6 +36,16 @@ type request struct {
 	method, path string
 	headers      http.Header
 	body         []byte
+	// expects is a text that a successful answer of an earlier agent contains, which has no header of Meridian.
+	expects string
+	// isUrgent sends it although members have asked for a pause. isImpatient fails instead of waiting for the end of one.
+	isUrgent, isImpatient bool
+}
+
+func jsonRequest(method, path string, body any) request {
+	// The bodies of this package consist of texts and numbers.
+	text, _ := json.Marshal(body)
+	return request{method: method, path: path, headers: http.Header{"Content-Type": {"application/json"}}, body: text}
 }
 
 // answer is a successful response.
@@ -57,9 +68,18 @@ type members struct {
 	generation uint64
 	// silentSince is the start of the first request after the last answer; zero if the last request was answered.
 	silentSince time.Time
-	isClosed    bool
+	// pauses has for each member the refusal with which it has asked for one.
+	pauses []pause
+	// quiet has the streams without frequent heartbeats, which learn from requests that their member is gone.
+	quiet    map[*stream]bool
+	isClosed bool
 	// connections are the open ones.
 	connections sync.WaitGroup
+}
+
+type pause struct {
+	until time.Time
+	why   *Error
 }
 
 func newMembers(options *Options) *members {
@@ -67,53 +87,45 @@ func newMembers(options *Options) *members {
 		options:     options,
 		credentials: credentials{options: options},
 		preferred:   rand.IntN(len(options.Endpoints)),
+		pauses:      make([]pause, len(options.Endpoints)),
+		quiet:       map[*stream]bool{},
 	}
 }
 
-// connection returns the transport for the current credentials. There is one at a time, so connections are reused.
-func (m *members) connection() (*http.Transport, snapshot, error) {
-	current, err := m.credentials.current()
-	if err != nil {
-		return nil, current, err
-	}
+// choose returns the member for a request, or the refusal because of which none may be asked.
+func (m *members) choose(isUrgent bool) (int, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.isClosed {
-		return nil, current, &Error{Code: CodeClosed, Message: "the client is closed"}
-	}
-	if m.transport == nil || m.generation != current.generation {
-		if m.transport != nil {
-			m.transport.CloseIdleConnections()
+	soonest := m.pauses[m.preferred]
+	for step := range m.pauses {
+		at := (m.preferred + step) % len(m.pauses)
+		if isUrgent || time.Until(m.pauses[at].until) <= 0 {
+			if m.preferred = at; m.silentSince.IsZero() {
+				m.silentSince = time.Now()
+			}
+			return at, nil
 		}
-		m.transport = &http.Transport{
-			Proxy:               proxyOf,
-			DialContext:         m.dial,
-			TLSClientConfig:     current.tls,
-			TLSHandshakeTimeout: connectTimeout,
-			MaxIdleConnsPerHost: 8,
-			IdleConnTimeout:     30 * time.Second,
-			DisableCompression:  true,
+		if m.pauses[at].until.Before(soonest.until) {
+			soonest = m.pauses[at]
 		}
-		m.generation = current.generation
 	}
-	return m.transport, current, nil
+	refusal := *soonest.why
+	refusal.retryAfter = max(time.Until(soonest.until), time.Millisecond)
+	return 0, &refusal
 }
 
-// proxyOf returns the proxy for an address with TLS, which cannot read what it passes on. Addresses of this host never have one.
-func proxyOf(call *http.Request) (*url.URL, error) {
-	if call.URL.Scheme != "https" {
-		return nil, nil
-	}
-	return http.ProxyFromEnvironment(call)
-}
-
-func (m *members) endpoint() (int, string) {
+// pause respects Retry-After. The rate of a tenant is exceeded at all members, but only one of them is unavailable.
+func (m *members) pause(at int, why *Error, length time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.silentSince.IsZero() {
-		m.silentSince = time.Now()
+	if why.Status == http.StatusTooManyRequests {
+		why.retryAfter = length
 	}
-	return m.preferred, m.options.Endpoints[m.preferred]
+	for each := range m.pauses {
+		if why.Status == http.StatusTooManyRequests || why.Status == http.StatusServiceUnavailable && each == at {
+			m.pauses[each] = pause{time.Now().Add(length), why}
+		}
+	}
 }
 
 // leave lets the next request use another member, unless another request has already changed it.
@@ -122,6 +134,11 @@ func (m *members) leave(failed int) {
 	defer m.mu.Unlock()
 	if m.preferred == failed {
 		m.preferred = (failed + 1) % len(m.options.Endpoints)
+	}
+	for each := range m.quiet {
+		if each.at == failed && len(m.options.Endpoints) > 1 {
+			each.cancel(errSilent)
+		}
 	}
 }
 
@@ -144,6 +161,10 @@ func (m *members) silence() time.Duration {
 // opened is a successful response of one member. The caller closes its body.
 type opened struct {
 	*http.Response
+	// at is the position of the member.
+	at int
+	// isMarked says that the response has a header of Meridian.
+	isMarked bool
 	// leave lets the next request go to another member.
 	leave func()
 	// generation is that of the cluster, credentials that of the token and the certificates.
@@ -157,16 +178,51 @@ func (m *members) open(ctx context.Context, r request) (*opened, error) {
 	if err != nil {
 		return nil, err
 	}
-	at, endpoint := m.endpoint()
-	call, err := http.NewRequestWithContext(ctx, r.method, endpoint+r.path, bytes.NewReader(r.body))
+	at, err := m.choose(r.isUrgent)
+	if err != nil {
+		return nil, err
+	}
+	call, err := m.prepare(ctx, at, r, credentials.token)
 	if err != nil {
 		return nil, &Error{Code: CodeInvalidSettings, Message: err.Error(), cause: err}
 	}
-	for name, values := range r.headers {
-		call.Header[name] = values
+	response, err := transport.RoundTrip(call)
+	if err != nil {
+		if !isCancelled(ctx) {
+			m.leave(at)
+		}
+		return nil, &Error{Code: CodeUnavailable, Message: fmt.Sprintf("%s does not answer: %v", m.options.Endpoints[at], err), cause: err}
 	}
-	if credentials.token != "" {
-		call.Header.Set("Authorization", "Bearer "+credentials.token)
+	found := &opened{Response: response, at: at, isMarked: isMarked(response.Header), leave: func() { m.leave(at) }, credentials: credentials.generation}
+	if err := m.check(found); err != nil {
+		response.Body.Close()
+		if problem := asError(err); problem.isLasting() {
+			m.answered()
+		} else if problem.retryAfter == 0 {
+			m.leave(at)
+		}
+		return nil, err
+	}
+	if found.isMarked {
+		m.answered()
+	}
+	return found, nil
+}
+
+// prepare returns a request to a member.
+func (m *members) prepare(ctx context.Context, at int, r request, token string) (*http.Request, error) {
+	endpoint, host := m.options.Endpoints[at], ""
+	if strings.HasPrefix(endpoint, socketPrefix) {
+		endpoint, host = "http://"+socketAddress(at), "localhost"
+	}
+	call, err := http.NewRequestWithContext(ctx, r.method, endpoint+r.path, bytes.NewReader(r.body))
+	if err != nil {
+		return nil, err
+	}
+	call.Host = host
+	maps.Copy(call.Header, r.headers)
+	if token != "" {
+		call.Header.Set("Authorization", "Bearer "+token)
 	}
 	if m.options.Tenant != "" {
 		call.Header.Set("Meridian-Tenant", m.options.Tenant)
@@ -176,38 +232,41 @@ func (m *members) open(ctx context.Context, r request) (*opened, error) {
 	}
 	call.Header.Set("User-Agent", "meridian-go/"+Version)
 	m.epoch.add(call.Header)
-	response, err := transport.RoundTrip(call)
-	if err != nil {
-		if !isCancelled(ctx) {
-			m.leave(at)
+	return call, nil
+}
+
+func isMarked(headers http.Header) bool {
+	names := []string{epochHeader, clusterHeader, "Meridian-Agent", "Meridian-Source", "Meridian-Revision"}
+	return slices.ContainsFunc(names, func(name string) bool { return headers.Get(name) != "" })
+}
+
+// check returns the error of an unsuccessful response, or of one from a cluster that was replaced.
+func (m *members) check(response *opened) (err error) {
+	response.generation, _ = m.epoch.current()
+	if response.isMarked {
+		if response.generation, err = m.epoch.check(response.Header); err != nil {
+			return err
 		}
-		return nil, &Error{Code: CodeUnavailable, Message: fmt.Sprintf("%s does not answer: %v", endpoint, err), cause: err}
 	}
-	generation, err := m.epoch.check(response.Header)
 	// A redirect is the answer of a proxy or a login page. The token must not follow it.
-	if err == nil && response.StatusCode >= 300 && response.StatusCode != http.StatusNotModified {
-		body, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
-		found := readProblem(response.StatusCode, body)
-		found.readRetryAfter(response.Header)
-		err = found
-		if found.isLasting() {
-			m.answered()
-		}
+	if response.StatusCode < 300 || response.StatusCode == http.StatusNotModified {
+		return nil
 	}
-	if err != nil {
-		response.Body.Close()
-		if !asError(err).isLasting() {
-			m.leave(at)
-		}
-		return nil, err
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
+	problem, hasCode := readProblem(response.StatusCode, response.Header, body)
+	if !response.isMarked && !hasCode {
+		return m.foreign(response)
 	}
-	m.answered()
-	return &opened{
-		Response:    response,
-		leave:       func() { m.leave(at) },
-		generation:  generation,
-		credentials: credentials.generation,
-	}, nil
+	m.credentials.explain(problem)
+	if length := retryAfter(response.Header); length > 0 {
+		m.pause(response.at, problem, length)
+	}
+	return problem
+}
+
+// foreign is the error for an answer of another program, such as a proxy without its route. Whatever it says, no member has answered.
+func (m *members) foreign(response *opened) *Error {
+	return &Error{Code: CodeUnavailable, Message: fmt.Sprintf("the answer of %s (status %d) is not one of Meridian", m.options.Endpoints[response.at], response.StatusCode)}
 }
 
 // isReplaced reports whether a stream has to start again, with a new token or certificate, or at a restored cluster.
@@ -259,10 +318,17 @@ func (m *members) attempt(ctx context.Context, r request) (*answer, error) {
 	if len(body) > bodyBytesMax {
 		return nil, &Error{Code: CodeUnavailable, Message: fmt.Sprintf("the answer has more than %d bytes", bodyBytesMax)}
 	}
+	if !response.isMarked {
+		if r.expects == "" || !json.Valid(body) || !bytes.Contains(body, []byte(r.expects)) {
+			response.leave()
+			return nil, m.foreign(response)
+		}
+		m.answered()
+	}
 	return &answer{status: response.StatusCode, headers: response.Header, body: body}, nil
 }
 
-// do sends a request until a member answers it. All requests of this client can be repeated.
+// do sends a request until a member answers it. All requests of this client can be repeated: writes have an id.
 func (m *members) do(ctx context.Context, r request) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -284,7 +350,7 @@ func (m *members) do(ctx context.Context, r request) (*answer, error) {
 			return nil, err
 		case problem.retryAfter > 0:
 			pause := problem.requestedPause()
-			if deadline, _ := ctx.Deadline(); time.Until(deadline) <= pause || !sleep(ctx, pause) {
+			if deadline, _ := ctx.Deadline(); r.isImpatient || time.Until(deadline) <= pause || !sleep(ctx, pause) {
 				return nil, err
 			}
 			continue
@@ -310,39 +376,6 @@ func (m *members) unavailable(last *Error) error {
 		Hint:    "check the addresses in MERIDIAN_ENDPOINTS, and that a member or `meridian agent` runs there",
 		cause:   last,
 	}
-}
-
-// close returns when all connections are closed.
-func (m *members) close() {
-	m.mu.Lock()
-	m.isClosed = true
-	if m.transport != nil {
-		m.transport.CloseIdleConnections()
-	}
-	m.mu.Unlock()
-	m.connections.Wait()
-}
-
-// trackedConnection lets close wait for its end.
-type trackedConnection struct {
-	net.Conn
-	ended func()
-}
-
-func (c trackedConnection) Close() error {
-	defer c.ended()
-	return c.Conn.Close()
-}
-
-func (m *members) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: connectTimeout}
-	m.connections.Add(1)
-	connection, err := dialer.DialContext(ctx, network, address)
-	if err != nil {
-		m.connections.Done()
-		return nil, err
-	}
-	return trackedConnection{connection, sync.OnceFunc(m.connections.Done)}, nil
 }
 
 // pauseAfter returns a random pause, so that many programs do not repeat their requests at the same time.

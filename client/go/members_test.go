@@ -27,7 +27,9 @@ func TestSilentMemberIsLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	answering := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	answering := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
+		response.Header().Set(clusterHeader, "1")
+	}))
 	defer answering.Close()
 	client, err := NewClient(Options{Endpoints: []string{"http://" + silent.Addr().String(), answering.URL}, Instance: "-"})
 	if err != nil {
@@ -66,6 +68,7 @@ func TestSilentMemberIsLeft(t *testing.T) {
 func TestRefusedRequestWaitsOrFailsAtOnce(t *testing.T) {
 	var requests atomic.Int32
 	busy := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
+		response.Header().Set(clusterHeader, "1")
 		if wait := map[int32]string{1: "20", 2: "1"}[requests.Add(1)]; wait != "" {
 			response.Header().Set("Retry-After", wait)
 			response.WriteHeader(http.StatusTooManyRequests)
@@ -81,7 +84,28 @@ func TestRefusedRequestWaitsOrFailsAtOnce(t *testing.T) {
 	if _, err := client.members.do(t.Context(), get); err == nil || asError(err).retryAfter != 20*time.Second || requests.Load() != 1 {
 		t.Errorf("a pause beyond the deadline: %v after %d requests", err, requests.Load())
 	}
+	if _, err := client.members.do(t.Context(), get); err == nil || asError(err).Status != http.StatusTooManyRequests || requests.Load() != 1 {
+		t.Errorf("during the pause: %v after %d requests", err, requests.Load())
+	}
+	clear(client.members.pauses)
 	if _, err := client.members.do(t.Context(), get); err != nil || requests.Load() != 3 {
 		t.Errorf("a short pause: %v after %d requests", err, requests.Load())
+	}
+}
+
+func TestUnavailableMemberIsNotAskedDuringItsPause(t *testing.T) {
+	members := newMembers(&Options{Endpoints: []string{"http://a.test", "http://b.test"}})
+	members.preferred = 0
+	refusal := &Error{Code: "NO_LEADER", Status: http.StatusServiceUnavailable}
+	members.pause(0, refusal, time.Minute)
+	if at, err := members.choose(false); at != 1 || err != nil {
+		t.Errorf("member %d: %v", at, err)
+	}
+	members.pause(1, refusal, time.Hour)
+	if _, err := members.choose(false); err == nil || asError(err).Code != "NO_LEADER" || asError(err).retryAfter > time.Minute {
+		t.Errorf("while both pause: %v", err)
+	}
+	if _, err := members.choose(true); err != nil {
+		t.Errorf("a renewal: %v", err)
 	}
 }

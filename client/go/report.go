@@ -30,24 +30,27 @@ type reportTarget struct {
 
 func (t Target) report() reportTarget { return reportTarget{t.Environment, t.Region, t.Labels} }
 
+// contentID identifies a content in reports.
+type contentID struct {
+	revision int64
+	sha256   string
+}
+
 // documentReport says which content a live value uses. The lock of its follower guards it.
 type documentReport struct {
-	revision         int64
-	sha256           string
+	contentID
 	rejectedRevision int64
 	place            string
 	prepared         int64
 	since            time.Time
 }
 
-// update returns whether there is something new to report.
-func (r *documentReport) update(found *content) bool {
-	before := *r
-	*r = documentReport{revision: found.revision, sha256: found.sha256, since: before.since}
-	if *r == before {
+// use returns whether there is something new to report.
+func (r *documentReport) use(content contentID) bool {
+	if r.contentID == content {
 		return false
 	}
-	r.since = time.Now()
+	r.contentID, r.prepared, r.since = content, 0, time.Now()
 	return true
 }
 
@@ -141,7 +144,9 @@ func (r *reporter) collect() map[string][]reportedDocument {
 	var documents [][]*follower
 	for _, feed := range r.client.feeds {
 		for _, entry := range feed.documents {
-			documents = append(documents, slices.Clone(entry.followers))
+			if entry.followers[0].isReported.Load() {
+				documents = append(documents, slices.Clone(entry.followers))
+			}
 		}
 	}
 	r.client.mu.Unlock()
@@ -157,12 +162,13 @@ func (r *reporter) collect() map[string][]reportedDocument {
 	return found
 }
 
-// reportOf returns the report of a document. All its live values receive the same content, so one that rejects it stands for them.
+// reportOf returns the report of a document. All its live values receive the same content, so one that has a problem with it, or
+// has not finished, stands for them.
 func reportOf(followers []*follower) reportedDocument {
 	first := followers[0].reported()
 	for _, each := range followers[1:] {
-		if other := each.reported(); first.Status != "rejected" && other.Status == "rejected" {
-			return other
+		if other := each.reported(); first.Status == "applied" && (other.Status != "applied" || other.Revision < first.Revision) {
+			first = other
 		}
 	}
 	return first
@@ -171,9 +177,11 @@ func reportOf(followers []*follower) reportedDocument {
 func (f *follower) reported() reportedDocument {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	status := "applied"
-	if f.report.rejectedRevision != 0 {
+	status, rejected, place := "applied", f.report.rejectedRevision, f.report.place
+	if rejected != 0 {
 		status = "rejected"
+	} else if f.callbacks.trouble != nil {
+		status, rejected, place = "failed", f.report.revision, "callback"
 	}
 	return reportedDocument{
 		Document:         f.document.name,
@@ -181,9 +189,9 @@ func (f *follower) reported() reportedDocument {
 		Status:           status,
 		Revision:         f.report.revision,
 		SHA256:           f.report.sha256,
-		RejectedRevision: f.report.rejectedRevision,
-		Place:            f.report.place,
-		SinceUnixMs:      f.report.since.UnixMilli(),
+		RejectedRevision: rejected,
+		Place:            place,
+		SinceUnixMs:      max(f.report.since.UnixMilli(), 0),
 		PreparedRevision: f.report.prepared,
 	}
 }
@@ -205,10 +213,11 @@ func (r *reporter) send(ctx context.Context, applications map[string][]reportedD
 			Errors:    r.client.failures.Load(),
 			TakesPart: !options.CommittedOnly,
 		}
-		body, _ := json.Marshal(report)
 		path := "/v1/applications/" + url.PathEscape(application) + "/instances/" + url.PathEscape(options.Instance)
-		headers := http.Header{"Content-Type": {"application/json"}}
-		found, problem := r.client.members.do(ctx, request{method: http.MethodPut, path: path, headers: headers, body: body})
+		call := jsonRequest(http.MethodPut, path, report)
+		call.headers.Set(processHeader, r.client.process)
+		call.expects = "interval_seconds"
+		found, problem := r.client.members.do(ctx, call)
 		if problem != nil {
 			err = problem
 			continue

@@ -1,6 +1,7 @@
 package meridian
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -18,8 +19,27 @@ type round struct {
 	isFirst bool
 	// generation is that of the cluster.
 	generation uint64
-	// isAway says that the agent sends what it remembers, because no member answers it.
-	isAway bool
+	source     source
+}
+
+// source says from where an agent has its documents. Members send none.
+type source struct {
+	Source  string `json:"source"`
+	Code    string `json:"code"`
+	Message string `json:"message"`
+}
+
+// show gives the live values the state of their source.
+func (s source) show(f *feed) {
+	state, isAway := map[string]State{"memory": Stale, "disk": FromCache}[s.Source]
+	if !isAway {
+		f.connected()
+		return
+	}
+	why := &Error{Code: cmp.Or(s.Code, CodeUnavailable), Message: cmp.Or(s.Message, "no member answers the agent")}
+	for _, each := range f.followers(true) {
+		each.lost(why, state)
+	}
 }
 
 // add processes an event. An error ends the stream.
@@ -43,17 +63,11 @@ func (r *round) add(ctx context.Context, event sentEvent) error {
 		}
 		return r.complete(ctx, end.ReadRevision)
 	case "source":
-		var found struct {
-			Source string `json:"source"`
-		}
-		if err := json.Unmarshal(event.data, &found); err != nil {
+		r.source = source{}
+		if err := json.Unmarshal(event.data, &r.source); err != nil {
 			return unreadable(err)
 		}
-		if r.isAway = found.Source != "member"; r.isAway {
-			r.feed.lost(errAgentAlone)
-		} else {
-			r.feed.connected()
-		}
+		r.source.show(r.feed)
 	case "end":
 		var why problem
 		if json.Unmarshal(event.data, &why) != nil {
@@ -107,16 +121,18 @@ func (r *round) complete(ctx context.Context, readRevision int64) error {
 		return context.Cause(ctx)
 	}
 	var changed []*follower
+	outcomes := map[*follower]error{}
 	for _, change := range changes {
-		changed = append(changed, feed.apply(&change, readRevision)...)
+		changed = append(changed, feed.apply(&change, readRevision, outcomes)...)
 	}
 	if isFirst {
 		feed.clearProblems(changes)
 	}
-	if !r.isAway {
-		feed.connected()
-	}
+	r.source.show(feed)
 	feed.client.show(changed)
+	for each, outcome := range outcomes {
+		each.hear(outcome)
+	}
 	return nil
 }
 
@@ -143,8 +159,9 @@ func timeUntilSwitch(changes []documentEvent) time.Duration {
 	return min(wait, switchWaitMax)
 }
 
-// apply gives an event to the live values of its document, and returns those that have changed.
-func (f *feed) apply(change *documentEvent, readRevision int64) (changed []*follower) {
+// apply gives an event to the live values of its document, and returns those that have changed. It notes for each why it has no
+// document, or nil.
+func (f *feed) apply(change *documentEvent, readRevision int64, outcomes map[*follower]error) (changed []*follower) {
 	isMissing := len(change.Content) == 0
 	isPrepared := change.Rollout != nil && change.Rollout.Prepare
 	f.client.mu.Lock()
@@ -164,16 +181,18 @@ func (f *feed) apply(change *documentEvent, readRevision int64) (changed []*foll
 	f.client.mu.Unlock()
 	if isMissing {
 		for _, each := range followers {
+			outcomes[each] = problem
 			if problem.Status == http.StatusNotFound {
 				each.missing(problem, readRevision, restores)
 			} else {
-				each.lost(problem)
+				each.lost(problem, "")
 			}
 		}
 		return nil
 	}
 	found := change.asContent(readRevision)
 	for _, each := range followers {
+		outcomes[each] = nil
 		if isPrepared {
 			each.prepare(found)
 		} else if each.accept(found, restores) {

@@ -3,6 +3,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,7 +18,6 @@ import (
 	"github.com/open-feature/go-sdk/openfeature"
 
 	meridian "git.example.com/meridian.git/client/go"
-	meridianflags "git.example.com/meridian.git/client/go/openfeature"
 )
 
 // command is one line of the standard input.
@@ -38,6 +38,15 @@ type command struct {
 	Context     map[string]any  `json:"context"`
 	Sleep       float64         `json:"sleep"`
 	Fail        bool            `json:"fail"`
+	BesideFlag  string          `json:"beside_flag"`
+	Cases       []command       `json:"cases"`
+	Key         string          `json:"key"`
+	Value       string          `json:"value"`
+	Lease       string          `json:"lease"`
+	Prefix      bool            `json:"prefix"`
+	Page        int             `json:"page"`
+	Expected    int64           `json:"expected"`
+	TTL         float64         `json:"ttl"`
 }
 
 func (c *command) target() meridian.Target {
@@ -107,8 +116,12 @@ type adapter struct {
 
 	mu     sync.Mutex
 	values map[string]openValue
-	sleep  time.Duration
-	fail   bool
+	// behaviour is that of callbacks, by the id of their value; the empty one is for all others.
+	behaviour map[string]*command
+	maps      map[string]*meridian.LiveKeys
+	leases    map[string]*meridian.Lease
+	// providers has the client of OpenFeature for each application, environment and cache.
+	providers map[string]*openfeature.Client
 }
 
 func main() {
@@ -119,7 +132,8 @@ func main() {
 		os.Exit(1)
 	}
 	defer client.Close()
-	a := &adapter{client: client, values: map[string]openValue{}}
+	a := &adapter{client: client, values: map[string]openValue{}, behaviour: map[string]*command{"": {}}}
+	a.maps, a.leases, a.providers = map[string]*meridian.LiveKeys{}, map[string]*meridian.Lease{}, map[string]*openfeature.Client{}
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
@@ -164,10 +178,21 @@ func (a *adapter) run(c *command) (fields, error) {
 		return fields{"value": string(secret.Value()), "shown": fmt.Sprintf("%v %+v %#v %s", secret, secret, secret, secret)}, nil
 	case "flag":
 		return a.flag(c)
+	case "flags":
+		return a.flags(c)
+	case "open_secret":
+		live, err := a.client.SecretLive(context.Background(), c.Name, c.Cache)
+		if err != nil {
+			return nil, err
+		}
+		return follow(a, c, live, func(secret *meridian.Secret) any { return string(secret.Value()) }), nil
 	case "callbacks":
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.sleep, a.fail = time.Duration(c.Sleep*float64(time.Second)), c.Fail
+		if c.ID == "" {
+			clear(a.behaviour)
+		}
+		a.behaviour[c.ID] = c
 		return nil, nil
 	case "cycle":
 		return a.cycle(c)
@@ -183,7 +208,7 @@ func (a *adapter) run(c *command) (fields, error) {
 		}
 		return nil, nil
 	}
-	return fields{"unsupported": true}, nil
+	return a.keys(context.Background(), c)
 }
 
 func (a *adapter) value(id string) openValue {
@@ -225,25 +250,39 @@ func open[T any](a *adapter, c *command, options ...meridian.LiveOption[T]) (fie
 	if err != nil {
 		return nil, err
 	}
-	id, beside := c.ID, c.Beside
+	return follow(a, c, live, func(value *T) any { return value }), nil
+}
+
+// follow writes the changes of a live value, and keeps it under the id of the command.
+func follow[T any](a *adapter, c *command, live *meridian.Live[T], show func(*T) any) fields {
+	flags := a.providers[c.domain()]
 	live.OnChange(func(now *T) {
-		event := fields{"event": "changed", "id": id, "value": now, "revision": live.Revision()}
-		if beside != "" {
-			event["beside"] = a.value(beside).get()
+		event := fields{"event": "changed", "id": c.ID, "value": show(now), "revision": live.Revision()}
+		if c.Beside != "" {
+			event["beside"] = a.value(c.Beside).get()
+		}
+		if c.BesideFlag != "" {
+			event["beside_flag"] = flags.Boolean(context.Background(), c.BesideFlag, false, openfeature.EvaluationContext{})
 		}
 		write(event)
 		a.mu.Lock()
-		sleep, fail := a.sleep, a.fail
+		behaviour := cmp.Or(a.behaviour[c.ID], a.behaviour[""])
 		a.mu.Unlock()
-		time.Sleep(sleep)
-		if fail {
+		time.Sleep(seconds(behaviour.Sleep))
+		if behaviour.Fail {
 			panic("the callback fails")
 		}
 	})
+	a.keep(c.ID, openValue{get: func() any { return show(live.Get()) }, revision: live.Revision, status: live.Status, close: live.Close})
+	return fields{"state": live.Status().State}
+}
+
+func seconds(count float64) time.Duration { return time.Duration(count * float64(time.Second)) }
+
+func (a *adapter) keep(id string, value openValue) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.values[id] = openValue{get: func() any { return live.Get() }, revision: live.Revision, status: live.Status, close: live.Close}
-	return fields{"state": live.Status().State}, nil
+	a.values[id] = value
 }
 
 func (a *adapter) get(c *command) (fields, error) {
@@ -296,45 +335,4 @@ func (a *adapter) cycle(c *command) (fields, error) {
 func tasks() int {
 	time.Sleep(20 * time.Millisecond)
 	return runtime.NumGoroutine()
-}
-
-// flag evaluates a flag with OpenFeature.
-func (a *adapter) flag(c *command) (fields, error) {
-	domain := c.Application + "/" + c.Environment
-	provider := meridianflags.NewProvider(a.client.Config(c.Application, c.target()))
-	if err := openfeature.SetNamedProviderAndWait(domain, provider); err != nil {
-		return nil, err
-	}
-	flags := openfeature.NewClient(domain)
-	user, _ := c.Context["targetingKey"].(string)
-	delete(c.Context, "targetingKey")
-	evaluated := openfeature.NewEvaluationContext(user, c.Context)
-	ctx := context.Background()
-	switch c.Type {
-	case "boolean":
-		return evaluate(ctx, c, evaluated, flags.BooleanValueDetails)
-	case "string":
-		return evaluate(ctx, c, evaluated, flags.StringValueDetails)
-	case "number":
-		return evaluate(ctx, c, evaluated, flags.FloatValueDetails)
-	}
-	return evaluate(ctx, c, evaluated, flags.ObjectValueDetails)
-}
-
-type evaluation[T any] = func(context.Context, string, T, openfeature.EvaluationContext, ...openfeature.Option) (openfeature.GenericEvaluationDetails[T], error)
-
-func evaluate[T any](ctx context.Context, c *command, evaluated openfeature.EvaluationContext, details evaluation[T]) (fields, error) {
-	var fallback T
-	if len(c.Default) > 0 {
-		if err := json.Unmarshal(c.Default, &fallback); err != nil {
-			return nil, err
-		}
-	}
-	// The error is in the details as well.
-	found, _ := details(ctx, c.Name, fallback, evaluated)
-	answer := fields{"value": found.Value, "reason": found.Reason, "error": nil}
-	if found.ErrorCode != "" {
-		answer["error"] = found.ErrorCode
-	}
-	return answer, nil
 }

@@ -1,5 +1,5 @@
 // Package meridiantest has a member for unit tests: a small HTTP server on this host with documents, secrets, flags and errors. It
-// answers like a member, but has no environments, history or permissions. Tests of code that only uses a value need
+// answers like a member, but has no environments, history, permissions or keys. Tests of code that only uses a value need
 // [meridian.LocalLive].
 package meridiantest
 
@@ -54,8 +54,10 @@ func NewServer(t testing.TB) *Server {
 	routes.HandleFunc("POST /v1/secrets/get", s.secret)
 	routes.HandleFunc("POST /flags/{application}/ofrep/v1/evaluate/flags/{flag}", s.flag)
 	routes.HandleFunc("POST /flags/{application}/{environment}/ofrep/v1/evaluate/flags/{flag}", s.flag)
+	routes.HandleFunc("POST /v1/applications/{application}/flag-usage", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, struct{}{}) })
 	routes.HandleFunc("PUT /v1/applications/{application}/instances/{instance}", s.report)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Meridian-Cluster", "0")
 		if status, code := s.failure(); status != 0 {
 			answerProblem(w, status, code)
 			return
@@ -175,7 +177,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 	}
 	for {
 		s.mu.Lock()
-		events, changed, hasFailed := s.events(request.Documents, known), s.changed, s.status != 0
+		events, changed, hasFailed := s.events(request.Documents, known, r.Header.Get("Meridian-Flags") != ""), s.changed, s.status != 0
 		s.mu.Unlock()
 		if hasFailed {
 			return
@@ -193,7 +195,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 }
 
 // events returns the text of a round. The caller holds the lock.
-func (s *Server) events(documents []wanted, known map[string]string) string {
+func (s *Server) events(documents []wanted, known map[string]string, hasFlags bool) string {
 	var events strings.Builder
 	write := func(name string, data map[string]any) {
 		text, _ := json.Marshal(data)
@@ -202,6 +204,13 @@ func (s *Server) events(documents []wanted, known map[string]string) string {
 	for _, each := range documents {
 		name := each.Application + "/" + each.Document
 		found, exists := s.documents[name]
+		code := "CONFIG_NOT_FOUND"
+		if each.Application == "$secret" {
+			found, exists = s.secretDocument(each.Document)
+			code = "SECRET_NOT_FOUND"
+		} else if each.Document == "flags" && hasFlags {
+			found, exists = s.definitions(), true
+		}
 		id := "missing"
 		if exists {
 			id = fmt.Sprintf("%d-%08x", found.revision, crc32.ChecksumIEEE([]byte(found.content)))
@@ -215,13 +224,23 @@ func (s *Server) events(documents []wanted, known map[string]string) string {
 			data["id"], data["content"], data["revision"], data["masked"] = id, json.RawMessage(found.content), found.revision, []string{}
 			write("document", data)
 		} else {
-			data["problem"], data["message"], data["status"] = "CONFIG_NOT_FOUND", "the document does not exist", http.StatusNotFound
+			data["problem"], data["message"], data["status"] = code, "it does not exist", http.StatusNotFound
 			write("missing", data)
 		}
 	}
 	write("revision", map[string]any{"read_revision": s.revision})
 	return events.String()
 }
+
+// secretDocument returns a secret as a stream has it. The caller holds the lock.
+func (s *Server) secretDocument(name string) (document, bool) {
+	value, exists := s.secrets[name]
+	content, _ := json.Marshal(map[string]any{"name": name, "value": []byte(value), "version": 1})
+	return document{content: string(content), revision: s.revision}, exists
+}
+
+// definitions lets clients ask for every flag, so that the next evaluation after SetFlag has its value.
+func (s *Server) definitions() document { return document{content: "{}", revision: 1} }
 
 func (s *Server) secret(w http.ResponseWriter, r *http.Request) {
 	var request struct {

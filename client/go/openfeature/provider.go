@@ -1,23 +1,162 @@
-// Package meridianflags configures OpenFeature's provider for OFREP with a client of Meridian. The agent or a member evaluates the flags.
+// Package meridianflags is the provider of OpenFeature for Meridian. It evaluates flags in the program.
 //
-//	err := openfeature.SetProviderAndWait(meridianflags.NewProvider(client.Config("checkout", meridian.Target{Environment: "prod"})))
+//	err := openfeature.SetProviderAndWait(meridianflags.New(client.Config("checkout", meridian.Target{Environment: "prod"})))
 package meridianflags
 
 import (
-	"time"
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
 
-	"github.com/open-feature/go-sdk-contrib/providers/ofrep"
+	"github.com/open-feature/go-sdk/openfeature"
 
 	meridian "git.example.com/meridian.git/client/go"
+	"git.example.com/meridian.git/client/go/openfeature/logic"
 )
 
-// flagTimeout limits an evaluation, for which a request of the program waits. After it, the program's default is used.
-const flagTimeout = 2 * time.Second
+const providerName = "Meridian"
 
-// NewProvider returns a provider for the flags of an application. It uses the addresses and credentials of the client, also after they
-// have changed, and asks another member if one fails.
-func NewProvider(config meridian.Config) *ofrep.Provider {
-	client := config.Client().HTTPClient()
-	client.Timeout = flagTimeout
-	return ofrep.NewProvider(config.FlagsURL(), ofrep.WithClient(client))
+// Provider evaluates the flags of an application.
+type Provider struct {
+	config    meridian.Config
+	evaluator meridian.Evaluator
+	events    chan openfeature.Event
+
+	opening sync.Mutex
+	flags   atomic.Pointer[meridian.Flags]
+}
+
+// Option changes a provider.
+type Option func(*Provider)
+
+// WithEvaluator replaces [logic.Evaluator]. With nil, members evaluate all flags that have rules.
+func WithEvaluator(evaluator meridian.Evaluator) Option {
+	return func(p *Provider) { p.evaluator = evaluator }
+}
+
+// New returns a provider for the flags of an application. It opens them when OpenFeature initialises it, or at the first evaluation.
+func New(config meridian.Config, options ...Option) *Provider {
+	provider := &Provider{config: config, evaluator: logic.Evaluator, events: make(chan openfeature.Event, 1)}
+	for _, option := range options {
+		option(provider)
+	}
+	return provider
+}
+
+// Metadata returns the name of the provider.
+func (p *Provider) Metadata() openfeature.Metadata { return openfeature.Metadata{Name: providerName} }
+
+// Hooks returns none.
+func (p *Provider) Hooks() []openfeature.Hook { return nil }
+
+// EventChannel has an event after changes of the definitions.
+func (p *Provider) EventChannel() <-chan openfeature.Event { return p.events }
+
+// Init opens the flags. It succeeds without members.
+func (p *Provider) Init(openfeature.EvaluationContext) error {
+	_, err := p.open()
+	return err
+}
+
+// Shutdown stops following the definitions.
+func (p *Provider) Shutdown() {
+	p.opening.Lock()
+	defer p.opening.Unlock()
+	if flags := p.flags.Swap(nil); flags != nil {
+		flags.Close()
+	}
+}
+
+func (p *Provider) open() (*meridian.Flags, error) {
+	if flags := p.flags.Load(); flags != nil {
+		return flags, nil
+	}
+	p.opening.Lock()
+	defer p.opening.Unlock()
+	if flags := p.flags.Load(); flags != nil {
+		return flags, nil
+	}
+	flags, err := p.config.Flags(context.Background(), p.evaluator)
+	if err != nil {
+		return nil, err
+	}
+	flags.OnChange(func() {
+		select {
+		case p.events <- openfeature.Event{ProviderName: providerName, EventType: openfeature.ProviderConfigChange}:
+		default:
+			// The waiting event says the same.
+		}
+	})
+	p.flags.Store(flags)
+	return flags, nil
+}
+
+func (p *Provider) evaluate(ctx context.Context, name string, attributes map[string]any) meridian.Flag {
+	flags, err := p.open()
+	if err != nil {
+		return meridian.Flag{ErrorCode: string(openfeature.GeneralCode), ErrorMessage: err.Error()}
+	}
+	return flags.Evaluate(ctx, name, attributes)
+}
+
+var resolutionErrors = map[openfeature.ErrorCode]func(string) openfeature.ResolutionError{
+	openfeature.FlagNotFoundCode:        openfeature.NewFlagNotFoundResolutionError,
+	openfeature.TypeMismatchCode:        openfeature.NewTypeMismatchResolutionError,
+	openfeature.InvalidContextCode:      openfeature.NewInvalidContextResolutionError,
+	openfeature.TargetingKeyMissingCode: openfeature.NewTargetingKeyMissingResolutionError,
+	openfeature.ParseErrorCode: func(message string) openfeature.ResolutionError {
+		return openfeature.NewParseErrorResolutionError(message)
+	},
+}
+
+// resolve converts a result to the type of the program's default.
+func resolve[T any](flag meridian.Flag, fallback T) openfeature.GenericResolutionDetail[T] {
+	value, fits := flag.Value.(T)
+	if !fits {
+		if value = fallback; flag.Value != nil {
+			flag.ErrorCode, flag.ErrorMessage = string(openfeature.TypeMismatchCode), "the value of the flag has another type"
+		}
+	}
+	detail := openfeature.ProviderResolutionDetail{Reason: openfeature.Reason(flag.Reason), Variant: flag.Variant, FlagMetadata: flag.Metadata}
+	if flag.ErrorCode != "" {
+		detail = openfeature.ProviderResolutionDetail{Reason: openfeature.ErrorReason, ResolutionError: openfeature.NewGeneralResolutionError(flag.ErrorMessage)}
+		if create := resolutionErrors[openfeature.ErrorCode(flag.ErrorCode)]; create != nil {
+			detail.ResolutionError = create(flag.ErrorMessage)
+		}
+	}
+	return openfeature.GenericResolutionDetail[T]{Value: value, ProviderResolutionDetail: detail}
+}
+
+// BooleanEvaluation evaluates a flag with boolean values.
+func (p *Provider) BooleanEvaluation(ctx context.Context, name string, fallback bool, attributes openfeature.FlattenedContext) openfeature.BoolResolutionDetail {
+	return resolve(p.evaluate(ctx, name, attributes), fallback)
+}
+
+// StringEvaluation evaluates a flag with texts.
+func (p *Provider) StringEvaluation(ctx context.Context, name string, fallback string, attributes openfeature.FlattenedContext) openfeature.StringResolutionDetail {
+	return resolve(p.evaluate(ctx, name, attributes), fallback)
+}
+
+// FloatEvaluation evaluates a flag with numbers.
+func (p *Provider) FloatEvaluation(ctx context.Context, name string, fallback float64, attributes openfeature.FlattenedContext) openfeature.FloatResolutionDetail {
+	flag := p.evaluate(ctx, name, attributes)
+	if integer, isInteger := flag.Value.(int64); isInteger {
+		flag.Value = float64(integer)
+	}
+	return resolve(flag, fallback)
+}
+
+// IntEvaluation evaluates a flag with whole numbers.
+func (p *Provider) IntEvaluation(ctx context.Context, name string, fallback int64, attributes openfeature.FlattenedContext) openfeature.IntResolutionDetail {
+	flag := p.evaluate(ctx, name, attributes)
+	if number, isNumber := flag.Value.(float64); isNumber && number == math.Trunc(number) && math.Abs(number) < 1<<53 {
+		flag.Value = int64(number)
+	}
+	return resolve(flag, fallback)
+}
+
+// ObjectEvaluation evaluates a flag with any values. Do not write to them.
+func (p *Provider) ObjectEvaluation(ctx context.Context, name string, fallback any, attributes openfeature.FlattenedContext) openfeature.InterfaceResolutionDetail {
+	return resolve(p.evaluate(ctx, name, attributes), fallback)
 }

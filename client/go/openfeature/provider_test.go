@@ -14,13 +14,15 @@ func TestProviderEvaluatesTheFlagsOfTheTestServer(t *testing.T) {
 	server := meridiantest.NewServer(t)
 	server.SetFlag("new-basket", true)
 	for _, target := range []meridian.Target{{}, {Environment: "prod"}} {
-		provider := meridianflags.NewProvider(server.Client(t).Config("checkout", target))
-		if found := provider.BooleanEvaluation(t.Context(), "new-basket", false, nil); !found.Value {
-			t.Errorf("%v: a known flag is %+v", target, found)
-		}
-		found := provider.BooleanEvaluation(t.Context(), "other", true, nil)
-		if !found.Value || found.ResolutionDetail().ErrorCode != openfeature.FlagNotFoundCode {
-			t.Errorf("%v: an unknown flag is %+v", target, found)
+		config := server.Client(t).Config("checkout", target)
+		for _, provider := range []openfeature.FeatureProvider{meridianflags.New(config), meridianflags.NewProvider(config)} {
+			if found := provider.BooleanEvaluation(t.Context(), "new-basket", false, nil); !found.Value {
+				t.Errorf("%v: a known flag is %+v", target, found)
+			}
+			found := provider.BooleanEvaluation(t.Context(), "other", true, nil)
+			if !found.Value || found.ResolutionDetail().ErrorCode != openfeature.FlagNotFoundCode {
+				t.Errorf("%v: an unknown flag is %+v", target, found)
+			}
 		}
 	}
 }

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+
+	meridian "git.example.com/meridian.git/client/go"
+)
+
+func showEntry(entry *meridian.Entry) any {
+	if entry == nil {
+		return nil
+	}
+	return fields{"key": entry.Key, "value": string(entry.Value), "revision": entry.Revision, "version": entry.Version}
+}
+
+// keys runs the commands for keys and leases.
+func (a *adapter) keys(ctx context.Context, c *command) (fields, error) {
+	kv, value := a.client.KV(), []byte(c.Value)
+	switch c.Command {
+	case "kv_get":
+		entry, err := kv.Get(ctx, c.Key)
+		return fields{"entry": showEntry(entry)}, err
+	case "kv_put":
+		put := kv.Put
+		if c.Lease != "" {
+			put = a.leases[c.Lease].Put
+		}
+		revision, err := put(ctx, c.Key, value)
+		return fields{"revision": revision}, err
+	case "kv_delete":
+		if c.Prefix {
+			count, err := kv.DeletePrefix(ctx, c.Key)
+			return fields{"deleted": count}, err
+		}
+		existed, err := kv.Delete(ctx, c.Key)
+		return fields{"deleted": map[bool]int{true: 1}[existed]}, err
+	case "kv_list":
+		entries := []any{}
+		for entry, err := range kv.List(ctx, c.Key, c.Page) {
+			if err != nil {
+				return nil, err
+			}
+			entries = append(entries, showEntry(&entry))
+		}
+		return fields{"entries": entries}, nil
+	case "kv_swap":
+		swapped, _, err := kv.CompareAndSwap(ctx, c.Key, c.Expected, value)
+		return fields{"swapped": swapped}, err
+	case "watch":
+		return a.watch(ctx, c)
+	case "keys":
+		return showKeys(a.maps[c.ID]), nil
+	case "lease":
+		return nil, a.lease(ctx, c)
+	case "register":
+		registration, err := kv.Register(ctx, c.Key, value, seconds(c.TTL))
+		if err == nil {
+			a.keep(c.ID, openValue{close: registration.Close})
+		}
+		return nil, err
+	}
+	return fields{"unsupported": true}, nil
+}
+
+func (a *adapter) watch(ctx context.Context, c *command) (fields, error) {
+	watch := a.client.KV().Watch
+	if c.Prefix {
+		watch = a.client.KV().WatchPrefix
+	}
+	keys, err := watch(ctx, c.Key)
+	if err != nil {
+		return nil, err
+	}
+	keys.OnChange(func(batch meridian.KeyBatch) {
+		events := []fields{}
+		for _, event := range batch.Events {
+			shown := fields{"type": "put", "key": event.Key, "value": string(event.Value), "revision": event.Revision}
+			if event.Deleted {
+				shown["type"], shown["value"] = "delete", nil
+			}
+			events = append(events, shown)
+		}
+		write(fields{"event": "keys", "id": c.ID, "revision": batch.Revision, "reset": batch.Reset != "", "events": events})
+	})
+	a.maps[c.ID] = keys
+	a.keep(c.ID, openValue{close: keys.Close})
+	return fields{"revision": keys.Status().Revision}, nil
+}
+
+func showKeys(keys *meridian.LiveKeys) fields {
+	entries, revision := keys.Snapshot()
+	values := fields{}
+	for key, entry := range entries {
+		values[key] = string(entry.Value)
+	}
+	status := keys.Status()
+	return fields{"entries": values, "revision": revision, "state": status.State, "trouble": textOrNil(status.Trouble)}
+}
+
+func (a *adapter) lease(ctx context.Context, c *command) error {
+	lease, err := a.client.KV().Lease(ctx, seconds(c.TTL))
+	if err != nil {
+		return err
+	}
+	go func() {
+		<-lease.Lost()
+		write(fields{"event": "lease_lost", "id": c.ID})
+	}()
+	a.leases[c.ID] = lease
+	a.keep(c.ID, openValue{close: lease.Close})
+	return nil
+}

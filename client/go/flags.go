@@ -1,0 +1,115 @@
+package meridian
+
+import (
+	"context"
+	"net/http"
+	"sync"
+)
+
+const flagsDocument = "flags"
+
+// Evaluator prepares the rules of a flag, which members have compiled to flagd's JSON logic. shared has the expressions to which they
+// refer. The package openfeature/logic has one.
+type Evaluator func(targeting any, shared map[string]any) (Rules, error)
+
+// Rules return the variant for the attributes of a context; empty for the default variant. After an error, a member is asked.
+type Rules func(attributes map[string]any) (variant string, err error)
+
+// Flag is the result of an evaluation. Do not write to its value and metadata, which are shared.
+type Flag struct {
+	// Value is a bool, string, int64, float64, []any or map[string]any. It is nil if the program's default applies.
+	Value   any
+	Variant string
+	// Reason is that of OpenFeature. STALE means that no member has answered, and this is the last result.
+	Reason   string
+	Metadata map[string]any
+	// ErrorCode is that of OpenFeature, such as FLAG_NOT_FOUND; empty if there is no error.
+	ErrorCode, ErrorMessage string
+}
+
+func failedFlag(code, message string) Flag {
+	return Flag{Reason: "ERROR", ErrorCode: code, ErrorMessage: message}
+}
+
+// Flags are the feature flags of an application. Their definitions are followed like a document of the same [Config]. They are safe for
+// concurrent use.
+type Flags struct {
+	live   *Live[definitions]
+	remote *remoteFlags
+	usage  *usage
+	cancel context.CancelFunc
+}
+
+// Flags opens the flags of the application. It waits up to two seconds for a member, and then uses the cache; it fails only if ctx is
+// cancelled or the client is closed. Without an evaluator, members evaluate all flags that have rules.
+func (c Config) Flags(ctx context.Context, evaluator Evaluator) (*Flags, error) {
+	counting, cancel := context.WithCancel(c.client.ctx)
+	flags := &Flags{remote: newRemoteFlags(c), usage: newUsage(c), cancel: cancel}
+	advise := sync.OnceFunc(func() {
+		c.client.log().Info("meridian: members evaluate all flags; an upgrade to 0.2 avoids these requests", "application", c.application)
+	})
+	parse := func(body []byte) (*definitions, error) {
+		found, err := readDefinitions(body, evaluator, flags.usage)
+		if err == nil {
+			flags.live.follower.isReported.Store(found.flags != nil)
+			if found.flags == nil {
+				advise()
+			}
+		}
+		return found, err
+	}
+	flags.live = newLive(Document{config: c, name: flagsDocument, kind: flagsKind}, parse, liveOptions[definitions]{fallback: &definitions{}})
+	if err := flags.live.follower.open(ctx, true); err != nil {
+		cancel()
+		return nil, err
+	}
+	c.client.start(func() { flags.usage.run(counting) })
+	return flags, nil
+}
+
+// Evaluate returns the result of a flag for the attributes of a context, whose user is "targetingKey". It sends a request only if the flag
+// cannot be evaluated exactly in the program, and none while members are away.
+func (f *Flags) Evaluate(ctx context.Context, name string, attributes map[string]any) Flag {
+	all := f.live.Get()
+	if flag, exists := all.flags[name]; exists {
+		if result, isExact := flag.evaluate(attributes); isExact {
+			return result
+		}
+	} else if all.flags != nil {
+		return notFound(name)
+	} else if status := f.live.Status(); status.State == FromDefault && status.Trouble != nil {
+		if problem := asError(status.Trouble); problem.Code == codeNotServed {
+			return failedFlag("GENERAL", problem.Error())
+		} else if problem.Status == http.StatusNotFound && problem.Code == "CONFIG_NOT_FOUND" {
+			return notFound(name)
+		}
+	}
+	return f.remote.evaluate(ctx, name, attributes)
+}
+
+func notFound(name string) Flag { return failedFlag("FLAG_NOT_FOUND", "there is no flag "+name) }
+
+// Bool returns the value of a flag, or fallback if it has none or one of another type.
+func (f *Flags) Bool(ctx context.Context, name string, fallback bool, attributes map[string]any) bool {
+	if value, isBool := f.Evaluate(ctx, name, attributes).Value.(bool); isBool {
+		return value
+	}
+	return fallback
+}
+
+// OnChange calls a function after each change of the definitions, until stop is called.
+func (f *Flags) OnChange(call func()) (stop func()) {
+	return f.live.OnChange(func(*definitions) { call() })
+}
+
+// Status returns that of the definitions.
+func (f *Flags) Status() Status { return f.live.Status() }
+
+// Refresh reads the definitions now, like [Live.Refresh].
+func (f *Flags) Refresh(ctx context.Context) error { return f.live.Refresh(ctx) }
+
+// Close stops following the definitions, and reports the last evaluations in the background.
+func (f *Flags) Close() {
+	f.cancel()
+	f.live.Close()
+}

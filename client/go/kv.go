@@ -1,0 +1,237 @@
+package meridian
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"iter"
+	"net/http"
+	"regexp"
+	"strconv"
+)
+
+// pageSizeDefault is the number of keys that a list reads at once.
+const pageSizeDefault = 500
+
+// KV reads and writes keys: those that etcd's clients and `meridian kv` use.
+//
+// A write is repeated at another member after a failure, and applied at most once. If the members no longer have the answer to its first
+// attempt, a deletion or a swap fails with the code ALREADY_APPLIED.
+type KV struct{ client *Client }
+
+// KV returns the keys of the client's tenant.
+func (c *Client) KV() KV { return KV{c} }
+
+// Entry is a key with its value. Do not write to the value of a live map.
+type Entry struct {
+	Key   string
+	Value []byte
+	// Revision is that of the last change, and CreateRevision that of the first one since the key was absent.
+	Revision, CreateRevision int64
+	// Version counts these changes.
+	Version int64
+	// Lease is the ID of the lease with which the key ends; zero if it has none.
+	Lease int64
+}
+
+// wireEntry is an entry in etcd's JSON gateway.
+type wireEntry struct {
+	Key            []byte `json:"key"`
+	Value          []byte `json:"value"`
+	Revision       int64  `json:"mod_revision,string"`
+	CreateRevision int64  `json:"create_revision,string"`
+	Version        int64  `json:"version,string"`
+	Lease          int64  `json:"lease,string"`
+}
+
+func (e wireEntry) entry() Entry {
+	return Entry{string(e.Key), e.Value, e.Revision, e.CreateRevision, e.Version, e.Lease}
+}
+
+type wireHeader struct {
+	Cluster  string `json:"cluster_id"`
+	Revision int64  `json:"revision,string"`
+}
+
+// keyRange is one key, or all keys from Key to before End.
+type keyRange struct {
+	Key []byte `json:"key"`
+	End []byte `json:"range_end,omitempty"`
+}
+
+// prefixRange uses etcd's convention: the zero byte stands for the first key and for no end.
+func prefixRange(prefix string) keyRange {
+	if prefix == "" {
+		return keyRange{[]byte{0}, []byte{0}}
+	}
+	for end := []byte(prefix); len(end) > 0; end = end[:len(end)-1] {
+		if end[len(end)-1]++; end[len(end)-1] != 0 {
+			return keyRange{[]byte(prefix), end}
+		}
+	}
+	return keyRange{[]byte(prefix), []byte{0}}
+}
+
+type rangeRequest struct {
+	keyRange
+	Limit     int   `json:"limit,omitempty"`
+	Revision  int64 `json:"revision,omitempty,string"`
+	CountOnly bool  `json:"count_only,omitempty"`
+}
+
+type rangeResponse struct {
+	Header  wireHeader  `json:"header"`
+	Entries []wireEntry `json:"kvs"`
+	More    bool        `json:"more"`
+}
+
+func (r rangeResponse) first() *Entry {
+	if len(r.Entries) == 0 {
+		return nil
+	}
+	entry := r.Entries[0].entry()
+	return &entry
+}
+
+type putRequest struct {
+	Key   []byte `json:"key"`
+	Value []byte `json:"value"`
+	Lease int64  `json:"lease,omitempty,string"`
+}
+
+func (kv KV) send(ctx context.Context, call request, response any) error {
+	found, err := kv.client.members.do(ctx, call)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(found.body, response); err != nil {
+		return &Error{Code: CodeUnavailable, Message: "the answer of the member cannot be read", cause: err}
+	}
+	return nil
+}
+
+func (kv KV) read(ctx context.Context, wanted rangeRequest) (found rangeResponse, err error) {
+	err = kv.send(ctx, jsonRequest(http.MethodPost, "/v3/kv/range", wanted), &found)
+	return found, err
+}
+
+func (kv KV) write(ctx context.Context, path string, body, response any) error {
+	call := jsonRequest(http.MethodPost, path, body)
+	call.headers.Set("Meridian-Request-Id", rand.Text())
+	err := kv.send(ctx, call, response)
+	if err == nil {
+		return nil
+	}
+	problem := *asError(err)
+	if !problem.isLasting() && !problem.isOwn() && problem.Status != http.StatusTooManyRequests {
+		problem.Message += "; it is unknown whether the write was applied"
+	}
+	return &problem
+}
+
+// Get returns the entry of a key; nil if it does not exist.
+func (kv KV) Get(ctx context.Context, key string) (*Entry, error) {
+	found, err := kv.read(ctx, rangeRequest{keyRange: keyRange{Key: []byte(key)}})
+	return found.first(), err
+}
+
+// Put writes a key, and returns the revision.
+func (kv KV) Put(ctx context.Context, key string, value []byte) (int64, error) {
+	return kv.put(ctx, putRequest{Key: []byte(key), Value: value})
+}
+
+var appliedAt = regexp.MustCompile(`revision (\d+)`)
+
+func (kv KV) put(ctx context.Context, put putRequest) (int64, error) {
+	var done struct {
+		Header wireHeader `json:"header"`
+	}
+	err := kv.write(ctx, "/v3/kv/put", put, &done)
+	if err != nil && asError(err).Code == "ALREADY_APPLIED" {
+		if found := appliedAt.FindStringSubmatch(err.Error()); found != nil {
+			return strconv.ParseInt(found[1], 10, 64)
+		}
+	}
+	return done.Header.Revision, err
+}
+
+// Delete deletes a key, and returns whether it existed.
+func (kv KV) Delete(ctx context.Context, key string) (bool, error) {
+	count, err := kv.delete(ctx, keyRange{Key: []byte(key)})
+	return count > 0, err
+}
+
+// DeletePrefix deletes all keys that begin with a prefix, and returns their number.
+func (kv KV) DeletePrefix(ctx context.Context, prefix string) (int64, error) {
+	if prefix == "" {
+		return 0, invalidArgument("an empty prefix would delete all keys")
+	}
+	return kv.delete(ctx, prefixRange(prefix))
+}
+
+func (kv KV) delete(ctx context.Context, keys keyRange) (int64, error) {
+	var done struct {
+		Deleted int64 `json:"deleted,string"`
+	}
+	err := kv.write(ctx, "/v3/kv/deleterange", keys, &done)
+	return done.Deleted, err
+}
+
+// CompareAndSwap writes a key if its [Entry.Revision] is the expected one; zero expects that it does not exist. It also returns the entry
+// that the key has afterwards.
+func (kv KV) CompareAndSwap(ctx context.Context, key string, expected int64, value []byte) (swapped bool, current *Entry, err error) {
+	type fields = map[string]any
+	read := fields{"request_range": keyRange{Key: []byte(key)}}
+	transaction := fields{
+		"compare": []any{fields{"key": []byte(key), "target": "MOD", "mod_revision": strconv.FormatInt(expected, 10)}},
+		"success": []any{fields{"request_put": putRequest{Key: []byte(key), Value: value}}, read},
+		"failure": []any{read},
+	}
+	var done struct {
+		Succeeded bool `json:"succeeded"`
+		Responses []struct {
+			Range rangeResponse `json:"response_range"`
+		} `json:"responses"`
+	}
+	err = kv.write(ctx, "/v3/kv/txn", transaction, &done)
+	for _, response := range done.Responses {
+		current = response.Range.first()
+	}
+	return done.Succeeded, current, err
+}
+
+// List returns the keys with a prefix in their order. It reads them in pages, all at the revision of the first one; a size of zero means
+// 500. An error is the last element.
+func (kv KV) List(ctx context.Context, prefix string, pageSize int) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		_, err := kv.scan(ctx, prefixRange(prefix), pageSize, func(entry Entry) bool { return yield(entry, nil) })
+		if err != nil {
+			yield(Entry{}, err)
+		}
+	}
+}
+
+// scan visits keys until there are no more or visit returns false. It returns the header of the first page.
+func (kv KV) scan(ctx context.Context, keys keyRange, pageSize int, visit func(Entry) bool) (first wireHeader, err error) {
+	if pageSize <= 0 {
+		pageSize = pageSizeDefault
+	}
+	for {
+		page, err := kv.read(ctx, rangeRequest{keyRange: keys, Limit: pageSize, Revision: first.Revision})
+		if err != nil {
+			return first, err
+		}
+		if first.Revision == 0 {
+			first = page.Header
+		}
+		for _, entry := range page.Entries {
+			if !visit(entry.entry()) {
+				return first, nil
+			}
+		}
+		if !page.More || len(page.Entries) == 0 {
+			return first, nil
+		}
+		keys.Key = append(page.Entries[len(page.Entries)-1].Key, 0)
+	}
+}

@@ -1,0 +1,120 @@
+package meridian
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/http"
+	"time"
+)
+
+// revokeTimeout is shorter than the time that [Client.Close] waits. A lease that is not revoked expires.
+const revokeTimeout = 1500 * time.Millisecond
+
+// Lease renews itself until it or the client is closed. Its keys are deleted then, or after its time if the program ends in another way.
+type Lease struct {
+	kv     KV
+	id     int64
+	ttl    time.Duration
+	cancel context.CancelFunc
+	// done is closed when it is revoked or lost.
+	lost, done chan struct{}
+}
+
+type wireLease struct {
+	ID  int64 `json:"ID,string"`
+	TTL int64 `json:"TTL,omitempty,string"`
+}
+
+// Lease creates a lease that lasts for ttl, in whole seconds, after its last renewal.
+func (kv KV) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
+	if ttl < time.Second {
+		return nil, invalidArgument("a lease lasts at least one second, not %v", ttl)
+	}
+	// With its own ID, a lease is known although the answer was lost.
+	granted := wireLease{ID: 1 + rand.Int64N(1<<62), TTL: int64((ttl + time.Second - 1) / time.Second)}
+	began := time.Now()
+	if err := kv.write(ctx, "/v3/lease/grant", granted, &granted); err != nil && asError(err).Code != "ALREADY_APPLIED" {
+		return nil, err
+	}
+	renewing, cancel := context.WithCancel(kv.client.ctx)
+	lease := &Lease{kv, granted.ID, time.Duration(granted.TTL) * time.Second, cancel, make(chan struct{}), make(chan struct{})}
+	if time.Since(began) > lease.ttl/3 {
+		// The search for a member has used too much of the time.
+		began = time.Now()
+		if _, err := lease.renew(ctx); err != nil {
+			cancel()
+			return nil, err
+		}
+	}
+	if !kv.client.start(func() { lease.run(renewing, began) }) {
+		return nil, errClosed
+	}
+	return lease, nil
+}
+
+// ID returns the number of the lease, as in [Entry.Lease].
+func (l *Lease) ID() int64 { return l.id }
+
+// Put writes a key that ends with the lease, and returns the revision.
+func (l *Lease) Put(ctx context.Context, key string, value []byte) (int64, error) {
+	return l.kv.put(ctx, putRequest{Key: []byte(key), Value: value, Lease: l.id})
+}
+
+// Lost is closed when the members no longer have the lease, or its time has passed without a renewal. It never returns.
+func (l *Lease) Lost() <-chan struct{} { return l.lost }
+
+// Close revokes the lease, which deletes its keys.
+func (l *Lease) Close() {
+	l.cancel()
+	<-l.done
+}
+
+// run renews the lease after each third of its time. The time counts from the request, because the answer can be late.
+func (l *Lease) run(ctx context.Context, renewed time.Time) {
+	defer close(l.done)
+	defer l.cancel()
+	for sleep(ctx, time.Until(renewed.Add(l.ttl/3))) {
+		var isAlive bool
+		if renewed, isAlive = l.renewUntil(ctx, renewed.Add(l.ttl)); !isAlive && ctx.Err() == nil {
+			l.kv.client.log().Warn("meridian: a lease is lost", "lease", l.id)
+			close(l.lost)
+			return
+		}
+	}
+	ending, cancel := context.WithTimeout(context.Background(), revokeTimeout)
+	defer cancel()
+	if err := l.kv.write(ending, "/v3/lease/revoke", wireLease{ID: l.id}, &struct{}{}); err != nil && asError(err).Code != "LEASE_NOT_FOUND" {
+		l.kv.client.log().Warn("meridian: a lease is not revoked, and expires by itself", "lease", l.id, "error", err)
+	}
+}
+
+// renewUntil returns when the successful request began, or that there was none.
+func (l *Lease) renewUntil(ctx context.Context, expiry time.Time) (began time.Time, isAlive bool) {
+	ctx, cancel := context.WithDeadline(ctx, expiry)
+	defer cancel()
+	for failures := 0; ; failures++ {
+		began = time.Now()
+		// A short attempt, so that its start is close to the renewal.
+		attempt, end := context.WithTimeout(ctx, max(l.ttl/3, shortestAttempt))
+		isAlive, err := l.renew(attempt)
+		end()
+		if err == nil || !sleep(ctx, pauseAfter(failures)) {
+			return began, isAlive
+		}
+	}
+}
+
+func (l *Lease) renew(ctx context.Context) (isAlive bool, err error) {
+	call := jsonRequest(http.MethodPost, "/v3/lease/keepalive", wireLease{ID: l.id})
+	call.isUrgent = true
+	var found struct {
+		Result *wireLease `json:"result"`
+	}
+	if err := l.kv.send(ctx, call, &found); err != nil {
+		return false, err
+	}
+	if found.Result == nil {
+		return false, errEnded
+	}
+	return found.Result.TTL > 0, nil
+}

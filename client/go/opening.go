@@ -1,0 +1,139 @@
+package meridian
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+)
+
+// startPatience is how long opening waits for a member if there is a cached value or a default.
+const startPatience = 2 * time.Second
+
+// open gets the first value, and follows the document from then on.
+func (f *follower) open(ctx context.Context, hasDefault bool) error {
+	hasCached := f.file != nil && f.file.exists()
+	if err := f.readFirst(ctx, hasDefault || hasCached); err != nil {
+		if err := f.substitute(ctx, asError(err), hasDefault, hasCached); err != nil {
+			f.close()
+			return err
+		}
+	}
+	// Other kinds are followed since their first read.
+	if f.document.kind == plainKind {
+		if err := f.client.follow(f); err != nil {
+			return err
+		}
+	}
+	f.client.reports.changed()
+	return nil
+}
+
+// substitute lets the value start without a valid document. It returns an error if that is not possible.
+func (f *follower) substitute(ctx context.Context, problem *Error, hasDefault, hasCached bool) error {
+	isInvalid := problem.Code == CodeInvalidDocument
+	switch {
+	case errors.Is(ctx.Err(), context.Canceled) || problem.isOwn():
+		return problem
+	case problem.Status == http.StatusNotFound && hasDefault:
+		f.missing(problem, 0, 0)
+		return nil
+	case problem.isLasting() && f.document.kind == flagsKind:
+		// Members may still evaluate them.
+		return nil
+	case problem.isLasting():
+		return problem
+	case hasCached && f.useCached(isInvalid) || hasDefault:
+	case hasCached && !isInvalid:
+		// The cached value cannot be used, so only a member can help.
+		return f.readFirst(ctx, false)
+	default:
+		return problem
+	}
+	if !isInvalid {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.status.State == Connected {
+			// The stream was faster.
+			return nil
+		}
+		f.status.Trouble = problem
+		f.log().Warn("meridian: a live value starts without a member", "document", f.document.String(), "state", f.status.State, "error", problem)
+	}
+	return nil
+}
+
+// readFirst asks members for the document. If another value is available, it waits only briefly: all documents of a program together
+// wait once.
+func (f *follower) readFirst(ctx context.Context, hasAlternative bool) error {
+	if hasAlternative {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, startPatience-min(f.client.members.silence(), startPatience))
+		defer cancel()
+	}
+	return f.refresh(ctx)
+}
+
+// refresh reads the document, and fails if it cannot be used.
+func (f *follower) refresh(ctx context.Context) error {
+	if f.document.kind != plainKind {
+		return f.awaitStream(ctx)
+	}
+	found, err := f.document.fetch(ctx)
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	restores := f.restores
+	f.mu.Unlock()
+	f.accept(found, restores)
+	f.connected()
+	// Also if the stream has accepted the same document, and not shown it yet.
+	f.client.show([]*follower{f})
+	if rejected := f.currentStatus().Rejected; rejected != nil {
+		return rejection(f.document, rejected.why)
+	}
+	return nil
+}
+
+// awaitStream lets the stream send the document again, and waits for it. Flags and secrets have their form only there.
+func (f *follower) awaitStream(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	heard := make(chan error, 1)
+	f.mu.Lock()
+	f.waiting[heard] = true
+	f.mu.Unlock()
+	defer func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		delete(f.waiting, heard)
+	}()
+	if err := f.client.follow(f); err != nil {
+		return err
+	}
+	select {
+	case err := <-heard:
+		return err
+	case <-f.client.ctx.Done():
+		return errClosed
+	case <-ctx.Done():
+	}
+	if trouble := f.currentStatus().Trouble; trouble != nil {
+		return trouble
+	}
+	return f.client.members.unavailable(asError(ctx.Err()))
+}
+
+// hear tells those who wait for the stream that it has sent the document, or why there is none.
+func (f *follower) hear(outcome error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if outcome == nil && f.status.Rejected != nil {
+		outcome = rejection(f.document, f.status.Rejected.why)
+	}
+	for heard := range f.waiting {
+		heard <- outcome
+	}
+	clear(f.waiting)
+}

@@ -1,0 +1,182 @@
+package meridian
+
+import (
+	"container/list"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+)
+
+const (
+	// flagTimeout limits an evaluation by a member, and knownFlagTimeout the wait for it if there is a last result.
+	flagTimeout, knownFlagTimeout = 2 * time.Second, 300 * time.Millisecond
+	// probeInterval is the time between requests while members are away. Evaluations do not wait for those.
+	probeInterval = time.Second
+	resultsMax    = 10_000
+)
+
+// remoteFlags asks members for the flags that the program cannot evaluate, and remembers the results for an outage.
+type remoteFlags struct {
+	config Config
+
+	mu sync.Mutex
+	// recent has the results, the last used one first.
+	recent  list.List
+	results map[resultKey]*list.Element
+	// trouble is set while members are away or refuse requests.
+	trouble error
+	probed  time.Time
+}
+
+// resultKey has no context for a result that is the same for all.
+type resultKey struct {
+	flag    string
+	context [sha256.Size]byte
+}
+
+type rememberedResult struct {
+	key  resultKey
+	flag Flag
+}
+
+func newRemoteFlags(config Config) *remoteFlags {
+	return &remoteFlags{config: config, results: map[resultKey]*list.Element{}}
+}
+
+func (r *remoteFlags) evaluate(ctx context.Context, name string, attributes map[string]any) Flag {
+	if attributes == nil {
+		attributes = map[string]any{}
+	}
+	body, err := json.Marshal(map[string]any{"context": attributes})
+	if err != nil {
+		return failedFlag("INVALID_CONTEXT", "an attribute of the context cannot be written as JSON")
+	}
+	key := resultKey{name, sha256.Sum256(body)}
+	last, hasLast := r.last(key)
+	answered := make(chan Flag, 1)
+	ask := func() { r.ask(key, body, answered) }
+	isDue, trouble := r.outage()
+	if isDue && !r.config.client.start(ask) {
+		trouble = errClosed
+	}
+	if trouble == nil {
+		limit := flagTimeout
+		if hasLast {
+			limit = knownFlagTimeout
+		}
+		select {
+		case flag, isAnswer := <-answered:
+			if isAnswer {
+				return flag
+			}
+			trouble = r.fail(errSilent)
+		case <-time.After(limit):
+			trouble = r.fail(errSilent)
+		case <-ctx.Done():
+			trouble = ctx.Err()
+		}
+	}
+	if !hasLast {
+		return failedFlag("GENERAL", "no member has evaluated the flag: "+trouble.Error())
+	}
+	last.Reason = "STALE"
+	return last
+}
+
+// outage returns whether to send a request, and why an evaluation should not wait for it.
+func (r *remoteFlags) outage() (isDue bool, trouble error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if trouble = r.trouble; trouble == nil && r.config.client.members.silence() > flagTimeout {
+		trouble = errSilent
+	}
+	if isDue = trouble == nil || time.Since(r.probed) >= probeInterval; isDue {
+		r.probed = time.Now()
+	}
+	return isDue, trouble
+}
+
+// fail records an outage, and returns its first known reason.
+func (r *remoteFlags) fail(why error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.trouble == nil {
+		r.config.client.log().Warn("meridian: members do not evaluate flags; the last results stay", "application", r.config.application, "error", why)
+	}
+	if r.trouble == nil || why != errSilent {
+		r.trouble = why
+	}
+	return r.trouble
+}
+
+// ask sends the result, if a member has one, and closes the channel.
+func (r *remoteFlags) ask(key resultKey, body []byte, answered chan<- Flag) {
+	defer close(answered)
+	ctx, cancel := context.WithTimeout(r.config.client.ctx, flagTimeout)
+	defer cancel()
+	call := jsonRequest(http.MethodPost, r.config.flagsPath()+"/ofrep/v1/evaluate/flags/"+url.PathEscape(key.flag), json.RawMessage(body))
+	call.expects, call.isImpatient = `"reason"`, true
+	found, err := r.config.client.members.do(ctx, call)
+	var result struct {
+		Value           json.RawMessage
+		Variant, Reason string
+		Metadata        map[string]any
+	}
+	if err == nil {
+		err = json.Unmarshal(found.body, &result)
+	}
+	flag := Flag{Value: flagValue(result.Value), Variant: result.Variant, Reason: result.Reason, Metadata: result.Metadata}
+	if err != nil {
+		problem := asError(err)
+		// A rejected credential says nothing about this flag.
+		if problem.flagCode == "" || !problem.isLasting() || problem.Status == http.StatusUnauthorized || problem.Status == http.StatusForbidden {
+			_ = r.fail(err)
+			return
+		}
+		flag = failedFlag(problem.flagCode, problem.Message)
+	}
+	r.remember(key, flag)
+	answered <- flag
+}
+
+func (r *remoteFlags) last(key resultKey) (Flag, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, key := range []resultKey{{flag: key.flag}, key} {
+		if found := r.results[key]; found != nil {
+			r.recent.MoveToFront(found)
+			return found.Value.(rememberedResult).flag, true
+		}
+	}
+	return Flag{}, false
+}
+
+// remember also ends an outage.
+func (r *remoteFlags) remember(key resultKey, flag Flag) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.trouble = nil
+	r.forget(key)
+	r.forget(resultKey{flag: key.flag})
+	if flag.ErrorCode != "" {
+		return
+	}
+	if flag.Reason == "STATIC" || flag.Reason == "DISABLED" {
+		key = resultKey{flag: key.flag}
+	}
+	r.results[key] = r.recent.PushFront(rememberedResult{key, flag})
+	if r.recent.Len() > resultsMax {
+		r.forget(r.recent.Back().Value.(rememberedResult).key)
+	}
+}
+
+func (r *remoteFlags) forget(key resultKey) {
+	if found := r.results[key]; found != nil {
+		r.recent.Remove(found)
+		delete(r.results, key)
+	}
+}

@@ -1,0 +1,143 @@
+package meridian
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	heartbeatHeader = "Meridian-Heartbeat-Ms"
+	// heartbeat is the interval that streams ask for, and slowHeartbeat that of members which do not confirm it.
+	heartbeat, slowHeartbeat = time.Second, 15 * time.Second
+	// missedHeartbeats end a stream.
+	missedHeartbeats = 3
+	// lateData is the last part of that time. After a pause of the program, timers end before the data that has waited is read.
+	lateData = 250 * time.Millisecond
+	// headersWait is the time until the answer of a member must begin. It grows with each round of all members.
+	headersWait, headersWaitMax = 2 * time.Second, 10 * time.Second
+	// lastingStream is how long a stream must work until the next pause is short again.
+	lastingStream = 5 * time.Second
+)
+
+// stream is a response that lasts. Reading it fails if the member is silent for too long.
+type stream struct {
+	*opened
+	members *members
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	silence time.Duration
+	timer   *time.Timer
+	isLate  atomic.Bool
+	// hasHeartbeats says that the member sends them as often as requested.
+	hasHeartbeats bool
+}
+
+// openStream asks the preferred member once, after so many attempts have failed. The caller closes the stream.
+func (m *members) openStream(ctx context.Context, r request, failures int) (*stream, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	r.headers.Set(heartbeatHeader, strconv.FormatInt(heartbeat.Milliseconds(), 10))
+	// A member that has lost the others cannot know whether something has changed.
+	r.headers.Set("Grpc-Metadata-Hasleader", "true")
+	rounds := time.Duration(1 + failures/len(m.options.Endpoints))
+	waiting := time.AfterFunc(min(headersWait*rounds, headersWaitMax), func() { cancel(errSilent) })
+	response, err := m.open(ctx, r)
+	waiting.Stop()
+	if err != nil {
+		cancel(nil)
+		return nil, err
+	}
+	s := &stream{opened: response, members: m, ctx: ctx, cancel: cancel, silence: missedHeartbeats * slowHeartbeat}
+	s.timer = time.AfterFunc(slowHeartbeat, s.expire)
+	s.timer.Stop()
+	if !response.isMarked && !strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") {
+		s.close()
+		response.leave()
+		return nil, m.foreign(response)
+	}
+	if ms, _ := strconv.Atoi(response.Header.Get(heartbeatHeader)); ms > 0 {
+		s.silence, s.hasHeartbeats = missedHeartbeats*max(time.Duration(ms)*time.Millisecond, heartbeat), true
+		return s, nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.quiet[s] = true
+	return s, nil
+}
+
+func (s *stream) expire() {
+	if s.isLate.Swap(true) {
+		s.cancel(errSilent)
+	} else {
+		s.timer.Reset(lateData)
+	}
+}
+
+func (s *stream) Read(buffer []byte) (int, error) {
+	s.isLate.Store(false)
+	s.timer.Reset(s.silence - lateData)
+	count, err := s.Body.Read(buffer)
+	s.timer.Stop()
+	if count > 0 {
+		s.members.answered()
+	}
+	if err != nil && !isCancelled(s.ctx) {
+		s.leave()
+	}
+	return count, err
+}
+
+func (s *stream) close() {
+	s.cancel(nil)
+	s.Body.Close()
+	s.members.mu.Lock()
+	defer s.members.mu.Unlock()
+	delete(s.members.quiet, s)
+}
+
+// reconnection decides what happens after each end of a stream.
+type reconnection struct {
+	members *members
+	// Streams that have failed since a member has sent something, and that have ended since one has lasted.
+	failures, ended int
+	hasNewToken     bool
+	// workingSince is when the current stream has sent its first event; zero if it has sent none.
+	workingSince time.Time
+}
+
+// works records that the current stream has sent something.
+func (r *reconnection) works() {
+	if r.workingSince.IsZero() {
+		r.failures, r.hasNewToken, r.workingSince = 0, false, time.Now()
+	}
+}
+
+// after returns the pause before the next stream, and the trouble that the program should know of.
+func (r *reconnection) after(err error) (pause time.Duration, trouble error) {
+	if !r.workingSince.IsZero() && time.Since(r.workingSince) >= lastingStream {
+		r.ended = 0
+	}
+	r.workingSince = time.Time{}
+	problem := asError(err)
+	switch {
+	case err == errRestart:
+		return 0, nil
+	case problem.Status == http.StatusUnauthorized && !r.hasNewToken:
+		r.hasNewToken = true
+		r.members.credentials.expire()
+		return 0, nil
+	case problem.isLasting():
+		return 2500*time.Millisecond + rand.N(5*time.Second), problem
+	}
+	pause = pauseAfter(r.ended) + problem.requestedPause()
+	r.ended++
+	// The end of one stream is no news: another member may continue it.
+	if r.failures++; r.failures > 1 {
+		trouble = r.members.unavailable(problem)
+	}
+	return pause, trouble
+}
