@@ -22,9 +22,19 @@ def build(source: str, adapter: Path, scratch: Path, *properties: str) -> list[s
     file = _HERE / source
     listed = scratch / "classpath"
     plugin = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath"
-    maven = ["mvn", "--quiet", "--batch-mode", f"--file={file.parent}", f"-Dmdep.outputFile={listed}", *properties, plugin]
+    maven = [
+        "mvn",
+        "--quiet",
+        "--batch-mode",
+        f"--file={file.parent}",
+        f"-Dmdep.outputFile={listed}",
+        *properties,
+        plugin,
+    ]
     subprocess.run(maven, check=True)
-    own = [str(jar) for jar in sorted(adapter.glob("*.jar")) if "conformance" not in jar.name and "jackson" not in jar.name]
+    own = [
+        str(jar) for jar in sorted(adapter.glob("*.jar")) if "conformance" not in jar.name and "jackson" not in jar.name
+    ]
     classes = os.pathsep.join([str(scratch / "classes"), listed.read_text(), *own])
     text, count = re.subn(r"// From the page: (.*)", lambda found: block(found[1], "java"), file.read_text())
     assert count, f"{source} has no code of the page"

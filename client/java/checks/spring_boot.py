@@ -23,13 +23,17 @@ LOG = SCRATCH / "shop.log"
 
 
 def meridian(*arguments: str) -> str:
-    return subprocess.run([os.environ["MERIDIAN_PROGRAM"], *arguments], check=True, capture_output=True, text=True).stdout
+    return subprocess.run(
+        [os.environ["MERIDIAN_PROGRAM"], *arguments], check=True, capture_output=True, text=True
+    ).stdout
 
 
 def request(port: int, method: str, path: str, body: object = None) -> tuple[int, Any]:
     connection = HTTPConnection("127.0.0.1", port, timeout=10 * PATIENCE)
     try:
-        connection.request(method, path, None if body is None else json.dumps(body), {"Content-Type": "application/json"})
+        connection.request(
+            method, path, None if body is None else json.dumps(body), {"Content-Type": "application/json"}
+        )
         response = connection.getresponse()
         return response.status, json.loads(response.read())
     except ConnectionRefusedError:
