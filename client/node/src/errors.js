@@ -1,6 +1,9 @@
 /** The errors of the SDK. Their messages never contain values. */
 'use strict';
 
+// Refusals with status 429 that waiting does not end.
+const LASTING_LIMITS = ['MESSAGE_TOO_LARGE', 'QUOTA_EXCEEDED', 'NO_SPACE_ALARM', 'DISK_FULL'];
+
 /** A request failed. `code` is stable; the text says what to do next and never contains values. */
 class MeridianError extends Error {
   /**
@@ -19,6 +22,7 @@ class MeridianError extends Error {
 
   /** Whether no member answered in time, or all were busy. */
   get isUnavailable() {
+    if (LASTING_LIMITS.includes(this.code)) return false;
     return this.code === 'UNAVAILABLE' || [429, 502, 503, 504].includes(this.status);
   }
 }

@@ -136,3 +136,16 @@ test('a document for a synchronised switch is prepared first, and used at its ti
   assert.ok(Date.now() >= switchAt - 5);
   assert.equal(limits.status().rollout, 'sale');
 });
+
+test('an invalid name does not affect the other values', async (context) => {
+  const member = await startMember(context, ({ body }, response) => {
+    const names = JSON.stringify(body?.documents ?? []);
+    if (!body) response.end('1');
+    else if (names.includes('Bad App')) response.writeHead(400).end('{"code":"CONFIG_NAME"}');
+    else response.write(events(2, { limits: 2 }));
+  });
+  const { client } = connect(context, { endpoints: member.url });
+  assert.equal((await client.config('Bad App').flagDetails('basket', true)).errorCode, 'GENERAL');
+  const limits = await client.config('checkout').document('limits').live();
+  await eventually(() => limits.get() === 2);
+});

@@ -115,3 +115,13 @@ test('connections to a proxy that does not answer are closed', async (context) =
   await assert.rejects(client.secretGet('checkout/db'), { code: 'UNAVAILABLE' });
   await eventually(() => opened > 0 && closed === opened);
 });
+
+test('a limit that waiting does not end fails at once, and pauses nothing', async (context) => {
+  const member = await startMember(context, ({ path }, response) => {
+    const headers = { 'Retry-After': 20, 'Grpc-Metadata-Meridian-Code': 'MESSAGE_TOO_LARGE' };
+    (path === '/v3/kv/put' ? response.writeHead(429, headers) : response).end('{}');
+  });
+  const { kv } = connect(context, { endpoints: member.url }).client;
+  await assert.rejects(kv.put('a', '1'), { code: 'MESSAGE_TOO_LARGE', isUnavailable: false });
+  assert.deepEqual([await kv.get('a'), member.asked.length], [undefined, 2]);
+});

@@ -43,7 +43,7 @@ function errorOfAnswer(answer) {
   // Streams of etcd's gateway wrap their errors.
   const fields = typeof json?.error === 'object' ? json.error : json;
   const error = errorOfFields(answer.status, fields, answer.headers[CODE_HEADER]?.toString());
-  error.retryAfterMs = retryAfterMsOf(answer);
+  if (error.isUnavailable) error.retryAfterMs = retryAfterMsOf(answer);
   return error;
 }
 

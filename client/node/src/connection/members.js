@@ -50,8 +50,6 @@ const ATTEMPT_MS_MAX = 5_000;
 const SHORTEST_ATTEMPT_MS = 500;
 const HEARTBEAT_MS = 1_000;
 const HEARTBEATS_MISSED = 3;
-// Refusals with status 429 that waiting does not end.
-const LASTING_LIMITS = ['QUOTA_EXCEEDED', 'NO_SPACE_ALARM', 'DISK_FULL'];
 
 class Members {
   /** Whether the last request found no member. Then documents are opened from the cache without waiting again. */
@@ -126,7 +124,7 @@ class Members {
       } else if (result.status === 401 && !hasNewToken) {
         // The file with the token may have been replaced since it was read.
         hasNewToken = true;
-      } else if (!result.isUnavailable || LASTING_LIMITS.includes(result.code)) {
+      } else if (!result.isUnavailable) {
         throw this.#explain(result);
       } else {
         last = result;

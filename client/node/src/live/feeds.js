@@ -6,6 +6,10 @@ const { Feed } = require('./feed.js');
 /** @typedef {import('./address.js').Address} Address */
 /** @typedef {import('./follower.js').Follower<any>} AnyFollower */
 
+const NAME = '[A-Za-z0-9][\\w.-]{0,62}';
+const USUAL_NAME = new RegExp(`^${NAME}/${NAME}$`);
+const USUAL_SECRET = new RegExp(`^${NAME}/${NAME}(@${NAME})?$`);
+
 class Feeds {
   #session;
   /** @type {Map<string, Feed>} */
@@ -77,7 +81,11 @@ function isPlainFlags({ kind, document }) {
 
 /** @param {Address} address */
 function keyOf(address) {
-  return address.kind === 'secret' ? 'secrets' : JSON.stringify([address.target, isPlainFlags(address)]);
+  const isSecret = address.kind === 'secret';
+  const name = isSecret ? address.document : `${address.application}/${address.document}`;
+  // Members refuse a whole stream for one invalid name, so a doubtful one gets a stream of its own.
+  const doubtful = (isSecret ? USUAL_SECRET : USUAL_NAME).test(name) ? null : [name];
+  return JSON.stringify([isSecret, address.target, isPlainFlags(address), doubtful]);
 }
 
 module.exports = { Feeds };

@@ -1,7 +1,5 @@
 export type Address = import("./address.js").Address;
 export type AnyFollower = import("./follower.js").Follower<any>;
-/** @typedef {import('./address.js').Address} Address */
-/** @typedef {import('./follower.js').Follower<any>} AnyFollower */
 export class Feeds {
     /** @param {import('../session.js').Session} session */
     constructor(session: import("../session.js").Session);
