@@ -31,7 +31,8 @@ check_node() {
 check_go() {
   cd go
   [ -z "$(gofmt -l .)" ] || { gofmt -d . && exit 1; }
-  for module in $(find . -name go.mod -exec dirname {} \;); do
+  # The benchmark would download the SDK that it compares with.
+  for module in $(find . -name benchmark -prune -o -name go.mod -exec dirname {} \;); do
     (cd "$module" && go vet ./... && go test ./...)
   done
 }
@@ -67,7 +68,7 @@ fi
 
 python3 -m venv "$scratch/python"
 export PATH=$scratch/python/bin:$PATH
-pip install --quiet --disable-pip-version-check mypy==2.5.0 ruff==0.17.8 cryptography openfeature-sdk
+pip install --quiet --disable-pip-version-check mypy==2.5.0 ruff==0.17.8 cryptography openfeature-sdk openfeature-flagd-core pydantic
 
 checks=()
 for language in "${languages[@]}"; do

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -77,7 +78,9 @@ func (e *Error) Unwrap() error { return e.cause }
 
 // isLasting reports whether another member would answer the same.
 func (e *Error) isLasting() bool {
-	if e.flagCode != "" && e.Status == http.StatusInternalServerError {
+	// etcd's gateway has status 429 for all of these.
+	isFull := slices.Contains([]string{"MESSAGE_TOO_LARGE", "QUOTA_EXCEEDED", "NO_SPACE_ALARM", "DISK_FULL"}, e.Code)
+	if isFull || e.flagCode != "" && e.Status == http.StatusInternalServerError {
 		return true
 	}
 	return e.Status >= 300 && e.Status < 500 && e.Status != http.StatusTooManyRequests && e.Status != http.StatusRequestTimeout

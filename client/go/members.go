@@ -258,7 +258,7 @@ func (m *members) check(response *opened) (err error) {
 		return m.foreign(response)
 	}
 	m.credentials.explain(problem)
-	if length := retryAfter(response.Header); length > 0 {
+	if length := retryAfter(response.Header); length > 0 && !problem.isLasting() {
 		m.pause(response.at, problem, length)
 	}
 	return problem

@@ -1,0 +1,67 @@
+#!/usr/bin/env bash
+# Follows docs/clients/go.md in a new module: conformance/frameworks.sh install|recipe FOLDER
+set -euo pipefail
+sdk_folder=$(cd "$(dirname "$0")/.." && pwd)
+page=$sdk_folder/../../docs/clients/go.md
+cd "$2"
+
+# Prints the first block of code after a heading.
+block() { awk -v heading="## $1" '$0 == heading { found = 1 } found && /^```/ { if (inside) exit; inside = 1; next } inside' "$page"; }
+
+install() {
+  mkdir -p meridian.git/client shop
+  cp -r "$sdk_folder" meridian.git/client/go
+  git -C meridian.git init --quiet --initial-branch main
+  git -C meridian.git add .
+  git -C meridian.git -c user.name=test -c user.email=test@shop.example commit --quiet --message SDK
+  # The address of the page leads to this folder, and what Go fetches from it stays out of the user's cache.
+  export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file://$PWD/meridian.git.insteadOf GIT_CONFIG_VALUE_0=https://git.shop.example/meridian
+  export GOMODCACHE=$PWD/modules GOFLAGS=-modcacherw
+  cd shop
+  block "Read a live value" | sed "s|http://127.0.0.1:2379|$MERIDIAN_ENDPOINTS|" >main.go
+  printf 'package main\n\nimport _ "git.example.com/meridian.git/client/go/openfeature"\n' >flags.go
+  bash -euc "$(block Install)"
+  "$MERIDIAN_PROGRAM" app create checkout
+  "$MERIDIAN_PROGRAM" config set checkout/limits /max_items 50
+  go run . </dev/null | grep -x 'now: 50'
+}
+
+recipe() {
+  {
+    cat <<'GO'
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+)
+
+func main() {
+	var all sync.WaitGroup
+	for _, name := range []string{"a", "b", "c"} {
+		all.Go(func() {
+			work := func(<-chan struct{}) { fmt.Print("("); time.Sleep(200 * time.Millisecond); fmt.Print(")") }
+			if err := lead(context.Background(), os.Args[1:], name, work); err != nil {
+				log.Fatal(err)
+			}
+		})
+	}
+	all.Wait()
+}
+GO
+    block "Locks and elections"
+  } >main.go
+  go mod init recipe
+  go get go.etcd.io/etcd/client/v3@v3.6.5
+  go mod tidy
+  [ "$(go run . "$MERIDIAN_ENDPOINTS")" = "()()()" ]
+}
+
+"$1"
