@@ -45,13 +45,14 @@ install("gunicorn")
 create_application()
 (SCRATCH / "shop.py").write_text(_SHOP)
 (SCRATCH / "gunicorn.conf.py").write_text(example("gunicorn, Django and Celery"))
-options = [f"--workers={_WORKERS}", f"--bind=127.0.0.1:{PORT}", "--log-level=warning"]
+options = [f"--workers={_WORKERS}", f"--bind=127.0.0.1:{PORT}", "--max-requests=6", "--log-level=warning"]
 with python("-m", "gunicorn", "--preload", *options, "shop:app"):
     answers: list[dict[str, object]] = []
     has_ended = threading.Event()
     threading.Thread(target=send_requests, args=(answers, has_ended), daemon=True).start()
     eventually(20, "the service answers", lambda: answers)
     expect_harmless_rollout(70)
+    assert len({answer["pid"] for answer in answers}) > _WORKERS, "workers were recycled during the rollout"
     assert any(one["called"] == {"max_items": 70, "pid": one["pid"]} for one in answers), "workers call callbacks"
     start_rollout("harmful", 13, "10m")
     found = eventually(40, "the harmful rollout ends", lambda: outcome("harmful"), 0.5)

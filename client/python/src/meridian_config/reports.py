@@ -47,6 +47,10 @@ class Reports:
 
     def after_fork(self, number: int) -> None:
         self._begin_process(number)
+        # Also a worker that ends before its first report must say that it has not crashed.
+        if self.instance:
+            sources = [binding.source for binding in self._session.bindings() if binding.is_reported()]
+            self._reported = {source.address.application for source in sources if source}
         self._rename()
 
     def _rename(self) -> bool:
