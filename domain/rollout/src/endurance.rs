@@ -28,7 +28,7 @@ const SAME_START_MS: u64 = 2_000;
 pub struct RecentReport<'r> {
     pub report: &'r InstanceReport,
     pub age_ms: u64,
-    /// When it was sent, by the clock of the instance; zero if unknown.
+    /// When it was sent, by the clock of the instance. Zero if it is known not to have crashed, although its processes come and go.
     pub sent_ms: u64,
     pub seen: Seen,
 }
@@ -152,6 +152,7 @@ impl Memory {
             Some(known) if known.content != content => {
                 Seen { began_ms, restarts_ms: [0; 2], was_failing: known.is_failing, ..known.seen }
             }
+            Some(known) if report.sent_ms == 0 => known.seen,
             // Without a time, only the count of requests shows a restart, because it begins at zero again.
             Some(known) if own_start_ms.is_none() && requests >= known.requests => known.seen,
             Some(known) if is_same_start(began_ms, known.seen.began_ms) => {

@@ -122,7 +122,7 @@ impl Registry {
             if entry.is_last && !has_others {
                 content.remove(tenant, &place);
             } else {
-                // A last report stays while other processes have one: they may have been killed, and must not show again.
+                // A last report stays while other processes have one: it tells a planned end from a crash, and hides killed ones.
                 let growth = entry.used(key).saturating_sub(known.map_or(0, |(_, used)| used));
                 if growth > 0 {
                     content.make_room(tenant, growth, known.is_none(), self.instances_max)?;
@@ -228,9 +228,10 @@ impl Content {
             all.map(|(_, other)| other).filter(|other| other.process != new.process).collect();
         others.sort_by_key(|other| std::cmp::Reverse(other.received));
         let silent_after = Duration::from_millis(SILENT_AFTER_MS);
+        let have_all_ended = new.is_last && others.iter().all(|other| other.is_last);
         let is_ended = |at: usize, other: &Entry| {
             at + 1 >= PROCESSES_MAX
-                || other.is_last
+                || have_all_ended
                 || new.received.saturating_duration_since(other.received) > silent_after
         };
         let ended = others.iter().enumerate().filter(|(at, other)| is_ended(*at, other));
@@ -358,7 +359,7 @@ mod tests {
         // A page does not end inside an instance.
         assert_eq!(keys(&registry, 1, "", "", 1), (vec!["a".to_owned(); 3], true));
         assert_eq!(keys(&registry, 1, "", "a", 1), (vec!["b".to_owned()], false));
-        assert_eq!([1, 2, 3].map(|process| store("a", process, 2, true, 1)), [4, 3, 1]);
+        assert_eq!([1, 2, 3].map(|process| store("a", process, 2, true, 1)), [4, 4, 1]);
         assert_eq!(store("b", 7, 2, false, 200), 1);
         let counts = (1..=300).map(|process| store("b", process, 3, false, 200));
         assert_eq!(counts.max(), Some(PROCESSES_MAX));

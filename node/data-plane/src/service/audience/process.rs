@@ -74,14 +74,14 @@ impl Process {
         }
         let mut is_crashing = count_start(pipeline, &start).await;
         if is_crashing {
-            // The earlier processes may be workers that are still connected to other members.
+            // The earlier processes may be workers that are still connected to other members, or have ended as planned.
             let question = peer::InstanceQuestion {
                 tenant: tenant.0,
                 prefix: self.key.clone(),
                 after: String::new(),
                 limit: PROCESSES_MAX as u32,
             };
-            start.running = collect::page(pipeline, &question).await.connected as u32;
+            start.running = collect::page(pipeline, &question).await.sound as u32;
             is_crashing = count_start(pipeline, &start).await;
         }
         self.was_crashing.store(is_crashing, Ordering::Relaxed);

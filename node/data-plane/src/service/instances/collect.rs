@@ -9,6 +9,8 @@
 //! An instance that changed the member is known to both; the report with the higher number counts. An instance with several
 //! processes has the reports of all that have a stream at some member. Its newest report always counts, so that it does not disappear
 //! when it crashes.
+//!
+//! Servers replace their workers from time to time. A worker that says so with a last report, while others go on, is no restart.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -47,8 +49,8 @@ pub struct Page {
     pub next: Option<String>,
     /// The members that did not answer.
     pub unheard: Vec<String>,
-    /// The number of processes with a stream, also those without a report.
-    pub connected: usize,
+    /// The number of processes that have not crashed: those with a stream, and workers that have ended recently with a last report.
+    pub sound: usize,
 }
 
 /// An instance with the newest reports of its processes.
@@ -59,7 +61,8 @@ pub struct Instance {
     pub address: String,
     pub age_ms: u64,
     /// When the report was sent, by the clock of the instance, in milliseconds since 1970-01-01T00:00:00Z. Clients number their
-    /// reports with the time in microseconds; the number of another program may be smaller than every time.
+    /// reports with the time in microseconds; the number of another program may be smaller than every time. Zero if the instance has
+    /// several processes and none has crashed, so that their starts mean nothing.
     pub sent_ms: u64,
 }
 
@@ -150,7 +153,7 @@ fn merge(answers: Vec<(String, Option<peer::InstanceAnswer>)>) -> Page {
         if page.next.as_ref().is_some_and(|next| key > *next) {
             break;
         }
-        page.connected += processes.values().filter(|entry| entry.is_connected).count();
+        page.sound += processes.values().filter(|entry| is_sound(entry)).count();
         page.instances.extend(combine(key, processes.into_values().collect()));
     }
     page
@@ -159,6 +162,7 @@ fn merge(answers: Vec<(String, Option<peer::InstanceAnswer>)>) -> Page {
 /// The instance of some processes. `None` if all have ended, or none has reported.
 fn combine(key: String, mut processes: Vec<peer::InstanceEntry>) -> Option<Instance> {
     processes.sort_by_key(|entry| std::cmp::Reverse(entry.number));
+    let is_unbroken = processes.len() > 1 && processes.iter().all(is_sound);
     let each = processes.into_iter().enumerate();
     let running = each
         .filter(|(at, entry)| *at == 0 || entry.is_connected && entry.age_ms <= SILENT_AFTER_MS);
@@ -172,8 +176,13 @@ fn combine(key: String, mut processes: Vec<peer::InstanceEntry>) -> Option<Insta
         known: KnownReport { report, is_silent: newest.age_ms > SILENT_AFTER_MS },
         address: newest.address,
         age_ms: newest.age_ms,
-        sent_ms: newest.number / 1_000,
+        sent_ms: if is_unbroken { 0 } else { (newest.number / 1_000).max(1) },
     })
+}
+
+/// Whether a process runs, or has ended with a last report.
+fn is_sound(entry: &peer::InstanceEntry) -> bool {
+    entry.is_connected || read(entry.report.clone()).is_none()
 }
 
 /// Decodes a report. `None` if it has no documents, or if another version wrote it in a way that this one does not understand.
@@ -223,6 +232,7 @@ mod tests {
     #[test]
     fn a_process_counts_while_any_member_has_its_stream_or_its_report_is_the_newest() {
         let revision = |reports: &[(u64, Option<i64>)], connected: &[u64]| {
+            let has_ended = reports.iter().any(|(_, revision)| revision.is_none());
             let reports = reports.iter().zip(1..).map(|((process, revision), number)| {
                 peer::InstanceEntry { process: *process, ..entry("web", number, *revision) }
             });
@@ -235,7 +245,10 @@ mod tests {
             let answer = |instances| Some(peer::InstanceAnswer { instances, more: false });
             let (reports, streams) = (answer(reports.collect()), answer(streams.collect()));
             let page = merge(vec![("a".into(), reports), ("b".into(), streams)]);
-            assert_eq!(page.connected, connected.len());
+            let ended = usize::from(has_ended);
+            assert_eq!(page.sound, connected.len() + ended);
+            let is_unbroken = page.instances.first().is_some_and(|one| one.sent_ms == 0);
+            assert_eq!(is_unbroken, page.sound == 2);
             page.instances.first().map(|one| one.known.report.documents[0].revision)
         };
         let (old, new) = (Some(7), Some(9));

@@ -302,7 +302,7 @@ impl InstanceService for Instances {
         'pages: loop {
             let mut page = collect::page(pipeline, &question).await;
             response.unheard.extend(page.unheard);
-            examined += page.instances.len().max(page.connected).max(1);
+            examined += page.instances.len().max(page.sound).max(1);
             page.instances.retain(|instance| filter.has_name(&instance.known.report.instance));
             let compared =
                 compare(pipeline, &ctx, &page.instances, Consistency::Serializable).await?;
