@@ -16,9 +16,9 @@ use bytes::Bytes;
 use http::HeaderMap;
 use meridian_client::config::api::{WatchConfigResponse, WatchDocumentsResponse};
 use meridian_document_http::event_id::EventId;
-use meridian_document_http::sdk::requested_reader;
+use meridian_document_http::sdk::wants_definitions;
 use meridian_domain::flags::DOCUMENT;
-use meridian_domain::flags::flagd::{Reader, for_sdk};
+use meridian_domain::flags::flagd::for_sdk;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -31,17 +31,17 @@ pub enum FlagForm {
     #[default]
     Plain,
     Withheld,
-    Flagd(Reader),
+    Flagd,
 }
 
 impl FlagForm {
     pub fn requested(headers: &HeaderMap) -> Self {
-        match requested_reader(headers) {
-            Some(reader) => Self::Flagd(reader),
-            None if headers.get("meridian-masks").is_some_and(|masks| masks == "flags") => {
-                Self::Withheld
-            }
-            None => Self::Plain,
+        if wants_definitions(headers) {
+            Self::Flagd
+        } else if headers.get("meridian-masks").is_some_and(|masks| masks == "flags") {
+            Self::Withheld
+        } else {
+            Self::Plain
         }
     }
 }
@@ -49,8 +49,8 @@ impl FlagForm {
 /// Converts definitions.
 #[derive(Default)]
 pub struct Converter {
-    /// The definitions, the engine, and the result.
-    recent: Mutex<VecDeque<(Bytes, Reader, Bytes)>>,
+    /// The definitions, and the result.
+    recent: Mutex<VecDeque<(Bytes, Bytes)>>,
 }
 
 impl Converter {
@@ -62,38 +62,36 @@ impl Converter {
     ) -> Arc<WatchDocumentsResponse> {
         match form {
             FlagForm::Withheld if event.document == DOCUMENT => Arc::clone(event),
-            FlagForm::Flagd(reader) if event.document == DOCUMENT => {
-                Arc::new(self.for_engine(event, reader))
-            }
+            FlagForm::Flagd if event.document == DOCUMENT => Arc::new(self.for_engine(event)),
             _ => plain(event),
         }
     }
 
-    fn for_engine(&self, event: &WatchDocumentsResponse, reader: Reader) -> WatchDocumentsResponse {
+    fn for_engine(&self, event: &WatchDocumentsResponse) -> WatchDocumentsResponse {
         let mut event = event.clone();
         if let Some(state) = &mut event.state
             && let Some(body) = &mut state.body
         {
-            *body = self.convert(body, reader);
+            *body = self.convert(body);
             state.binary.clear();
             // Documents from the disk have no id. The others need a new one: a program may know the plain document.
             if !event.id.is_empty() {
-                state.sum ^= if reader == Reader::Any { 0x666c_6167 } else { 0x666c_6a73 };
+                state.sum ^= 0x666c_6167;
                 event.id = EventId { revision: state.read_revision, sum: state.sum }.to_string();
             }
         }
         event
     }
 
-    fn convert(&self, body: &Bytes, reader: Reader) -> Bytes {
+    fn convert(&self, body: &Bytes) -> Bytes {
         let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = recent.iter().find(|(known, engine, _)| *engine == reader && known == body);
-        if let Some((.., converted)) = known {
+        let known = recent.iter().find(|(known, _)| known == body);
+        if let Some((_, converted)) = known {
             return converted.clone();
         }
-        let converted = Bytes::from(for_sdk(&String::from_utf8_lossy(body), reader));
+        let converted = Bytes::from(for_sdk(&String::from_utf8_lossy(body)));
         recent.truncate(RECENT_MAX - 1);
-        recent.push_front((body.clone(), reader, converted.clone()));
+        recent.push_front((body.clone(), converted.clone()));
         converted
     }
 }
@@ -155,7 +153,7 @@ mod tests {
     #[test]
     fn a_withheld_flag_denies_the_document_only_to_programs_that_do_not_evaluate_it() {
         let converter = Converter::default();
-        let (flags, engine) = (event("flags", true), FlagForm::Flagd(Reader::Any));
+        let (flags, engine) = (event("flags", true), FlagForm::Flagd);
         assert!(converter.show(&flags, FlagForm::Plain).denied);
         assert!(converter.show(&event("other", true), engine).denied);
         assert!(!converter.show(&event("other", false), engine).denied, "it has no secrets");

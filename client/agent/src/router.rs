@@ -322,7 +322,7 @@ impl Router {
             form: Form::One,
             flags: match FlagForm::requested(headers) {
                 // As at a member, only streams of several documents have them.
-                FlagForm::Flagd(_) => FlagForm::Plain,
+                FlagForm::Flagd => FlagForm::Plain,
                 form => form,
             },
             heartbeat: requested_heartbeat(headers),

@@ -64,7 +64,7 @@ class Feeds {
     /** @type {Record<string, string>} */
     const headers = {};
     if (address.kind === 'secret') return headers;
-    if (!isPlainFlags(address)) headers['Meridian-Flags'] = 'flagd-js';
+    if (!isPlainFlags(address)) headers['Meridian-Flags'] = 'flagd';
     if (settings.instance) headers['Meridian-Instance'] = settings.instance;
     if (settings.instance && !address.target.committedOnly) headers['Meridian-Process'] = process;
     return headers;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::Stream;
 use meridian_document_http::event_id::EventId;
-use meridian_document_http::sdk::{SECRETS, requested_reader};
+use meridian_document_http::sdk::{SECRETS, wants_definitions};
 use meridian_domain::config::explain::Leaf;
 use meridian_domain::config::name::Application;
 use meridian_domain::config::pointer::Pointer;
@@ -124,7 +124,7 @@ impl Program {
 fn followed_documents(
     request: &Request<WatchDocumentsRequest>,
 ) -> Result<Vec<(Requested, Option<EventId>)>, Status> {
-    let reader = requested_reader(request.metadata().as_ref());
+    let wants_definitions = wants_definitions(request.metadata().as_ref());
     let request = request.get_ref();
     if request.documents.is_empty() || request.documents.len() > DOCUMENTS_MAX {
         let text = format!("meridian: name 1 to {DOCUMENTS_MAX} documents in `documents`");
@@ -148,8 +148,9 @@ fn followed_documents(
             target: request.target.clone(),
             ..WatchConfigRequest::default()
         }))?;
-        let (format, reader) = ("json".into(), reader.filter(|_| followed.document == FLAGS));
-        let parameters = WatchParameters { query, format, reader, known_revision: 0, known_sum: 0 };
+        let (format, is_flagd) = ("json".into(), wants_definitions && followed.document == FLAGS);
+        let parameters =
+            WatchParameters { query, format, is_flagd, known_revision: 0, known_sum: 0 };
         Ok((Requested::Document(parameters), known))
     });
     each.collect()
@@ -300,7 +301,7 @@ impl ConfigService for Configuration {
         let requested = WatchParameters {
             query,
             format: request.format,
-            reader: None,
+            is_flagd: false,
             known_revision: request.known_revision,
             known_sum: request.known_sum,
         };

@@ -23,7 +23,7 @@ use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::outcome::Outcome;
 use meridian_domain::config::value::Value;
 use meridian_domain::drift::ContentDigest;
-use meridian_domain::flags::flagd::{self, Reader};
+use meridian_domain::flags::flagd;
 use meridian_domain::level::SECRET_VERSIONS_IN_REPORTS;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
@@ -90,18 +90,18 @@ pub struct DocumentForm {
     pub format: Box<str>,
     /// Whether the document has only one value for each flat name.
     pub flat_names: bool,
-    /// Set if the document has flags, which the observer evaluates with this engine.
-    pub reader: Option<Reader>,
+    /// Whether the document has flags, which the observer evaluates as flagd's logic.
+    pub is_flagd: bool,
 }
 
 impl DocumentForm {
     /// Encodes a document.
     pub fn body(&self, value: &Value) -> Result<Bytes, Rejection> {
-        let Some(reader) = self.reader else {
+        if !self.is_flagd {
             return Ok(wire::body(value, &self.format)?);
-        };
+        }
         let text = json::write(value);
-        let write = || flagd::for_sdk(&text, reader).into();
+        let write = || flagd::for_sdk(&text).into();
         let is_heavy = text.len() > LIGHT_FLAGS_BYTES_MAX;
         Ok(if is_heavy { at_low_priority(write) } else { write() })
     }
@@ -326,8 +326,7 @@ fn answer(
     let body = form.body(value)?;
     // Instances report the hash of the whole document as JSON.
     let (whole, _) = outcome.value().map_err(Clone::clone)?;
-    let is_reported =
-        whole == value && form.reader.is_none() && matches!(&*form.format, "" | "json");
+    let is_reported = whole == value && !form.is_flagd && matches!(&*form.format, "" | "json");
     let sha256 = if is_reported { ContentDigest::of(&body) } else { digest(whole)? };
     let sha256 = sha256.to_string();
     Ok(WatchConfigResponse {

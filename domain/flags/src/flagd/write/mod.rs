@@ -51,8 +51,8 @@ pub fn write(definitions: &Definitions, reader: Reader) -> Export {
 }
 
 /// Also leaves out the flags for which an engine that hashes like `fractional-v3` could have another result than a server.
-pub(super) fn write_exact(definitions: &Definitions, reader: Reader) -> Export {
-    write_flags(definitions, reader, true)
+pub(super) fn write_exact(definitions: &Definitions) -> Export {
+    write_flags(definitions, Reader::Any, true)
 }
 
 fn write_flags(definitions: &Definitions, reader: Reader, is_exact: bool) -> Export {

@@ -15,7 +15,6 @@ use meridian_domain::config::format::json;
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::query::{Effective, FlagDefinitions, When};
 use meridian_domain::drift::{ContentDigest, InstanceName};
-use meridian_domain::flags::flagd::Reader;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
@@ -100,8 +99,8 @@ pub struct WatchParameters {
     pub query: Effective,
     /// The format of the document.
     pub format: String,
-    /// Set if the document has flags, which the client evaluates with this engine.
-    pub reader: Option<Reader>,
+    /// Whether the document has flags, which the client evaluates as flagd's logic.
+    pub is_flagd: bool,
     /// The revision of the state that the client has; zero if it has none.
     pub known_revision: Revision,
     /// The checksum of that state; zero if unknown.
@@ -111,7 +110,7 @@ pub struct WatchParameters {
 impl WatchParameters {
     /// Replaces the permission of `query` for a client that gets flags for its engine.
     pub fn evaluation(&self) -> Option<FlagDefinitions> {
-        self.reader.map(|_| FlagDefinitions { document: self.query.clone(), known: None })
+        self.is_flagd.then(|| FlagDefinitions { document: self.query.clone(), known: None })
     }
 }
 
@@ -195,7 +194,7 @@ impl ObservedDocument {
             form: DocumentForm {
                 format: parameters.format.into(),
                 flat_names: parameters.query.flat_names,
-                reader: parameters.reader,
+                is_flagd: parameters.is_flagd,
             },
             query: parameters.query,
             last_rollout: None,
@@ -219,7 +218,7 @@ impl ObservedDocument {
     }
 
     fn recipient(&self) -> Recipient {
-        if self.form.reader.is_some() { Recipient::FlagEvaluation } else { self.caller.recipient }
+        if self.form.is_flagd { Recipient::FlagEvaluation } else { self.caller.recipient }
     }
 
     /// Whether the caller may not read one of its secrets. This is recorded already.
@@ -374,7 +373,7 @@ impl ObservedDocument {
         now: &ObservedState,
     ) -> Result<WatchConfigResponse, RequestError> {
         // The origins of changed values need the permission to read.
-        let last = self.last.as_ref().filter(|_| self.form.reader.is_none());
+        let last = self.last.as_ref().filter(|_| !self.form.is_flagd);
         let before = last.map(ObservedState::masked);
         let answer = cache.answer(found, before.as_ref(), &self.form);
         let mut answer = WatchConfigResponse { read_revision: view.revision(), ..answer.await? };
