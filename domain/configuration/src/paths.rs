@@ -118,6 +118,21 @@ pub fn read_or_evaluate(caller: Option<&Caller>, read: Requirement) -> Requireme
     if may_evaluate { evaluate } else { read }
 }
 
+/// What a program needs to report that it uses an effective document.
+pub fn report_on(
+    caller: Option<&Caller>,
+    application: &Application,
+    document: &Document,
+    target: &layer::Target,
+) -> Requirement {
+    let read = path(Verb::Read, effective_path(application, document, target));
+    if document.as_str() == meridian_flags::DOCUMENT {
+        read_or_evaluate(caller, read)
+    } else {
+        read
+    }
+}
+
 /// The permission path of an effective document.
 pub fn effective_path(
     application: &Application,

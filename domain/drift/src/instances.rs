@@ -5,7 +5,7 @@ use meridian_access::request::{Call, KeyRanges, Read, Required};
 use meridian_configuration::change::draft;
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::name::Application;
-use meridian_configuration::paths::{any_key, effective_path, path, read_or_evaluate};
+use meridian_configuration::paths::{any_key, read_or_evaluate, report_on};
 use meridian_configuration::reader::{Draft, RowReader, Rows as _};
 use meridian_configuration::visibility::{Disclosure, Visibility};
 use meridian_core::rejection::Rejection;
@@ -13,7 +13,6 @@ use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
-use meridian_flags::DOCUMENT as FLAGS;
 
 use crate::candidate::Candidates;
 use crate::declared::DeclaredDocuments;
@@ -34,8 +33,7 @@ impl Read for CheckReport<'_> {
             return Ok(Requirements::from_iter([read_or_evaluate(caller, any_key(Verb::Read))]));
         }
         let each = documents.iter().map(|ReportedDocument { document, target, .. }| {
-            let read = path(Verb::Read, effective_path(application, document, target));
-            if document.as_str() == FLAGS { read_or_evaluate(caller, read) } else { read }
+            report_on(caller, application, document, target)
         });
         Ok(each.collect())
     }
