@@ -2084,9 +2084,9 @@ export interface components {
         };
         /** @description A document that a caller follows. */
         FollowedDocument: {
-            /** @description The application. */
+            /** @description The application, or `$secret` to follow a secret. */
             application: string;
-            /** @description The document. */
+            /** @description The document, or the name of the secret. */
             document: string;
             /** @description The `id` of the content that the caller has; empty if it has none. */
             known: string;
@@ -2635,7 +2635,7 @@ export interface components {
              * @description The time since which the instance reports the same status, in milliseconds since 1970-01-01T00:00:00Z; zero if unknown.
              */
             since_unix_ms: number;
-            /** @description current, updating, outdated, rejected, failed, edited, or silent if reports are missing. */
+            /** @description current, default, updating, outdated, rejected, failed, edited, no-environment, or silent if reports are missing. */
             state: string;
         };
         /** @description The request of IssueToken. */

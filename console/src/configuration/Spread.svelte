@@ -35,7 +35,7 @@
   }, ['config']);
 
   const heard = $derived((instances.data ?? []).filter((one) => one.state !== 'silent'));
-  const missing = $derived(heard.filter((one) => one.state !== 'current'));
+  const missing = $derived(heard.filter((one) => one.state !== 'current' && one.state !== 'default'));
   const silent = $derived((instances.data?.length ?? 0) - heard.length);
   const isComplete = $derived(current.length === members.length && missing.length === 0);
   repeat(instances, POLL_MS, () => missing.length > 0);

@@ -18,8 +18,8 @@
 
   type Page = Api['ListInstancesResponse'];
 
-  const TONES: Record<string, Tone> = { current: 'good', updating: 'neutral', outdated: 'warning', silent: 'warning', edited: 'warning' };
-  const STATES = ['drift', 'current', 'updating', 'outdated', 'rejected', 'failed', 'edited', 'silent'];
+  const TONES: Record<string, Tone> = { current: 'good', default: 'neutral', updating: 'neutral', outdated: 'warning', silent: 'warning', edited: 'warning' };
+  const STATES = ['drift', 'current', 'default', 'updating', 'outdated', 'rejected', 'failed', 'edited', 'no-environment', 'silent'];
   const PAGE = 500;
   /** Reports arrive without an event. */
   const POLL_MS = 5_000;
@@ -78,7 +78,7 @@
         const summary = found.get(name) ?? { name, current: 0, all: 0, silent: 0 };
         if (one.state === 'silent') summary.silent += 1;
         else summary.all += 1;
-        if (one.state === 'current') summary.current += 1;
+        if (one.state === 'current' || one.state === 'default') summary.current += 1;
         found.set(name, summary);
       }
     }
