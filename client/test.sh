@@ -2,9 +2,11 @@
 # Tests the clients for other languages: client/test.sh PATH_TO_MERIDIAN [LANGUAGE...], by default python, node, go, java and rust.
 # Linters, types and unit tests of all languages run side by side; then all clients run against real members (client/conformance). Linters
 # are installed in a temporary directory; the languages themselves must be there.
+# SLOW=1 adds real frameworks, nginx and larger doses. EARLIER_PROGRAM=PATH adds members and agents of that release.
 set -euo pipefail
 program=$(realpath "${1:?usage: client/test.sh PATH_TO_MERIDIAN [LANGUAGE...]}")
 shift
+earlier=${EARLIER_PROGRAM:+$(realpath "$EARLIER_PROGRAM")}
 [ $# -gt 0 ] || set -- python node go java rust
 cd "$(dirname "$0")"
 scratch=$(mktemp -d)
@@ -39,6 +41,9 @@ check_go() {
 
 check_java() {
   mvn --quiet --batch-mode --file java test
+  ruff format --check --quiet --config conformance/pyproject.toml java/checks
+  ruff check --quiet --config conformance/pyproject.toml java/checks
+  MYPYPATH=conformance mypy --strict --cache-dir "$scratch/mypy-java" java/checks/*.py
 }
 
 # Only login shells may find the archive of Go, and .ci/run installs it beside the other results of the build.
@@ -79,7 +84,9 @@ status=0
 for check in "${checks[@]}"; do
   wait "${check#*:}" || { status=1; echo "the checks of client/${check%:*} failed:"; cat "$scratch/${check%:*}.log"; }
 done
-# All scenarios with all languages need about twice the time: conformance/run.py without --divide.
+# All scenarios with all languages need about twice the time, so only the slow run has them.
+if [ -n "${SLOW:-}" ]; then adapters+=(--slow --at-once 4); else adapters+=(--divide); fi
+[ -z "$earlier" ] || adapters+=(--old-program "$earlier")
 # Hosts of CI can be slow and busy; what takes too long there is measured elsewhere.
-CONFORMANCE_PATIENCE=${CONFORMANCE_PATIENCE:-3} conformance/run.py "$program" --divide "${adapters[@]}" || status=1
+CONFORMANCE_PATIENCE=${CONFORMANCE_PATIENCE:-3} conformance/run.py "$program" "${adapters[@]}" || status=1
 exit "$status"
