@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use meridian_document_http::event_id::EventId;
 use meridian_domain::access::{Action, Principal, authorize};
 use meridian_domain::secret::read::ReadValue;
-use meridian_domain::secret::{Label, SecretName, Selector, VersionId};
+use meridian_domain::secret::{Label, SecretName, SecretRejection, Selector, VersionId};
 use meridian_domain::view::View as _;
 use meridian_proto::api::v1::WatchConfigResponse;
 use meridian_storage::store::view::TenantView;
@@ -21,6 +21,9 @@ use serde_json::json;
 use crate::audience::outcome::sum;
 use crate::service::audience::observation::ObservingCaller;
 use crate::status::RequestError;
+
+/// Stands for the version of an erased secret. As in documents, it is empty, so that programs and their caches forget the value.
+const ERASED: VersionId = VersionId([0; 16]);
 
 /// A secret that a caller follows.
 pub struct ObservedSecret {
@@ -63,26 +66,37 @@ impl ObservedSecret {
         }
         permitted?;
         let ObservingCaller { lock_queue, ctx, tenant, .. } = caller;
-        let stored = lock_queue.pipeline.answer_from_view(tenant, ctx, &self.read)?;
-        let current = stored.content.secret.version.id;
+        let current = match lock_queue.pipeline.answer_from_view(tenant, ctx, &self.read) {
+            Ok(stored) => stored.content.secret.version.id,
+            Err(RequestError::Rejection(rejection))
+                if matches!(rejection.feature(), Some(SecretRejection::Erased { .. })) =>
+            {
+                ERASED
+            }
+            Err(error) => return Err(error),
+        };
         if self.last == Some(current) || known.is_some_and(|known| known.sum == sum(&current.0)) {
             self.last = Some(current);
             return Ok(None);
         }
-        let (secret, value) = lock_queue.pipeline.read_secret(ctx, &self.read).await?;
-        self.last = Some(secret.version.id);
-        let content = json!({
-            "value": STANDARD.encode(value.expose()),
-            "version": secret.version.number,
-            "name": secret.name.to_string(),
-        });
+        let (id, content) = if current == ERASED {
+            (ERASED, json!({"value": "", "version": 0, "name": self.name}))
+        } else {
+            let (secret, value) = lock_queue.pipeline.read_secret(ctx, &self.read).await?;
+            let (value, name) = (STANDARD.encode(value.expose()), secret.name.to_string());
+            (
+                secret.version.id,
+                json!({"value": value, "version": secret.version.number, "name": name}),
+            )
+        };
+        self.last = Some(id);
         Ok(Some(WatchConfigResponse {
             body: Some(content.to_string().into()),
             // A rollback returns to an older version, which clients must not take for old data.
             revision: view.revision(),
             read_revision: view.revision(),
             // Not of the value, which could be guessed with it.
-            sum: sum(&secret.version.id.0),
+            sum: sum(&id.0),
             has_secrets: true,
             ..WatchConfigResponse::default()
         }))
