@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/launchdarkly/go-sdk-common/v3/ldcontext"
@@ -70,9 +71,15 @@ func launchDarkly() *ld.LDClient {
 	return must(ld.MakeCustomClient("none", config, time.Minute))
 }
 
-// measure returns the time of one evaluation, with the creation of its context.
+func processorTime() time.Duration {
+	var usage syscall.Rusage
+	must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// measure returns the processor time of one evaluation, with the creation of its context.
 func measure(evaluate func(user string) bool) time.Duration {
-	began, on := time.Now(), 0
+	began, on := processorTime(), 0
 	for number := range evaluations {
 		if evaluate("user-" + strconv.Itoa(number)) {
 			on++
@@ -81,7 +88,7 @@ func measure(evaluate func(user string) bool) time.Duration {
 	if on < evaluations/6 || on > evaluations/4 {
 		log.Fatalf("%d of %d users have the flag, not a fifth", on, evaluations)
 	}
-	return time.Since(began) / evaluations
+	return (processorTime() - began) / evaluations
 }
 
 func main() {

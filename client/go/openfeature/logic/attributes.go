@@ -10,9 +10,11 @@ import (
 	"unicode/utf8"
 )
 
+const timePath = "$flagd.timestamp"
+
 // attribute returns the value at a path, in a form that the engine cannot take for something else.
 func attribute(attributes map[string]any, path string) (any, error) {
-	if path == "$flagd.timestamp" {
+	if path == timePath {
 		return float64(time.Now().Unix()), nil
 	}
 	value, err := find(attributes, path)

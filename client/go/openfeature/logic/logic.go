@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/diegoholiveira/jsonlogic/v3"
-
 	meridian "git.example.com/meridian.git/client/go"
 )
 
@@ -22,62 +20,46 @@ var errInexact = errors.New("the engine could have another result than a member"
 // Evaluator is a [meridian.Evaluator].
 func Evaluator(targeting any, shared map[string]any) (meridian.Rules, error) {
 	addOperators()
-	r := rewriter{shared: shared}
-	rules := r.rewrite(targeting)
-	if r.err != nil {
-		return nil, r.err
+	// Each rule is an expression of its own, so that it gets only its attributes, and can remember its results.
+	expressions := []any{targeting}
+	if call, _ := targeting.(map[string]any); call["if"] != nil {
+		expressions, _ = call["if"].([]any)
 	}
-	// The engine visits all of an expression before it evaluates it, so each rule is one of its own.
-	parts := []any{rules}
-	if call, _ := rules.(map[string]any); call["if"] != nil {
-		parts, _ = call["if"].([]any)
-	}
-	names := make([]string, len(r.paths))
-	for at := range names {
-		names[at] = slot(at)
+	var parts []*part
+	for _, expression := range expressions {
+		r := rewriter{shared: shared}
+		rewritten := r.rewrite(expression)
+		if r.err != nil {
+			return nil, r.err
+		}
+		parts = append(parts, &part{expression: rewritten, paths: r.paths})
 	}
 	return func(attributes map[string]any) (string, error) {
-		data := make(map[string]any, len(names))
-		for at, path := range r.paths {
-			value, err := attribute(attributes, path)
-			if err != nil {
-				return "", err
-			}
-			data[names[at]] = value
+		result, err := firstMatch(parts, attributes)
+		name, isName := result.(string)
+		if err == nil && !isName && result != nil {
+			err = errInexact
 		}
-		return firstMatch(parts, data)
+		return name, err
 	}, nil
 }
 
 // firstMatch evaluates conditions and results in turn, as the arguments of `if`.
-func firstMatch(parts []any, data map[string]any) (string, error) {
+func firstMatch(parts []*part, attributes map[string]any) (any, error) {
 	for ; len(parts) > 1; parts = parts[2:] {
-		holds, err := jsonlogic.ApplyInterface(parts[0], data)
-		if err != nil {
-			return "", err
-		}
-		if holds == true {
-			return variant(parts[1], data)
-		}
-		if holds != false && holds != nil {
-			return "", errInexact
+		switch holds, err := parts[0].evaluate(attributes); {
+		case err != nil:
+			return nil, err
+		case holds == true:
+			return parts[1].evaluate(attributes)
+		case holds != false && holds != nil:
+			return nil, errInexact
 		}
 	}
 	if len(parts) == 0 {
-		return "", nil
+		return nil, nil
 	}
-	return variant(parts[0], data)
-}
-
-func variant(result any, data map[string]any) (name string, err error) {
-	if _, isCall := result.(map[string]any); isCall {
-		result, err = jsonlogic.ApplyInterface(result, data)
-	}
-	name, isName := result.(string)
-	if err == nil && !isName && result != nil {
-		err = errInexact
-	}
-	return name, err
+	return parts[0].evaluate(attributes)
 }
 
 // rewriter resolves references, and replaces paths by names without dots: the engine finds attributes in another way than members.
