@@ -379,3 +379,34 @@ async fn a_program_follows_flags_with_evaluate_and_a_secret_with_reveal() {
     assert_eq!(plain.status, 403, "{}", plain.body);
     secured.member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erased_secret_becomes_empty_also_for_a_program_that_was_away() {
+    let secured = SecuredMember::with(&[("encryption", "true")]).await;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("value");
+    std::fs::write(&file, "ann").unwrap();
+    run_all(&secured, &["app create shop"]).await;
+    let put = format!("secret put shop/contact --subject customer-17 --file {}", file.display());
+    let is_stored = || async { run(&secured, &secured.root, &put).await.0.then_some(()) };
+    until("the secret is stored", is_stored).await;
+    run_all(
+        &secured,
+        &["access role put program", "access grant add program reveal --config --path secret"],
+    )
+    .await;
+    let (token, authority) = (token(&secured, "program").await, secured.member.authority());
+    let headers = format!("Authorization: Bearer {token}\r\n");
+    let open = async |known: &Value| {
+        let secret = json!({"application": "$secret", "document": "shop/contact", "known": known});
+        Events::open(&authority, &headers, &json!({"documents": [secret]})).await
+    };
+    let mut events = open(&json!("")).await;
+    let (_, first) = events.round().await.remove(0);
+    assert_eq!(first["content"]["value"], "YW5u");
+    run_all(&secured, &["subject erase customer-17 --yes"]).await;
+    assert_eq!(events.round().await[0].1["content"]["value"], "");
+    assert_eq!(open(&first["id"]).await.round().await[0].1["content"]["value"], "");
+    assert_eq!(open(&json!("")).await.round().await[0].0, "missing");
+    secured.member.stop().await;
+}

@@ -11,8 +11,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use meridian_document_http::event_id::EventId;
 use meridian_domain::access::{Action, Principal, authorize};
+use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::read::ReadValue;
-use meridian_domain::secret::{Label, SecretName, SecretRejection, Selector, VersionId};
+use meridian_domain::secret::{Class, Label, SecretName, SecretRejection, Selector, VersionId};
 use meridian_domain::view::View as _;
 use meridian_proto::api::v1::WatchConfigResponse;
 use meridian_storage::store::view::TenantView;
@@ -22,16 +23,23 @@ use crate::audience::outcome::sum;
 use crate::service::audience::observation::ObservingCaller;
 use crate::status::RequestError;
 
-/// Stands for the version of an erased secret. As in documents, it is empty, so that programs and their caches forget the value.
-const ERASED: VersionId = VersionId([0; 16]);
+/// The bit of a checksum that marks personal data. An erasure leaves no trace of a secret, so only the client can tell that it had one.
+const PERSONAL: u32 = 1;
+/// The checksum of an erased secret. As in documents it is empty, so that programs and their caches forget the value.
+const ERASED: u32 = PERSONAL;
+
+/// Identifies a version. It is not that of the value, which could be guessed with it.
+fn checksum(id: VersionId, class: Class) -> u32 {
+    (sum(&id.0) & !PERSONAL) | u32::from(class == Class::Personal)
+}
 
 /// A secret that a caller follows.
 pub struct ObservedSecret {
     /// As the caller wrote it.
     pub name: String,
     read: ReadValue,
-    /// The version that the client has.
-    last: Option<VersionId>,
+    /// The checksum of the version that the client has.
+    last: Option<u32>,
 }
 
 impl ObservedSecret {
@@ -66,39 +74,45 @@ impl ObservedSecret {
         }
         permitted?;
         let ObservingCaller { lock_queue, ctx, tenant, .. } = caller;
+        self.last = self.last.or(known.map(|known| known.sum));
+        let is_personal = self.last.is_some_and(|last| last & PERSONAL != 0);
         let current = match lock_queue.pipeline.answer_from_view(tenant, ctx, &self.read) {
-            Ok(stored) => stored.content.secret.version.id,
-            Err(RequestError::Rejection(rejection))
-                if matches!(rejection.feature(), Some(SecretRejection::Erased { .. })) =>
-            {
-                ERASED
+            Ok(stored) => {
+                let version = &stored.content.secret.version;
+                checksum(version.id, version.class)
             }
+            Err(RequestError::Rejection(rejection)) if is_personal && is_gone(&rejection) => ERASED,
             Err(error) => return Err(error),
         };
-        if self.last == Some(current) || known.is_some_and(|known| known.sum == sum(&current.0)) {
-            self.last = Some(current);
+        if self.last == Some(current) {
             return Ok(None);
         }
-        let (id, content) = if current == ERASED {
+        let (sum, content) = if current == ERASED {
             (ERASED, json!({"value": "", "version": 0, "name": self.name}))
         } else {
             let (secret, value) = lock_queue.pipeline.read_secret(ctx, &self.read).await?;
-            let (value, name) = (STANDARD.encode(value.expose()), secret.name.to_string());
-            (
-                secret.version.id,
-                json!({"value": value, "version": secret.version.number, "name": name}),
-            )
+            let (value, version) = (STANDARD.encode(value.expose()), &secret.version);
+            let name = secret.name.to_string();
+            let content = json!({"value": value, "version": version.number, "name": name});
+            (checksum(version.id, version.class), content)
         };
-        self.last = Some(id);
+        self.last = Some(sum);
         Ok(Some(WatchConfigResponse {
             body: Some(content.to_string().into()),
             // A rollback returns to an older version, which clients must not take for old data.
             revision: view.revision(),
             read_revision: view.revision(),
-            // Not of the value, which could be guessed with it.
-            sum: sum(&id.0),
+            sum,
             has_secrets: true,
             ..WatchConfigResponse::default()
         }))
     }
+}
+
+/// Whether a secret cannot be restored.
+fn is_gone(rejection: &Rejection) -> bool {
+    matches!(
+        rejection.feature(),
+        Some(SecretRejection::Erased { .. } | SecretRejection::NotFound { .. })
+    )
 }
