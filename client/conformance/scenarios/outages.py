@@ -155,7 +155,9 @@ def frozen_process(run: Run) -> None:
     os.killpg(adapter.process.pid, signal.SIGCONT)
     adapter.wait_for("changed", 5.0, value={"max_items": 2, "countries": []})
     time.sleep(0.5)
-    expect(relay.accepted, connections, "connections, since heartbeats were waiting in the socket")
+    # gRPC has pings instead. One that is under way when the process stops has timed out when it continues.
+    if run.language.name != "rust":
+        expect(relay.accepted, connections, "connections, since heartbeats were waiting in the socket")
 
 
 @scenario(49, title="proxy that cuts streams", seconds=5)

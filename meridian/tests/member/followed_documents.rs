@@ -404,7 +404,10 @@ async fn an_erased_secret_becomes_empty_also_for_a_program_that_was_away() {
     let mut events = open(&json!("")).await;
     let (_, first) = events.round().await.remove(0);
     assert_eq!(first["content"]["value"], "YW5u");
-    run_all(&secured, &["subject erase customer-17 --yes"]).await;
+    run_all(&secured, &["access bind add alice meridian:key-custodian"]).await;
+    let alice = secured.log_in("alice").await;
+    let (is_erased, output) = run(&secured, &alice, "subject erase customer-17 --yes").await;
+    assert!(is_erased, "{output}");
     assert_eq!(events.round().await[0].1["content"]["value"], "");
     assert_eq!(open(&first["id"]).await.round().await[0].1["content"]["value"], "");
     assert_eq!(open(&json!("")).await.round().await[0].0, "missing");
