@@ -107,6 +107,7 @@ fn content(application: Option<&str>, place: &str, content: Value) -> Edit {
             place: Place::parse(place).unwrap(),
         },
         content,
+        source: None,
         base: None,
     }
 }

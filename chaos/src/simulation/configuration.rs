@@ -118,6 +118,7 @@ fn set_number(rng: &mut SeededRng) -> Result<Vec<Edit>, ConfigRejection> {
         layer: layer(rng.one_of(&places).copied().unwrap_or("defaults"))?,
         content: json::read(text.as_bytes())
             .map_err(|_| ConfigRejection::Incomplete { what: "content" })?,
+        source: None,
         base: None,
     }])
 }

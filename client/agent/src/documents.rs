@@ -118,14 +118,15 @@ pub async fn get(
 /// Converts a document to another format.
 fn convert(body: &[u8], format: &str) -> Result<String, Problem> {
     let Some(wanted) = Format::named(format) else {
-        let text = format!("{format:?} is not a format: use json, yaml, toml, properties or env");
+        let text =
+            format!("{format:?} is not a format: use json, yaml, toml, properties, env or text");
         return Err(Problem::new(StatusCode::BAD_REQUEST, "MALFORMED_REQUEST", text));
     };
     let value = json::read(body).map_err(|_| {
         let text = "the agent has received a damaged document";
         Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "INTERNAL", text)
     })?;
-    wanted.write(&value).map_err(|why| {
+    wanted.write_effective(&value).map_err(|why| {
         let text = format!("the document cannot be written as {format}: {why}");
         Problem::new(StatusCode::CONFLICT, "CONFIG_NOT_EXPRESSIBLE", text)
     })

@@ -194,6 +194,11 @@ pub trait FeatureWrite: Describe + Debug + Send + Sync {
     /// the transaction is applied, the write is planned again.
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection>;
 
+    /// How many times as large as the limit of a request its transaction may be.
+    fn growth(&self) -> usize {
+        1
+    }
+
     /// Whether planning may take long. Then it runs on its own thread with a low priority.
     fn is_heavy(&self) -> bool {
         true

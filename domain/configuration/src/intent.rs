@@ -41,6 +41,11 @@ impl FeatureWrite for ConfigIntent {
         }
     }
 
+    /// A file is stored beside its values, and both again in the history.
+    fn growth(&self) -> usize {
+        4
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         plan::plan(call, self)
     }

@@ -26,11 +26,14 @@
 pub mod pointer;
 pub mod value;
 
+pub mod order;
+
 pub mod format;
 pub mod merge;
 pub mod rejection;
 
 pub mod name;
+mod purpose;
 pub mod reference;
 
 pub mod layer;
@@ -38,6 +41,7 @@ pub mod time;
 
 pub mod key;
 pub mod row;
+pub mod source;
 
 pub mod reader;
 

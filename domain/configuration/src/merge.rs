@@ -14,6 +14,8 @@
 //! the value. If a layer has flat names ([`Value::mark_flat_names`]), single values and objects never replace each other:
 //! `"x"` and `{b}` become `{"": "x", b}`.
 //!
+//! Members have the order of the lowest layer; those that a higher layer adds follow.
+//!
 //! Merging copies nothing: the result borrows from the layers, and contains the layer of every leaf. A `null` inside a
 //! list is an ordinary element; only members of objects are removed.
 
@@ -49,6 +51,10 @@ pub struct Strategies {
     own: Option<Strategy>,
     below: BTreeMap<Box<str>, Strategies>,
     any: Option<Box<Strategies>>,
+    /// Only at the root: a `null` of the lowest layer, which has nothing to remove, is a value.
+    pub(super) keeps_nulls: bool,
+    /// Only at the root: the members of the document are sorted by name.
+    pub(super) sorts_members: bool,
 }
 
 impl Strategies {
@@ -67,7 +73,7 @@ impl Strategies {
 
     /// Creates a node from its own strategy and those of its members.
     pub(super) fn new(own: Option<Strategy>, below: BTreeMap<Box<str>, Self>) -> Self {
-        Self { own, below, any: None }
+        Self { own, below, ..Self::default() }
     }
 
     /// The strategies of a member. An exact name has precedence over `*`.
@@ -96,6 +102,8 @@ pub enum Merged<'a> {
         members: Vec<(&'a Arc<str>, Merged<'a>)>,
         /// The topmost layer with the object.
         layer: usize,
+        /// The merged objects, lowest first. They give the members their order.
+        written: Vec<&'a Object>,
     },
 }
 
@@ -103,7 +111,9 @@ pub enum Merged<'a> {
 pub fn merge<'a>(layers: &[&'a Value], strategies: &Strategies) -> Option<Merged<'a>> {
     let stack: Vec<(usize, &Value)> = layers.iter().copied().enumerate().collect();
     let flat_names = layers.iter().copied().find_map(Value::flat_names);
-    let mut merged = merge_values(&stack, Some(strategies), flat_names, false)?;
+    let keeps_nulls = strategies.keeps_nulls && layers.first() != Some(&&Value::Null);
+    let rules = Rules { flat_names, keeps_nulls };
+    let mut merged = merge_values(&stack, Some(strategies), rules, false)?;
     if let (Some(_), Merged::Object { members, .. }) = (flat_names, &mut merged) {
         members.retain(|(name, member)| ***name != *OWN_VALUE || !member.is_empty_object());
     }
@@ -112,33 +122,41 @@ pub fn merge<'a>(layers: &[&'a Value], strategies: &Strategies) -> Option<Merged
 
 type LayerValue<'a> = (usize, &'a Value);
 
-/// Merges the values of one path. `flat_names`: the name of own values, if a layer has flat names. `is_own`: this is the own
-/// value of an object, which cannot have an own value itself.
+/// What applies to all paths of a document.
+#[derive(Clone, Copy)]
+struct Rules<'a> {
+    /// The name of own values, if a layer has flat names.
+    flat_names: Option<&'a Arc<str>>,
+    keeps_nulls: bool,
+}
+
+/// Merges the values of one path. `is_own`: this is the own value of an object, which cannot have an own value itself.
 fn merge_values<'a>(
     stack: &[LayerValue<'a>],
     strategies: Option<&Strategies>,
-    flat_names: Option<&'a Arc<str>>,
+    rules: Rules<'a>,
     is_own: bool,
 ) -> Option<Merged<'a>> {
     let &(layer, top) = stack.last()?;
     let strategy = strategies.map_or(Strategy::Deep, Strategies::merge_own_value);
     let objects = match (strategy, top) {
-        (_, Value::Null) => return None,
+        (_, Value::Null) => {
+            return (rules.keeps_nulls && layer == 0).then_some(Merged::Leaf { value: top, layer });
+        }
         (Strategy::Replace, Value::Object(_)) => stack.get(stack.len() - 1..).unwrap_or_default(),
         (Strategy::Replace, _) => &[],
         _ if is_own => top_run(stack, |value| matches!(value, Value::Object(_))),
-        _ if flat_names.is_some() => top_names(stack),
+        _ if rules.flat_names.is_some() => top_names(stack),
         _ => top_objects(stack),
     };
     match top {
         _ if !objects.is_empty() => {
             let members = match objects {
-                [(_, Value::Object(object))] => {
-                    members_of_one(layer, object, strategies, flat_names)
-                }
-                _ => members_of_several(objects, strategies, flat_names),
+                [(_, Value::Object(object))] => members_of_one(layer, object, strategies, rules),
+                _ => members_of_several(objects, strategies, rules),
             };
-            Some(Merged::Object { members, layer })
+            let written = objects.iter().filter_map(|&(_, value)| value.as_object()).collect();
+            Some(Merged::Object { members, layer, written })
         }
         Value::List(_) if !matches!(strategy, Strategy::Deep | Strategy::Replace) => {
             let run = top_run(stack, |value| matches!(value, Value::List(_)));
@@ -211,13 +229,13 @@ fn members_of_one<'a>(
     layer: usize,
     object: &'a Object,
     strategies: Option<&Strategies>,
-    flat_names: Option<&'a Arc<str>>,
+    rules: Rules<'a>,
 ) -> Vec<(&'a Arc<str>, Merged<'a>)> {
     let mut members = Vec::with_capacity(object.len());
     for (name, value) in object.iter() {
         let below = strategies.and_then(|strategies| strategies.child(name));
         let is_own = **name == *OWN_VALUE;
-        if let Some(found) = merge_values(&[(layer, value)], below, flat_names, is_own) {
+        if let Some(found) = merge_values(&[(layer, value)], below, rules, is_own) {
             members.push((name, found));
         }
     }
@@ -228,7 +246,7 @@ fn members_of_one<'a>(
 fn members_of_several<'a>(
     run: &[LayerValue<'a>],
     strategies: Option<&Strategies>,
-    flat_names: Option<&'a Arc<str>>,
+    rules: Rules<'a>,
 ) -> Vec<(&'a Arc<str>, Merged<'a>)> {
     let mut cursors: Vec<(usize, std::slice::Iter<'a, (Arc<str>, Value)>)> = run
         .iter()
@@ -238,7 +256,7 @@ fn members_of_several<'a>(
     let mut members = Vec::with_capacity(most);
     let mut stack: Vec<LayerValue<'a>> = Vec::with_capacity(run.len());
     if cursors.len() < run.len() {
-        members.extend(own(run, strategies, flat_names));
+        members.extend(own(run, strategies, rules));
         for (_, cursor) in &mut cursors {
             if matches!(cursor.as_slice(), [(name, _), ..] if **name == *OWN_VALUE) {
                 cursor.next();
@@ -274,7 +292,7 @@ fn members_of_several<'a>(
             }
         }
         let below = strategies.and_then(|strategies| strategies.child(name));
-        if let Some(found) = merge_values(&stack, below, flat_names, **name == *OWN_VALUE) {
+        if let Some(found) = merge_values(&stack, below, rules, **name == *OWN_VALUE) {
             members.push((name, found));
         }
     }
@@ -284,9 +302,9 @@ fn members_of_several<'a>(
 fn own<'a>(
     run: &[LayerValue<'a>],
     strategies: Option<&Strategies>,
-    flat_names: Option<&'a Arc<str>>,
+    rules: Rules<'a>,
 ) -> Option<(&'a Arc<str>, Merged<'a>)> {
-    let mut name = flat_names;
+    let mut name = rules.flat_names;
     let mut stack: Vec<LayerValue<'a>> = Vec::with_capacity(run.len());
     for (layer, value) in run {
         match value {
@@ -302,7 +320,7 @@ fn own<'a>(
         }
     }
     let below = strategies.and_then(|strategies| strategies.child(OWN_VALUE));
-    Some((name?, merge_values(&stack, below, flat_names, true)?))
+    Some((name?, merge_values(&stack, below, rules, true)?))
 }
 
 fn merge_lists<'a>(run: &[LayerValue<'a>], strategy: Strategy) -> Merged<'a> {
@@ -343,6 +361,18 @@ pub(super) fn removed_element(element: &Value) -> Option<&str> {
     }
 }
 
+/// The place of a member among those of merged objects. It is decided by the lowest one that has the member.
+fn rank(objects: &[&Object], name: &str) -> u32 {
+    let mut before: u32 = 0;
+    for object in objects.iter().filter(|_| name != OWN_VALUE) {
+        if let Some(rank) = object.rank(name) {
+            return before.saturating_add(rank);
+        }
+        before = before.saturating_add(object.ranks_end());
+    }
+    0
+}
+
 impl Merged<'_> {
     fn is_empty_object(&self) -> bool {
         matches!(self, Self::Object { members, .. } if members.is_empty())
@@ -351,7 +381,7 @@ impl Merged<'_> {
     /// The layer of the value at a path, or of the value above it that has no members of its own.
     pub fn layer_at(&self, steps: &[&str]) -> usize {
         match (self, steps) {
-            (Self::Object { members, layer }, [step, below @ ..]) => {
+            (Self::Object { members, layer, .. }, [step, below @ ..]) => {
                 let at = members.binary_search_by(|(name, _)| (***name).cmp(step));
                 let member = at.ok().and_then(|at| members.get(at));
                 member.map_or(*layer, |(_, member)| member.layer_at(below))
@@ -368,10 +398,11 @@ impl Merged<'_> {
             Self::List { elements, .. } => {
                 Value::List(elements.iter().map(|&element| element.clone()).collect())
             }
-            Self::Object { members, .. } => {
+            Self::Object { members, written, .. } => {
+                let ranks = members.iter().map(|(name, _)| rank(written, name)).collect();
                 let each = members.iter();
                 let each = each.map(|(name, member)| (Arc::clone(name), member.value()));
-                Value::Object(Object::from_sorted(each.collect()))
+                Value::Object(Object::from_ranked(each.collect(), ranks))
             }
         }
     }
@@ -384,7 +415,7 @@ impl Merged<'_> {
                 Merged::List { layers, .. } => {
                     found.push((at.clone(), node.value(), layers.clone()));
                 }
-                Merged::Object { members, layer } if members.is_empty() => {
+                Merged::Object { members, layer, .. } if members.is_empty() => {
                     found.push((at.clone(), Value::empty(), vec![*layer]));
                 }
                 Merged::Object { members, .. } => {

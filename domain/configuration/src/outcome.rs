@@ -123,7 +123,7 @@ impl Outcome {
     #[must_use]
     pub fn share_value_of(mut self, before: &Self) -> Self {
         if let (Ok(now), Ok(previous)) = (&mut self.result, &before.result)
-            && now.value == previous.value
+            && now.value.is_identical(&previous.value)
         {
             now.value = Arc::clone(&previous.value);
         }

@@ -24,7 +24,7 @@ use crate::value::Value;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
     pub layer: Layer,
-    /// In canonical order. A `null` removes the value of lower layers.
+    /// In the order of the layer. A `null` removes the value of lower layers.
     pub leaves: Vec<PartLeaf>,
 }
 
@@ -87,12 +87,25 @@ fn has_dotted_name(value: &Value) -> bool {
     members.any(|(name, value)| name.contains('.') || has_dotted_name(value))
 }
 
+/// For each step of a path, the place of its member in the content of a layer.
+fn ranks(content: &Value, pointer: &Pointer) -> Vec<Option<u32>> {
+    let mut at = content.as_object();
+    let each = pointer.steps().iter().map(|step| {
+        let object = at.take()?;
+        at = object.get(step)?.as_object();
+        object.rank(step)
+    });
+    each.collect()
+}
+
 /// Adds the nulls of the layer, and the revision that wrote each leaf.
 fn with_revisions(filled: &FilledLayer, mut leaves: Vec<(Pointer, Value)>) -> Vec<PartLeaf> {
     let written = filled.content.leaves();
     let nulls = written.iter().filter(|(_, value)| **value == Value::Null);
     leaves.extend(nulls.map(|(pointer, _)| (pointer.clone(), Value::Null)));
-    leaves.sort_by(|(a, _), (b, _)| a.cmp(b));
+    leaves.sort_by_cached_key(|(pointer, _)| (ranks(&filled.content, pointer), pointer.clone()));
+    // A null of the lowest layer can be a leaf of the document as well.
+    leaves.dedup_by(|(a, _), (b, _)| a == b);
     let row = &filled.held.row;
     let revision_of = |pointer: &Pointer| {
         let index = written.binary_search_by(|(at, _)| at.cmp(pointer)).ok()?;

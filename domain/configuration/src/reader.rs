@@ -30,7 +30,8 @@ use meridian_core::view::View;
 use crate::key::{self, Key, RowKind};
 use crate::name::Document;
 use crate::rejection::ConfigRejection;
-use crate::row::{ChangedRow, Row, RowState, WriteStamp};
+use crate::row::{ChangedRow, Row, RowState, WriteStamp, split_content};
+use crate::source::{Content, Source};
 use crate::value::Value;
 
 /// The memory for a row or a prefix that a reader remembers, without the state of the row, in bytes.
@@ -55,13 +56,14 @@ pub struct DecodedRow {
     pub row: Row,
     content: OnceLock<Result<Arc<Value>, ConfigRejection>>,
     has_placeholder: OnceLock<bool>,
+    has_source: OnceLock<bool>,
     nodes: OnceLock<usize>,
 }
 
 impl DecodedRow {
     pub fn new(revision: Revision, row: Row) -> Arc<Self> {
-        let (content, has_placeholder, nodes) = Default::default();
-        Arc::new(Self { revision, row, content, has_placeholder, nodes })
+        let (content, has_placeholder, has_source, nodes) = Default::default();
+        Arc::new(Self { revision, row, content, has_placeholder, has_source, nodes })
     }
 
     /// Decodes the state.
@@ -87,6 +89,15 @@ impl DecodedRow {
         self.content.get_or_init(decode).clone()
     }
 
+    /// The file from which the content of a layer was read, if it is stored.
+    pub fn source(&self) -> Result<Option<Source>, ConfigRejection> {
+        Content::source_in(&self.row.state, &*self.content()?)
+    }
+
+    pub(crate) fn has_source(&self) -> bool {
+        *self.has_source.get_or_init(|| self.row.state.contains(&0))
+    }
+
     /// The number of values in the content of a layer.
     pub(crate) fn nodes(&self) -> usize {
         *self.nodes.get_or_init(|| self.content().map_or(0, |content| content.nodes()))
@@ -95,7 +106,7 @@ impl DecodedRow {
     /// Whether a text of the content contains `${`: only then it can refer to documents or secrets. Many effective documents
     /// share a layer, so its text is searched only once.
     pub fn has_placeholder(&self) -> bool {
-        let state = &self.row.state;
+        let (state, _) = split_content(&self.row.state);
         let search = || std::str::from_utf8(state).is_ok_and(|text| text.contains("${"));
         *self.has_placeholder.get_or_init(search)
     }
@@ -114,6 +125,9 @@ pub trait Rows {
 
     /// The view, for reads that a change does not depend on.
     fn unguarded(&self) -> &dyn View;
+
+    /// The [level](meridian_core::level) of the cluster.
+    fn level(&self) -> u32;
 
     /// See [`View::spend`].
     fn spend(&self, bytes: usize) -> Result<(), Rejection>;
@@ -330,6 +344,10 @@ impl<'v> RowReader<'v> {
 }
 
 impl Rows for RowReader<'_> {
+    fn level(&self) -> u32 {
+        self.view.cluster().level()
+    }
+
     fn unguarded(&self) -> &dyn View {
         self.read.borrow_mut().incomplete = true;
         self.view
@@ -463,6 +481,10 @@ impl<'s, 'v> Draft<'s, 'v> {
 }
 
 impl Rows for Draft<'_, '_> {
+    fn level(&self) -> u32 {
+        self.stored.level()
+    }
+
     fn unguarded(&self) -> &dyn View {
         self.stored.unguarded()
     }

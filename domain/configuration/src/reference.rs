@@ -20,7 +20,7 @@ use meridian_core::limits;
 
 use crate::name::{Application, Document};
 use crate::pointer::Pointer;
-use crate::value::{Object, Value};
+use crate::value::Value;
 
 const PREFIX: &str = "${ref:";
 
@@ -217,7 +217,7 @@ impl<'m, E> ReferenceResolver<'m, E> {
                 for (name, member) in object.iter() {
                     found.push((name.clone(), self.value(&location.child(name), member)?));
                 }
-                Value::Object(Object::from_sorted(found))
+                Value::Object(object.with_members(found))
             }
             other => other.clone(),
         })

@@ -7,15 +7,16 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
+use meridian_core::{level, limits};
 
 use crate::binding::{BoundSchema, SchemaReader};
 use crate::key::{self, Key, RowKind};
 use crate::layer::{self, Labels, Layer, Place, Target};
 use crate::merge::Strategies;
 use crate::name::{Application, Document, Environment, Profile, Region};
+use crate::purpose::Purpose;
 use crate::reader::{DecodedRow, Rows, state};
 use crate::reference::{self, ReferenceError, ReferenceResolver};
 use crate::rejection::ConfigRejection;
@@ -286,8 +287,17 @@ impl<'r> Resolver<'r> {
         }
         let (layers, revision) = self.layers(application, document, target)?;
         let contents: Vec<&Value> = layers.iter().map(|filled| &*filled.content).collect();
-        let (strategies, strategies_revision) =
+        let (mut strategies, strategies_revision) =
             self.schemas.strategies(application, document, &contents)?;
+        // The order of flags has no meaning, and an edit of one flag must not be a change of others.
+        let has_flags = document.as_str() == meridian_flags::DOCUMENT;
+        strategies.sorts_members = has_flags || self.rows.level() < level::LAYER_SOURCES;
+        // The program that read the file saw its nulls. Layers without a file, and Meridian's own readers, never had any.
+        strategies.keeps_nulls = layers.first().is_some_and(|lowest| {
+            !has_flags
+                && lowest.held.has_source()
+                && Purpose::of(document, &lowest.content).is_none()
+        });
         let revision = revision.max(strategies_revision);
         self.rows.spend(TARGET_BYTES)?;
         let mixed = self.shared.merge(layers, strategies)?;

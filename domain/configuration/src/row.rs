@@ -90,6 +90,24 @@ pub mod sized {
     }
 }
 
+/// A text at the end of a state. Earlier versions cannot read it, so an empty one is omitted.
+pub(crate) mod last_text {
+    use super::{Reader, Writer};
+
+    pub fn write(text: &str, row: &mut Writer) {
+        if !text.is_empty() {
+            row.text(text);
+        }
+    }
+
+    pub fn read(row: &mut Reader<'_>) -> Option<Box<str>> {
+        if row.is_at_end() {
+            return Some("".into());
+        }
+        row.text().filter(|text| !text.is_empty())
+    }
+}
+
 encoding! {
     struct Row { state, stamps, blame }
     struct WriteStamp { revision, author, at_ms, change }
@@ -98,7 +116,7 @@ encoding! {
     struct FreezeState { environment, from_ms, until_ms, reason }
     struct LabelState { revision }
     struct RetentionState { changes, age_ms }
-    struct RefusalState { exceptions }
+    struct RefusalState { exceptions, accepted_program as last_text }
     struct ExchangeState { tenant, until_ms }
     struct ChangedRow { key, before, after }
 }
@@ -121,10 +139,17 @@ impl Row {
     }
 }
 
-/// The content of a layer, encoded as canonical JSON.
+/// Splits the state of a layer at its first zero, which JSON does not contain: into the values and their
+/// [source](crate::source), if they have one.
+pub(crate) fn split_content(state: &[u8]) -> (&[u8], Option<&[u8]>) {
+    let mut parts = state.splitn(2, |byte| *byte == 0);
+    (parts.next().unwrap_or_default(), parts.next())
+}
+
+/// The values of a layer, encoded as JSON in one line.
 impl Encoding for Value {
     fn write(&self, writer: &mut Writer) {
-        writer.fixed_bytes(crate::format::json::write(self).as_bytes());
+        writer.fixed_bytes(crate::format::json::write_in_order(self).as_bytes());
     }
 
     // Not used, because `decode` parses the whole text.
@@ -137,7 +162,7 @@ impl RowState for Value {
     const KIND: &'static str = "content";
 
     fn decode(bytes: &[u8]) -> Result<Self, ConfigRejection> {
-        crate::format::json::read(bytes)
+        crate::format::json::read(split_content(bytes).0)
             .map_err(|_| ConfigRejection::Unreadable { what: Self::KIND })
     }
 }
@@ -210,6 +235,8 @@ impl RowState for RetentionState {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RefusalState {
     pub exceptions: BTreeSet<Exception>,
+    /// The program whose reviews count instead of approvals; empty if there is none.
+    pub accepted_program: Box<str>,
 }
 
 impl RowState for RefusalState {

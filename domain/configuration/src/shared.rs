@@ -78,6 +78,7 @@ impl<'r> SharedValues<'r> {
         let Some(value) = merge::merge(&contents, &strategies).map(|merged| merged.value()) else {
             return Ok(None);
         };
+        let value = if strategies.sorts_members { value.sorted() } else { value };
         let found = Arc::new(MergedLayers {
             value: Arc::new(value),
             has_placeholder: layers.iter().any(|filled| filled.held.has_placeholder()),
@@ -91,7 +92,7 @@ impl<'r> SharedValues<'r> {
     /// Keeps a value that was derived from a merged one, unless an equal one is known. `created_bytes`: the size of its new texts.
     pub(crate) fn keep(&self, value: Value, created_bytes: usize) -> Result<Arc<Value>, Rejection> {
         let mut derived = self.derived.borrow_mut();
-        if let Some(same) = derived.get(&value) {
+        if let Some(same) = derived.get(&value).filter(|same| same.is_identical(&value)) {
             return Ok(Arc::clone(same));
         }
         self.rows.spend(value.nodes() * VALUE_BYTES + created_bytes)?;

@@ -4,12 +4,17 @@
 //!   null  bool  number  text  [list]  {object}
 //! ```
 //!
-//! The representation is canonical: members of an object are ordered by the bytes of their names, and names are unique.
+//! The representation is canonical: members of an object are sorted by the bytes of their names, and names are unique.
 //! A number is its literal, so `1.10` and a 30-digit id do not change; two numbers are equal if their literals are
-//! equal. Comments and the order of members are lost.
+//! equal.
+//!
+//! An object also knows the order in which its members were written ([`Object::in_order`]), because some programs take the first
+//! route that matches. `==`, `Ord` and `Hash` ignore it, as JSON Schema does; [`Value::is_identical`] does not.
 //!
 //! A *leaf* is a value that merging replaces as a whole: everything except an object with members. A list is one leaf.
 
+use std::cmp::Ordering;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use crate::pointer::Pointer;
@@ -100,75 +105,175 @@ fn is_literal(bytes: &[u8]) -> bool {
 /// `a.b = 1`, which becomes `{"a": {"": "x", "b": 1}}`.
 pub const OWN_VALUE: &str = "";
 
-/// The members of an object, ordered by the bytes of their names, with unique names.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Object(Vec<(Arc<str>, Value)>);
+/// A name with its value.
+pub type Member = (Arc<str>, Value);
+
+/// The members of an object, with unique names.
+#[derive(Clone, Debug, Default)]
+pub struct Object {
+    /// Sorted by the bytes of their names.
+    members: Vec<Member>,
+    /// `None` if they were written in this order. The box keeps values small.
+    order: Option<Box<Order>>,
+}
+
+/// The order in which the members of an object were written.
+#[derive(Clone, Debug)]
+struct Order {
+    /// For each member a number, which is larger for later ones. Removed members leave gaps.
+    ranks: Vec<u32>,
+    /// Larger than all ranks.
+    end: u32,
+}
 
 impl Object {
-    /// Creates an object from members in any order. The error is the first duplicate name.
-    pub fn from_members(mut members: Vec<(Arc<str>, Value)>) -> Result<Self, Arc<str>> {
-        members.sort_by(|(a, _), (b, _)| a.cmp(b));
+    /// Creates an object from members in their written order. The error is the first duplicate name.
+    pub fn from_members(members: Vec<Member>) -> Result<Self, Arc<str>> {
+        if members.is_sorted_by(|(a, _), (b, _)| a < b) {
+            return Ok(Self { members, order: None });
+        }
+        let mut ranked: Vec<(Member, u32)> = members.into_iter().zip(0..).collect();
+        ranked.sort_by(|((a, _), _), ((b, _), _)| a.cmp(b));
+        let (members, ranks): (Vec<Member>, Vec<u32>) = ranked.into_iter().unzip();
         let duplicate = members.windows(2).find_map(|pair| match pair {
             [(a, _), (b, _)] if a == b => Some(Arc::clone(a)),
             _ => None,
         });
         match duplicate {
             Some(name) => Err(name),
-            None => Ok(Self(members)),
+            None => Ok(Self::from_ranked(members, ranks)),
         }
     }
 
-    /// Creates an object from members that are already ordered and unique.
-    pub(super) fn from_sorted(members: Vec<(Arc<str>, Value)>) -> Self {
+    /// Creates an object from members that are sorted and unique.
+    pub(super) fn from_sorted(members: Vec<Member>) -> Self {
         debug_assert!(members.is_sorted_by(|(a, _), (b, _)| a < b));
-        Self(members)
+        Self { members, order: None }
+    }
+
+    /// As [`Self::from_sorted`], with a number for each member that is larger for those that were written later.
+    pub(super) fn from_ranked(members: Vec<Member>, ranks: Vec<u32>) -> Self {
+        let end = ranks.iter().max().map_or(0, |last| last.saturating_add(1));
+        let order = (!ranks.is_sorted()).then(|| Box::new(Order { ranks, end }));
+        Self { order, ..Self::from_sorted(members) }
+    }
+
+    /// An object with the same order and other values. `members` has the names of [`Self::iter`].
+    pub(super) fn with_members(&self, members: Vec<Member>) -> Self {
+        debug_assert_eq!(members.len(), self.len());
+        Self { members, order: self.order.clone() }
+    }
+
+    fn find(&self, name: &str) -> Result<usize, usize> {
+        self.members.binary_search_by(|(held, _)| (**held).cmp(name))
     }
 
     pub fn get(&self, name: &str) -> Option<&Value> {
-        let at = self.0.binary_search_by(|(held, _)| (**held).cmp(name));
-        at.ok().and_then(|at| self.0.get(at)).map(|(_, value)| value)
+        self.members.get(self.find(name).ok()?).map(|(_, value)| value)
+    }
+
+    /// A number below [`Self::ranks_end`] that is larger for members that were written later.
+    pub(super) fn rank(&self, name: &str) -> Option<u32> {
+        let at = self.find(name).ok()?;
+        self.order.as_ref().map_or(Some(at as u32), |order| order.ranks.get(at).copied())
+    }
+
+    pub(super) fn ranks_end(&self) -> u32 {
+        self.order.as_ref().map_or(self.len() as u32, |order| order.end)
     }
 
     /// The value of the member [`OWN_VALUE`].
     pub(super) fn own_value(&self) -> Option<&Value> {
         // The empty name sorts first.
-        let (name, value) = self.0.first()?;
+        let (name, value) = self.members.first()?;
         (**name == *OWN_VALUE).then_some(value)
     }
 
-    /// Sets a member and returns its previous value.
+    /// Sets a member and returns its previous value. A new member follows the others, but [`OWN_VALUE`] precedes them.
     pub fn set(&mut self, name: &str, value: Value) -> Option<Value> {
-        match self.0.binary_search_by(|(held, _)| (**held).cmp(name)) {
-            Ok(at) => self.0.get_mut(at).map(|(_, held)| std::mem::replace(held, value)),
-            Err(at) => {
-                self.0.insert(at, (name.into(), value));
-                None
+        let at = match self.find(name) {
+            Ok(at) => {
+                return self.members.get_mut(at).map(|(_, held)| std::mem::replace(held, value));
             }
+            Err(at) => at,
+        };
+        if self.order.is_none() && at < self.len() && name != OWN_VALUE {
+            let end = self.ranks_end();
+            self.order = Some(Box::new(Order { ranks: (0..end).collect(), end }));
         }
+        if let Some(order) = &mut self.order {
+            // Equal ranks are in the order of their names.
+            order.ranks.insert(at, if name == OWN_VALUE { 0 } else { order.end });
+            order.end = order.end.saturating_add(1);
+        }
+        self.members.insert(at, (name.into(), value));
+        None
     }
 
     /// Removes a member and returns its value.
     pub fn remove(&mut self, name: &str) -> Option<Value> {
-        let at = self.0.binary_search_by(|(held, _)| (**held).cmp(name));
-        at.ok().map(|at| self.0.remove(at).1)
+        let at = self.find(name).ok()?;
+        if let Some(order) = &mut self.order {
+            order.ranks.remove(at);
+        }
+        Some(self.members.remove(at).1)
     }
 
     fn get_mut(&mut self, name: &str) -> Option<&mut Value> {
-        let at = self.0.binary_search_by(|(held, _)| (**held).cmp(name));
-        at.ok().and_then(|at| self.0.get_mut(at)).map(|(_, value)| value)
+        let at = self.find(name).ok()?;
+        self.members.get_mut(at).map(|(_, value)| value)
     }
 
-    /// All members in order.
-    pub fn iter(&self) -> std::slice::Iter<'_, (Arc<str>, Value)> {
-        self.0.iter()
+    /// All members, sorted by name.
+    pub fn iter(&self) -> std::slice::Iter<'_, Member> {
+        self.members.iter()
+    }
+
+    /// All members in the order in which they were written.
+    pub fn in_order(&self) -> impl Iterator<Item = &Member> {
+        let places = self.order.as_ref().map(|order| {
+            let mut places: Vec<usize> = (0..self.len()).collect();
+            places.sort_by_key(|at| order.ranks.get(*at));
+            places
+        });
+        (0..self.len()).filter_map(move |index| match &places {
+            Some(places) => self.members.get(*places.get(index)?),
+            None => self.members.get(index),
+        })
     }
 
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.members.len()
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.members.is_empty()
+    }
+}
+
+impl PartialEq for Object {
+    fn eq(&self, other: &Self) -> bool {
+        self.members == other.members
+    }
+}
+
+impl Eq for Object {}
+
+impl PartialOrd for Object {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for Object {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.members.cmp(&other.members)
+    }
+}
+
+impl Hash for Object {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.members.hash(state);
     }
 }
 
@@ -195,6 +300,34 @@ impl Value {
         match self {
             Self::Object(object) => Some(object),
             _ => None,
+        }
+    }
+
+    /// Whether two values are equal, and have their members in the same order.
+    pub fn is_identical(&self, other: &Self) -> bool {
+        match (self, other) {
+            _ if std::ptr::eq(self, other) => true,
+            (Self::List(one), Self::List(other)) => {
+                one.len() == other.len() && one.iter().zip(other).all(|(a, b)| a.is_identical(b))
+            }
+            (Self::Object(one), Self::Object(other)) => {
+                let mut pairs = one.in_order().zip(other.in_order());
+                one.len() == other.len() && pairs.all(|(a, b)| a.0 == b.0 && a.1.is_identical(&b.1))
+            }
+            _ => self == other,
+        }
+    }
+
+    /// The same value with all members in the order of their names.
+    #[must_use]
+    pub fn sorted(&self) -> Self {
+        match self {
+            Self::List(list) => Self::List(list.iter().map(Self::sorted).collect()),
+            Self::Object(object) => {
+                let members = object.iter().map(|(name, value)| (Arc::clone(name), value.sorted()));
+                Self::Object(Object::from_sorted(members.collect()))
+            }
+            other => other.clone(),
         }
     }
 

@@ -66,7 +66,8 @@ impl<'r> Candidates<'r> {
         let after = self.after.effective(application, document, &place.1);
         let found = match (present(before)?, present(after)?) {
             (Some(before), Some(after))
-                if before.value == after.value && !has_other_secrets(&before, &after) =>
+                if before.value.is_identical(&after.value)
+                    && !has_other_secrets(&before, &after) =>
             {
                 None
             }

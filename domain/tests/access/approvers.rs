@@ -21,7 +21,12 @@ fn content(environment: &str, text: &str) -> Edit {
         document: Document::new("limits").unwrap(),
         place: Place::parse(&format!("environment/{environment}")).unwrap(),
     };
-    Edit::SetContent { layer, content: json::read(text.as_bytes()).unwrap(), base: None }
+    Edit::SetContent {
+        layer,
+        content: json::read(text.as_bytes()).unwrap(),
+        source: None,
+        base: None,
+    }
 }
 
 struct Fixture {

@@ -38,6 +38,7 @@ fn tenant(documents: &[(&str, &str)], granted: &str, path: &str) -> TestTenant {
             place: Place::Defaults,
         },
         content: json::read(text.as_bytes()).unwrap(),
+        source: None,
         base: None,
     });
     let edits = std::iter::once(application).chain(contents).collect();

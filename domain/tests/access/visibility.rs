@@ -46,7 +46,12 @@ fn layer(text: &str) -> Layer {
 }
 
 fn content(at: &str, text: &str) -> Edit {
-    Edit::SetContent { layer: layer(at), content: json::read(text.as_bytes()).unwrap(), base: None }
+    Edit::SetContent {
+        layer: layer(at),
+        content: json::read(text.as_bytes()).unwrap(),
+        source: None,
+        base: None,
+    }
 }
 
 fn application(name: &str, profiles: &[&str]) -> Edit {
@@ -540,6 +545,7 @@ fn undoing_needs_read_on_what_becomes_visible_again() {
     let own_note = Edit::SetContent {
         layer: layer("vault/note@defaults"),
         content: json::read(br#"{"a":1}"#).unwrap(),
+        source: None,
         base: Some(fixture.tenant.revision),
     };
     let restore = Edit::Restore { to: to_label, application: shop, scope };

@@ -17,6 +17,7 @@ mod endurance;
 mod erasure;
 mod experiments;
 mod feature_limits;
+mod files;
 mod guard;
 mod incidents;
 mod limits;
@@ -169,7 +170,12 @@ fn layer(text: &str) -> Layer {
 }
 
 fn content(at: &str, text: &str) -> Edit {
-    Edit::SetContent { layer: layer(at), content: json::read(text.as_bytes()).unwrap(), base: None }
+    Edit::SetContent {
+        layer: layer(at),
+        content: json::read(text.as_bytes()).unwrap(),
+        source: None,
+        base: None,
+    }
 }
 
 fn path(at: &str, pointer: &str, value: &str) -> Edit {
@@ -333,6 +339,7 @@ fn conflicts_name_the_other_author() {
     let edit = Edit::SetContent {
         layer: layer("shop/limits@defaults"),
         content: json::read(b"{}").unwrap(),
+        source: None,
         base: Some(revision),
     };
     let Err(rejection) = fixture.commit("ann", vec![edit]) else {

@@ -44,6 +44,7 @@ impl Step {
                 let edit = Edit::SetContent {
                     layer: at(&layer_key),
                     content: json::read(content.to_string().as_bytes()).unwrap(),
+                    source: None,
                     base: None,
                 };
                 oracle.content.insert(layer_key, content);

@@ -6,6 +6,7 @@ pub const FORMATS: &[(&str, &[&str])] = &[
     ("yaml", &["application/yaml", "application/x-yaml", "text/yaml", "text/x-yaml"]),
     ("toml", &["application/toml", "text/toml"]),
     ("properties", &["text/x-java-properties"]),
+    ("text", &["text/plain; charset=utf-8", "text/plain"]),
 ];
 
 /// The media type of a format for responses.

@@ -2,14 +2,17 @@
 
 use meridian_domain::actor;
 use meridian_domain::config::explain::{LayerValue, Leaf};
-use meridian_domain::config::format::json;
+use meridian_domain::config::format::{Format, json};
 use meridian_domain::config::layer::{Labels, Target};
 use meridian_domain::config::name::{
     Application, Document, Environment, LabelName, LabelValue, Region, RevisionLabel,
 };
-use meridian_domain::config::query::{Content, Effective, ExplainedPage, ListedLayer, When};
+use meridian_domain::config::query::{
+    Content, Effective, ExplainedPage, LayerContent, ListedLayer, When,
+};
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::config::row::WriteStamp;
+use meridian_domain::config::source::Source;
 use meridian_domain::config::value::Value;
 
 use super::change::{format, layer, optional, pointer, write_layer};
@@ -86,16 +89,55 @@ pub fn watch(request: &v1::WatchConfigRequest) -> Result<Effective, ConfigReject
 
 /// Converts a request for the content of a layer.
 pub fn content(request: &v1::GetContentRequest) -> Result<Content, ConfigRejection> {
-    format(&request.format)?;
+    if request.format != SOURCE {
+        format(&request.format)?;
+    }
     Ok(Content { layer: layer(request.layer.as_ref())?, when: when(request.when.as_ref())? })
 }
 
-/// Encodes a document in the format `name`.
+/// The format in which a layer is returned as the file that was written.
+pub const SOURCE: &str = "source";
+
+/// Converts the content of a layer to its message. A layer in the requested format is returned as it was written, but JSON is
+/// always without comments.
+pub fn write_content(
+    found: &LayerContent,
+    name: &str,
+) -> Result<v1::GetContentResponse, ConfigRejection> {
+    let mut response = v1::GetContentResponse {
+        revision: found.revision,
+        stamp: Some(stamp(&found.stamp)),
+        ..v1::GetContentResponse::default()
+    };
+    if name == SOURCE {
+        let source = found.source.clone().unwrap_or_else(|| Source::of_value(&found.value));
+        response.body = source.bytes().clone();
+        response.extension = source.extension().into();
+        response.is_source = found.source.is_some();
+        return Ok(response);
+    }
+    let format = format(name)?;
+    let text = match &found.source {
+        Some(source) if source.format() == format && format != Format::Json => {
+            Ok(source.text().into_owned())
+        }
+        _ => format.write(&found.value),
+    };
+    Ok(v1::GetContentResponse { body: encoded(format, text)?, ..response })
+}
+
+/// Encodes an effective document in the format `name`.
 pub fn body(value: &Value, name: &str) -> Result<bytes::Bytes, ConfigRejection> {
     let format = format(name)?;
-    let text = format
-        .write(value)
-        .map_err(|why| ConfigRejection::NotExpressible { format: format.name(), why })?;
+    encoded(format, format.write_effective(value))
+}
+
+fn encoded(
+    format: Format,
+    text: Result<String, Box<str>>,
+) -> Result<bytes::Bytes, ConfigRejection> {
+    let text =
+        text.map_err(|why| ConfigRejection::NotExpressible { format: format.name(), why })?;
     Ok(text.into())
 }
 
@@ -104,6 +146,7 @@ pub fn stamp(stamp: &WriteStamp) -> v1::ConfigStamp {
     v1::ConfigStamp {
         revision: stamp.revision,
         who: actor::credential(&stamp.author),
+        who_name: actor::name(&stamp.author),
         unix_ms: stamp.at_ms,
         change: stamp.change.to_string(),
     }

@@ -109,6 +109,13 @@ pub(super) fn bind_keys(request: &v1::BindKeys) -> Result<SchemaEdit, ConfigReje
         format: match format(&request.format)? {
             // Older members treat `env` as an alias of `properties`.
             Format::Env => Format::Properties,
+            // Older members could not read the binding.
+            Format::Text => {
+                return Err(ConfigRejection::NotFound {
+                    what: "format",
+                    name: request.format.clone(),
+                });
+            }
             format => format,
         },
     })

@@ -36,7 +36,7 @@ use crate::rejection::ConfigRejection;
 use crate::resolve::{Resolver, no_document};
 use crate::row::{Row, WriteStamp};
 use crate::time::When;
-use crate::value::{Object, Value};
+use crate::value::Value;
 use crate::visibility::Visibility;
 
 /// Applications with more layers are not resolved on a thread that serves connections.
@@ -126,7 +126,7 @@ fn masked(value: &Value) -> Value {
         Value::Object(object) => {
             let members = object.iter();
             let members = members.map(|(name, value)| (name.clone(), masked(value)));
-            Value::Object(Object::from_sorted(members.collect()))
+            Value::Object(object.with_members(members.collect()))
         }
         _ => Value::text(MASK),
     }
@@ -204,6 +204,7 @@ impl Read for query::Content {
             })?;
             Ok(LayerContent {
                 value: held.content()?,
+                source: held.source()?,
                 revision: held.revision,
                 stamp: latest_write(&held)?,
             })

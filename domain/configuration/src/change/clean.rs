@@ -5,7 +5,8 @@
 //! ```
 //!
 //! A credential or personal value that was ordinary configuration stays in the records of its changes, so nobody could erase
-//! it. Afterwards the records show where the value was, and a revert restores a document that still works.
+//! it. Afterwards the records show where the value was, and a revert restores a document that still works. A file that
+//! has the value in a comment is written anew, without its comments.
 
 use bytes::Bytes;
 use meridian_core::rejection::Rejection;
@@ -17,7 +18,8 @@ use crate::key::Key;
 use crate::layer::Layer;
 use crate::name::SecretName;
 use crate::row::RowState as _;
-use crate::value::{Object, Value};
+use crate::source::{Content, Source};
+use crate::value::Value;
 
 /// Shorter values are replaced only if they are the whole text: `1234` is a part of many others.
 const PART_BYTES_MIN: usize = 8;
@@ -47,6 +49,31 @@ impl Cleaner {
         is_changed.then_some(cleaned)
     }
 
+    /// The state of a layer without the values; `None` if it contains none.
+    pub fn state(&self, state: &[u8]) -> Result<Option<Bytes>, Rejection> {
+        let Content { value, source } = Content::decode(state)?;
+        let value = self.content(&value).unwrap_or(value);
+        let mut cleaned = Content { value, source }.fitted();
+        if cleaned.source.as_ref().is_some_and(|source| self.is_in(source)) {
+            cleaned.source = cleaned.source.and_then(|source| source.rendered(&cleaned.value));
+        }
+        Ok(Some(cleaned.fitted().encode()).filter(|cleaned| **cleaned != *state))
+    }
+
+    /// Whether a file has one of the values: a long one anywhere, a short one as a word.
+    fn is_in(&self, source: &Source) -> bool {
+        let text = source.text();
+        let is_word = |at: usize, value: &str| {
+            let before = text.get(..at).unwrap_or_default();
+            let after = text.get(at + value.len()..).unwrap_or_default();
+            !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric)
+        };
+        self.values.iter().any(|value| {
+            let mut places = text.match_indices(value.as_str());
+            places.any(|(at, value)| value.len() >= PART_BYTES_MIN || is_word(at, value))
+        })
+    }
+
     fn value(&self, value: &Value, is_changed: &mut bool) -> Value {
         match value {
             Value::Text(text) => self.text(text, is_changed).unwrap_or_else(|| value.clone()),
@@ -61,7 +88,7 @@ impl Cleaner {
                 let members = object.iter();
                 let members =
                     members.map(|(name, member)| (name.clone(), self.value(member, is_changed)));
-                Value::Object(Object::from_sorted(members.collect()))
+                Value::Object(object.with_members(members.collect()))
             }
             Value::Null | Value::Bool(_) => value.clone(),
         }
@@ -87,6 +114,9 @@ impl Cleaner {
     pub fn layers<'s>(&self, set: &'s ChangeSet) -> Vec<&'s Layer> {
         let layers = set.edits.iter().filter_map(|edit| {
             let (layer, value) = match edit {
+                Edit::SetContent { layer, source: Some(source), .. } if self.is_in(source) => {
+                    return Some(layer);
+                }
                 Edit::SetContent { layer, content, .. } => (layer, content),
                 Edit::SetPath { layer, value, .. } => (layer, value),
                 _ => return None,
@@ -101,9 +131,9 @@ impl Cleaner {
         let mut is_changed = false;
         let mut state = |state: &Option<Bytes>| -> Result<Option<Bytes>, Rejection> {
             let Some(bytes) = state else { return Ok(None) };
-            let cleaned = self.content(&Value::decode(bytes)?);
+            let cleaned = self.state(bytes)?;
             is_changed |= cleaned.is_some();
-            Ok(Some(cleaned.map_or(bytes.clone(), |value| value.encode())))
+            Ok(Some(cleaned.unwrap_or_else(|| bytes.clone())))
         };
         let mut items = vec![];
         for item in &record.items {

@@ -1,7 +1,10 @@
 //! Credentials and personal data in the values of a change.
 //!
 //! Only new and changed values are checked, so that a document with an old credential can still be edited. Reverts and
-//! restores are not checked: they must work in an emergency, and their values were stored before.
+//! restores are not checked: they must work in an emergency, and their values were stored before. The comments of a file are
+//! stored too, so new ones are checked in the same way.
+
+use std::collections::BTreeSet;
 
 use meridian_core::hex::hex;
 use meridian_core::limits;
@@ -11,6 +14,7 @@ use meridian_secret_value::personal;
 use sha2::{Digest as _, Sha256};
 
 use crate::change::set::Edit;
+use crate::format::json;
 use crate::key::Key;
 use crate::layer::{Layer, Place};
 use crate::name::{SecretKey, SecretName};
@@ -18,6 +22,7 @@ use crate::pointer::Pointer;
 use crate::reader::Rows;
 use crate::rejection::Violation;
 use crate::secret::detection::{DetectionMode, mode};
+use crate::source::Source;
 use crate::value::Value;
 
 /// A value that looks like a credential or personal data.
@@ -83,6 +88,63 @@ fn suspicious(base: &Pointer, value: &Value) -> Vec<(Pointer, Finding)> {
 pub fn has_candidates(edits: &[Edit]) -> bool {
     let mut written = edits.iter().filter_map(written);
     written.any(|(_, base, value)| !suspicious(&base, value).is_empty())
+        || sources(edits).any(|(_, source)| !suspicious_comments(source).is_empty())
+}
+
+fn sources(edits: &[Edit]) -> impl Iterator<Item = (&Layer, &Source)> {
+    edits.iter().filter_map(|edit| match edit {
+        Edit::SetContent { layer, source, .. } => Some((layer, source.as_ref()?)),
+        _ => None,
+    })
+}
+
+/// The comments that look like a credential or personal data, with their lines. Most are settings that were commented out.
+fn suspicious_comments(source: &Source) -> Vec<(usize, String, Finding)> {
+    let is_syntax = |c: char| c.is_whitespace() || "#!/*\"',".contains(c);
+    let found = source.comments().into_iter().filter_map(|(line, comment)| {
+        let text = comment.trim_matches(is_syntax);
+        let setting = text.split_once([':', '=']).and_then(|(name, value)| {
+            let (name, value) = (name.trim_matches(is_syntax), value.trim_matches(is_syntax));
+            // With blanks, it is a sentence about the setting.
+            inspect(name, value).filter(|_| !value.contains(' '))
+        });
+        let finding = setting.or_else(|| inspect("", text))?;
+        Some((line, comment, finding))
+    });
+    found.collect()
+}
+
+/// A comment that looks like a credential or personal data. It cannot become a reference to a secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CommentFound {
+    pub layer: Layer,
+    pub line: usize,
+    pub credential: Finding,
+    /// Otherwise the author is warned.
+    pub is_rejected: bool,
+}
+
+/// Finds the credentials in new comments.
+pub fn in_comments(rows: &dyn Rows, edits: &[Edit]) -> Result<Vec<CommentFound>, Rejection> {
+    let mut found = vec![];
+    for (layer, source) in sources(edits) {
+        let suspicious = suspicious_comments(source);
+        if suspicious.is_empty() {
+            continue;
+        }
+        let mode = mode(rows, &layer.place)?;
+        let stored = rows.get(&Key::Content(layer.clone()))?;
+        let stored = stored.map(|held| held.source()).transpose()?.flatten();
+        let known: BTreeSet<String> =
+            stored.iter().flat_map(Source::comments).map(|(_, comment)| comment).collect();
+        for (line, comment, credential) in suspicious {
+            if mode != DetectionMode::Off && !known.contains(&comment) {
+                let is_rejected = mode != DetectionMode::Warn && !credential.can_be_intended();
+                found.push(CommentFound { layer: layer.clone(), line, credential, is_rejected });
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// Finds the credentials in new and changed values.
@@ -155,7 +217,12 @@ impl CredentialFound {
 /// Replaces a value of a change, for example by a reference to a secret.
 pub fn replace(edits: &mut [Edit], found: &CredentialFound, by: Value) -> bool {
     match edits.get_mut(found.edit) {
-        Some(Edit::SetContent { content, .. }) => content.set_at(&found.pointer, by),
+        Some(Edit::SetContent { content, source, .. }) => {
+            let replaced = content.at(&found.pointer).cloned();
+            let is_set = content.set_at(&found.pointer, by);
+            *source = source.take().and_then(|file| without(&file, replaced.as_ref(), content));
+            is_set
+        }
         Some(Edit::SetPath { pointer, value, .. }) => {
             let below = found.pointer.steps().iter().skip(pointer.steps().len());
             let below = below.fold(Pointer::root(), |at, step| at.child(step));
@@ -163,6 +230,16 @@ pub fn replace(edits: &mut [Edit], found: &CredentialFound, by: Value) -> bool {
         }
         _ => false,
     }
+}
+
+/// The file for a content in which a text was replaced. It is written anew if only a comment or an overridden line has the text.
+fn without(file: &Source, replaced: Option<&Value>, content: &Value) -> Option<Source> {
+    let fitted = file.fitted(content)?;
+    let Some(Value::Text(text)) = replaced else {
+        return Some(fitted);
+    };
+    let is_left = fitted.text().contains(&**text) && !json::write(content).contains(&**text);
+    if is_left { fitted.rendered(content) } else { Some(fitted) }
 }
 
 /// The value that was found.
@@ -189,5 +266,17 @@ pub(crate) fn violations(rows: &dyn Rows, edits: &[Edit]) -> Result<Vec<Violatio
         ),
         value: String::new(),
     });
-    Ok(each.collect())
+    let comments = in_comments(rows, edits)?.into_iter().filter(|found| found.is_rejected);
+    let comments = comments.map(|found| Violation {
+        document: found.layer.to_string(),
+        target: found.layer.place.to_string(),
+        path: String::new(),
+        layer: found.layer.to_string(),
+        rule: format!(
+            "the comment in line {} looks like {}; remove it",
+            found.line, found.credential
+        ),
+        value: String::new(),
+    });
+    Ok(each.chain(comments).take(limits::VIOLATIONS_SHOWN_MAX).collect())
 }

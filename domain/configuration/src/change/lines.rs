@@ -73,6 +73,13 @@ impl Difference {
     }
 }
 
+/// The difference of two texts by line.
+pub(super) fn of_texts(old: &str, new: &str) -> Vec<Line> {
+    let mut lines = Lines::default();
+    lines.texts("", old, new);
+    lines.0
+}
+
 fn is_short(value: &Value) -> bool {
     match value {
         Value::Text(text) => text.len() <= SHORT_BYTES_MAX && !text.contains('\n'),

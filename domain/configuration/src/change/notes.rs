@@ -3,6 +3,7 @@
 //! Only plans collect notes; commits do not need them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use meridian_core::rejection::Rejection;
 
@@ -12,7 +13,7 @@ use crate::key::Key;
 use crate::layer::{Layer, Target};
 use crate::name::{Application, Document, Environment};
 use crate::pointer::Pointer;
-use crate::reader::{Draft, Rows as _};
+use crate::reader::{DecodedRow, Draft, Rows as _};
 use crate::resolve::Effective;
 use crate::value::Value;
 
@@ -40,6 +41,8 @@ pub enum NoteKind {
     RemovesInherited { by: Layer, values: Vec<Pointer>, more: usize },
     /// A `null` has nothing to remove. Programs get no such key.
     RemovesNothing { by: Layer },
+    /// The new file of a layer has none of its comments: it was replaced, or could not be edited in place.
+    LosesComments { by: Layer },
     /// Programs get no document, or an empty one.
     BecomesEmpty,
 }
@@ -56,15 +59,20 @@ pub struct Notes {
 pub(super) struct Collector {
     /// The leaves that the draft changes in each layer, and those of them that become `null`.
     edits: BTreeMap<Layer, (Vec<Difference>, Vec<Pointer>)>,
+    /// The layers that lose their comments.
+    uncommented: BTreeSet<Layer>,
     pub(super) notes: Notes,
 }
 
 impl Collector {
     pub(super) fn new(draft: &Draft<'_, '_>) -> Result<Self, Rejection> {
-        let mut edits = BTreeMap::new();
+        let (mut edits, mut uncommented) = (BTreeMap::new(), BTreeSet::new());
         for (key, after) in draft.changed() {
             let Some(Key::Content(layer)) = Key::decode(key) else { continue };
             let before = draft.stored().get(&Key::Content(layer.clone()))?;
+            if has_comments(before.as_ref())? && !has_comments(after)? {
+                uncommented.insert(layer.clone());
+            }
             let before = before.map(|held| held.content()).transpose()?;
             let after = after.map(|held| held.content()).transpose()?;
             let mut changed = diff(before.as_deref(), after.as_deref());
@@ -74,7 +82,7 @@ impl Collector {
             let nulls = nulls.map(|leaf| leaf.pointer.clone()).collect();
             edits.insert(layer, (changed, nulls));
         }
-        Ok(Self { edits, notes: Notes::default() })
+        Ok(Self { edits, uncommented, notes: Notes::default() })
     }
 
     /// Looks at one effective document before and after the change.
@@ -102,6 +110,9 @@ impl Collector {
         let Some(new) = new else { return };
         for (index, edited) in new.layers.iter().enumerate() {
             let Some((changed, nulls)) = self.edits.get(&edited.layer) else { continue };
+            if self.uncommented.contains(&edited.layer) {
+                note(&Pointer::root(), NoteKind::LosesComments { by: edited.layer.clone() });
+            }
             let (lower, higher) = new.layers.split_at(index);
             for higher in higher.iter().skip(1).rev() {
                 for leaf in changed.iter().filter(|leaf| hides(&higher.content, &leaf.pointer)) {
@@ -122,6 +133,11 @@ impl Collector {
             }
         }
     }
+}
+
+fn has_comments(layer: Option<&Arc<DecodedRow>>) -> Result<bool, Rejection> {
+    let source = layer.map(|held| held.source()).transpose()?.flatten();
+    Ok(source.is_some_and(|source| !source.comments().is_empty()))
 }
 
 /// Whether the content of a layer has a value at a path, or replaces one of its parents.
@@ -178,6 +194,12 @@ impl Note {
                 "{at} has no value at {} and removes nothing: {document} has no such key {places}",
                 by.place
             ),
+            NoteKind::LosesComments { by } => {
+                format!(
+                    "the file of {document} at {} is written anew, without its comments",
+                    by.place
+                )
+            }
             NoteKind::BecomesEmpty => format!("{document} has no values any more {places}"),
         }
     }

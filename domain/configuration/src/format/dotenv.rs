@@ -16,15 +16,16 @@
 //! If a value has no such form, writing fails.
 
 use std::fmt::Write as _;
+use std::ops::Range;
 
-use super::variables::{self, Case};
-use super::{Bounds, ParseError};
+use super::variables::{self, Naming};
+use super::{Assignment, Bounds, ParseError, Step};
 use crate::value::{Object, Value};
 
 /// Parses a file to an object with one member per variable.
 pub fn read(bytes: &[u8]) -> Result<Value, ParseError> {
     let text = super::text(bytes, super::ParserLimits::DOCUMENT.bytes)?;
-    let mut reader = Reader { text: &text, at: 0 };
+    let mut reader = Reader { text: &text, at: 0, value: 0..0 };
     let mut bounds = Bounds::default();
     let mut found = Object::default();
     while let Some(begins) = reader.next_line() {
@@ -35,9 +36,22 @@ pub fn read(bytes: &[u8]) -> Result<Value, ParseError> {
     Ok(Value::Object(found))
 }
 
+/// The places of all variables in a file.
+pub(super) fn assignments(text: &str) -> Option<Vec<Assignment>> {
+    let (mut found, mut reader) = (vec![], Reader { text, at: 0, value: 0..0 });
+    while let Some(begins) = reader.next_line() {
+        let (name, _) = reader.variable(begins).ok()?;
+        let name = vec![Step::Member(name.into())];
+        found.push(Assignment { name, begins, value: reader.value.clone() });
+    }
+    Some(found)
+}
+
 struct Reader<'t> {
     text: &'t str,
     at: usize,
+    /// The place of the last value, with its quotes.
+    value: Range<usize>,
 }
 
 impl<'t> Reader<'t> {
@@ -95,6 +109,7 @@ impl<'t> Reader<'t> {
         if let Some(quote @ ('"' | '\'' | '`')) = value.chars().next() {
             let (text, length) =
                 quoted(self.rest(), quote).ok_or_else(|| fault("a closing quote is missing"))?;
+            self.value = self.at..self.at + length;
             self.at += length;
             let rest = self.line();
             if !matches!(rest.trim_start().chars().next(), None | Some('#')) {
@@ -105,6 +120,7 @@ impl<'t> Reader<'t> {
             self.at += rest.len();
             return Ok(Value::text(&text));
         }
+        let start = self.at;
         self.at += value.len();
         let is_comment = value.starts_with('#') && value.len() < line.len();
         let comment = value
@@ -117,6 +133,9 @@ impl<'t> Reader<'t> {
             None => value,
         };
         let value = value.trim_end();
+        // A value that replaces none must not touch the comment.
+        let start = if is_comment { self.at - line.len() } else { start };
+        self.value = start..start + value.len();
         if let Some((_, hidden)) = super::encoding::find_misleading(value, false) {
             return Err(fault(&super::invisible_character(&hidden)));
         }
@@ -157,9 +176,9 @@ fn quoted(text: &str, quote: char) -> Option<(String, usize)> {
 
 /// Writes the variables of a document ([`variables`]). The error names a variable without a form that Node and Python
 /// parse in the same way.
-pub fn write(value: &Value, case: Case) -> Result<String, Box<str>> {
+pub fn write(value: &Value, naming: impl Into<Naming>) -> Result<String, Box<str>> {
     let mut text = String::new();
-    for (name, value) in variables::from_document(value, None, case)? {
+    for (name, value) in variables::in_order(value, None, naming.into())? {
         let Some(written) = written(&value) else {
             return Err(format!(
                 "{name} has a value that dotenv libraries would read in different ways, or that a shell would run as a \
@@ -170,6 +189,38 @@ pub fn write(value: &Value, case: Case) -> Result<String, Box<str>> {
         let _ = writeln!(text, "{name}={written}");
     }
     Ok(text)
+}
+
+/// Writes the variables without quotes, for `docker run --env-file`, which takes the rest of each line as it is. A shell must not
+/// read such a file.
+pub fn write_unquoted(value: &Value, naming: Naming) -> Result<String, Box<str>> {
+    let mut text = String::new();
+    for (name, value) in variables::in_order(value, None, naming)? {
+        if value.contains(['\n', '\r']) {
+            return Err(format!("{name} has a line break, which needs quotes").into());
+        }
+        let _ = writeln!(text, "{name}={value}");
+    }
+    Ok(text)
+}
+
+/// Writes the members of a layer with their own names and types, so that [`read`] returns them. `None` if it has nested values.
+pub(super) fn write_members(value: &Value) -> Option<String> {
+    let is_plain = |text: &str| {
+        text.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-./:@,+".contains(&b))
+            && matches!(super::parse_scalar(text), Value::Text(_))
+    };
+    let mut text = String::new();
+    for (name, value) in value.as_object()?.in_order() {
+        let value = match value {
+            Value::Text(text) if is_plain(text) => text.to_string(),
+            Value::Text(text) => written(text)?,
+            Value::Bool(_) | Value::Number(_) => super::json::write(value),
+            Value::Null | Value::List(_) | Value::Object(_) => return None,
+        };
+        let _ = writeln!(text, "{name}={value}");
+    }
+    Some(text)
 }
 
 fn written(value: &str) -> Option<String> {
@@ -237,6 +288,7 @@ mod tests {
 
     use super::*;
     use crate::format::json;
+    use crate::format::variables::Case;
 
     fn shown(text: &str) -> String {
         json::write(&read(text.as_bytes()).unwrap())

@@ -84,7 +84,7 @@ fn joined(name: &str, member: &str) -> String {
 fn walk(value: &Value, name: String, revision: Revision, found: &mut Vec<Entry>) {
     match value {
         Value::Object(members) => {
-            for (member, value) in members {
+            for (member, value) in members.in_order() {
                 walk(value, joined(&name, member), revision, found);
             }
         }
@@ -237,6 +237,41 @@ pub fn document(properties: &Properties) -> Value {
         }
     }
     document
+}
+
+/// Orders the members of a document by the first of `names` that each has, or has below it. Others follow.
+pub fn in_order_of<'n>(document: &Value, names: impl IntoIterator<Item = &'n str>) -> Value {
+    let mut places = BTreeMap::new();
+    for (place, name) in names.into_iter().enumerate() {
+        places.entry(name).or_insert(place);
+    }
+    ordered(document, "", &places).0
+}
+
+/// A value in the order of `places`, and the first place of its names.
+fn ordered(value: &Value, name: &str, places: &BTreeMap<&str, usize>) -> (Value, usize) {
+    let own = places.get(name).copied().unwrap_or(usize::MAX);
+    match value {
+        Value::List(list) => {
+            let each = list.iter().enumerate();
+            let each = each.map(|(at, element)| ordered(element, &format!("{name}[{at}]"), places));
+            let (list, below): (Vec<Value>, Vec<usize>) = each.unzip();
+            (Value::List(list), below.into_iter().fold(own, usize::min))
+        }
+        Value::Object(object) => {
+            let each = object.in_order().map(|(member, value)| {
+                let (value, place) = ordered(value, &joined(name, member), places);
+                ((Arc::clone(member), value), place)
+            });
+            let mut members: Vec<_> = each.collect();
+            members.sort_by_key(|(_, place)| *place);
+            let first = members.first().map_or(own, |(_, place)| own.min(*place));
+            let members = members.into_iter().map(|(member, _)| member).collect();
+            // Cannot fail, because the names are those of an object.
+            (Value::Object(Object::from_members(members).unwrap_or_default()), first)
+        }
+        other => (other.clone(), own),
+    }
 }
 
 /// Converts properties to a document. Returns none if names conflict or a list has gaps.

@@ -3,9 +3,10 @@
 //! The parser keeps number literals, rejects duplicate names, and reports errors with line and column. No library at
 //! hand does all three without changing the type of numbers in the rest of the program. Property tests compare the
 //! parser with
-//! `serde_json`. There are two output forms: canonical in one line, which is stored and hashed, and pretty.
+//! `serde_json`. There are three output forms: canonical, which is sorted; in one line, which is stored; and pretty.
 
 use std::fmt::Write as _;
+use std::ops::Range;
 use std::sync::Arc;
 
 use meridian_core::limits;
@@ -21,25 +22,48 @@ pub fn read(bytes: &[u8]) -> Result<Value, ParseError> {
 /// Parses other JSON that may contain documents, such as a request.
 pub fn read_within(bytes: &[u8], limits: ParserLimits) -> Result<Value, ParseError> {
     let text = super::text(bytes, limits.bytes)?;
-    let text = &*text;
-    let mut reader = Reader { text, at: 0, bounds: Bounds::of(limits) };
-    reader.blank();
-    let value = reader.value(1)?;
-    reader.blank();
-    if let Some(found) = reader.rest().chars().next() {
-        let repair = reader.repair(found);
-        return Err(reader.fault(format!("unexpected text after the end of the document{repair}")));
-    }
-    Ok(value)
+    Reader::new(&text, limits, None).document()
+}
+
+/// Parses a file, which may have comments and a comma after the last member or element, as those of .NET do.
+pub(super) fn read_file(bytes: &[u8]) -> Result<Value, ParseError> {
+    let text = super::text(bytes, ParserLimits::DOCUMENT.bytes)?;
+    Reader::new(&text, ParserLimits::DOCUMENT, Some(vec![])).document()
+}
+
+/// The places of the comments in a file, up to its first error.
+pub(super) fn comments(text: &str) -> Vec<Range<usize>> {
+    let mut reader = Reader::new(text, ParserLimits::DOCUMENT, Some(vec![]));
+    let _ = reader.document();
+    reader.comments.unwrap_or_default()
 }
 
 struct Reader<'a> {
     text: &'a str,
     at: usize,
     bounds: Bounds,
+    /// `None` in strict JSON.
+    comments: Option<Vec<Range<usize>>>,
 }
 
 impl<'a> Reader<'a> {
+    fn new(text: &'a str, limits: ParserLimits, comments: Option<Vec<Range<usize>>>) -> Self {
+        Self { text, at: 0, bounds: Bounds::of(limits), comments }
+    }
+
+    fn document(&mut self) -> Result<Value, ParseError> {
+        self.blank();
+        let value = self.value(1)?;
+        self.blank();
+        if let Some(found) = self.rest().chars().next() {
+            let repair = self.repair(found);
+            return Err(
+                self.fault(format!("unexpected text after the end of the document{repair}"))
+            );
+        }
+        Ok(value)
+    }
+
     fn fault(&self, why: impl Into<Box<str>>) -> ParseError {
         ParseError::at(self.text, self.at, why)
     }
@@ -53,9 +77,30 @@ impl<'a> Reader<'a> {
     }
 
     fn blank(&mut self) {
-        while matches!(self.peek(), Some(b' ' | b'\t' | b'\n' | b'\r')) {
-            self.at += 1;
+        loop {
+            while matches!(self.peek(), Some(b' ' | b'\t' | b'\n' | b'\r')) {
+                self.at += 1;
+            }
+            let rest = self.rest();
+            let Some(comments) = &mut self.comments else { return };
+            let length = match rest.split_at_checked(2) {
+                Some(("//", _)) => rest.find(['\n', '\r']).or(Some(rest.len())),
+                Some(("/*", inside)) => inside.find("*/").map(|end| end + "/**/".len()),
+                _ => None,
+            };
+            let Some(length) = length else { return };
+            comments.push(self.at..self.at + length);
+            self.at += length;
         }
+    }
+
+    /// Takes the closing bracket that may follow a comma in a file.
+    fn closes_after_comma(&mut self, bracket: u8) -> bool {
+        self.at += 1;
+        self.blank();
+        let closes = self.comments.is_some() && self.peek() == Some(bracket);
+        self.at += usize::from(closes);
+        closes
     }
 
     fn take(&mut self, byte: u8, what: &str) -> Result<(), ParseError> {
@@ -81,6 +126,7 @@ impl<'a> Reader<'a> {
     fn repair(&self, found: char) -> &'static str {
         let before = self.text.get(..self.at).unwrap_or_default().trim_end();
         match found {
+            '/' | '#' if self.comments.is_some() => "; write a comment as // .. or /* .. */",
             '/' | '#' => "; remove the comment, JSON has none",
             '}' | ']' if before.ends_with(',') => "; remove the comma before it",
             '\'' | '“' | '”' | '„' => "; put names and texts in straight double quotes",
@@ -134,7 +180,11 @@ impl<'a> Reader<'a> {
             members.push((name, self.value(depth + 1)?));
             self.blank();
             match self.peek() {
-                Some(b',') => self.at += 1,
+                Some(b',') => {
+                    if self.closes_after_comma(b'}') {
+                        break;
+                    }
+                }
                 Some(b'}') => {
                     self.at += 1;
                     break;
@@ -163,7 +213,11 @@ impl<'a> Reader<'a> {
             list.push(self.value(depth + 1)?);
             self.blank();
             match self.peek() {
-                Some(b',') => self.at += 1,
+                Some(b',') => {
+                    if self.closes_after_comma(b']') {
+                        return Ok(Value::List(list));
+                    }
+                }
                 Some(b']') => {
                     self.at += 1;
                     return Ok(Value::List(list));
@@ -286,22 +340,37 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Writes the canonical text: one line, ordered members, and only necessary escapes.
+/// Writes the canonical text: one line, members sorted by name, and only necessary escapes.
 pub fn write(value: &Value) -> String {
     let mut text = String::new();
-    write_to(&mut text, value, None);
+    write_to(&mut text, value, Form::Canonical);
     text
 }
 
-/// Writes the text for people: one member per line, indented by two blanks per level.
+/// As [`write()`], with members in their written order.
+pub fn write_in_order(value: &Value) -> String {
+    let mut text = String::new();
+    write_to(&mut text, value, Form::OneLine);
+    text
+}
+
+/// Writes the text for people: one member per line in their written order, indented by two blanks per level.
 pub fn write_pretty(value: &Value) -> String {
     let mut text = String::new();
-    write_to(&mut text, value, Some(0));
+    write_to(&mut text, value, Form::Indented(0));
     text.push('\n');
     text
 }
 
-fn write_to(text: &mut String, value: &Value, indent: Option<usize>) {
+#[derive(Clone, Copy)]
+enum Form {
+    Canonical,
+    OneLine,
+    /// With the level of the value.
+    Indented(usize),
+}
+
+fn write_to(text: &mut String, value: &Value, form: Form) {
     match value {
         Value::Null => text.push_str("null"),
         Value::Bool(true) => text.push_str("true"),
@@ -310,11 +379,15 @@ fn write_to(text: &mut String, value: &Value, indent: Option<usize>) {
         Value::Text(string) => write_string(text, string),
         Value::List(list) => {
             let each = list.iter().map(|value| (None, value));
-            write_all(text, ('[', ']'), each, indent);
+            write_all(text, ('[', ']'), each, form);
+        }
+        Value::Object(object) if matches!(form, Form::Canonical) => {
+            let each = object.iter().map(|(name, value)| (Some(&**name), value));
+            write_all(text, ('{', '}'), each, form);
         }
         Value::Object(object) => {
-            let each = object.iter().map(|(name, value)| (Some(&**name), value));
-            write_all(text, ('{', '}'), each, indent);
+            let each = object.in_order().map(|(name, value)| (Some(&**name), value));
+            write_all(text, ('{', '}'), each, form);
         }
     }
 }
@@ -323,11 +396,14 @@ fn write_all<'a>(
     text: &mut String,
     (open, close): (char, char),
     each: impl Iterator<Item = (Option<&'a str>, &'a Value)>,
-    indent: Option<usize>,
+    form: Form,
 ) {
     text.push(open);
     let mut first = true;
-    let inner = indent.map(|level| level + 1);
+    let (inner, colon) = match form {
+        Form::Indented(level) => (Form::Indented(level + 1), ": "),
+        Form::Canonical | Form::OneLine => (form, ":"),
+    };
     for (name, value) in each {
         if !first {
             text.push(',');
@@ -336,18 +412,18 @@ fn write_all<'a>(
         line(text, inner);
         if let Some(name) = name {
             write_string(text, name);
-            text.push_str(if indent.is_some() { ": " } else { ":" });
+            text.push_str(colon);
         }
         write_to(text, value, inner);
     }
     if !first {
-        line(text, indent);
+        line(text, form);
     }
     text.push(close);
 }
 
-fn line(text: &mut String, indent: Option<usize>) {
-    if let Some(level) = indent {
+fn line(text: &mut String, form: Form) {
+    if let Form::Indented(level) = form {
         text.push('\n');
         for _ in 0..level {
             text.push_str("  ");

@@ -1,11 +1,12 @@
 //! File formats: parsing and writing documents.
 //!
 //! ```text
-//!   json         RFC 8259                       the canonical form is JSON in one line
+//!   json         RFC 8259                       files may have comments and last commas
 //!   yaml         1.2, core schema, one document anchors and aliases within the bounds; `<<` merges
 //!   toml         1.1                            dates become text
 //!   properties   Java's                         `a.b[0].c` nests
 //!   env          dotenv                         as the dotenv libraries of Node and Python parse it
+//!   text         none                           the document is one text
 //! ```
 //!
 //! Properties and env files have no types: their values are text, except numbers, `true` and `false` that every program
@@ -14,7 +15,9 @@
 //! Size, depth and number of values are bounded during parsing. Errors have a line and a column. Writing fails if the
 //! format cannot express the document (`null` in TOML, a list at the top level of properties).
 
+mod comments;
 pub mod dotenv;
+pub(crate) mod edit;
 pub mod encoding;
 pub mod flat;
 pub mod json;
@@ -29,10 +32,11 @@ pub mod yaml;
 pub use self::names::{NameTree, NameTreeError, Step};
 
 use std::borrow::Cow;
+use std::ops::Range;
 
 use meridian_core::limits;
 
-use crate::value::{Number, Value};
+use crate::value::{Number, Object, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Format {
@@ -43,6 +47,16 @@ pub enum Format {
     Properties,
     /// A file of environment variables.
     Env,
+    /// A file whose document is its text, such as a certificate or `nginx.conf`.
+    Text,
+}
+
+/// A name with its value in a file with flat names.
+struct Assignment {
+    name: Vec<Step>,
+    /// The byte at which it begins.
+    begins: usize,
+    value: Range<usize>,
 }
 
 /// A parse error with its position.
@@ -75,7 +89,8 @@ impl ParseError {
 }
 
 impl Format {
-    pub const ALL: [Self; 5] = [Self::Json, Self::Yaml, Self::Toml, Self::Properties, Self::Env];
+    pub const ALL: [Self; 6] =
+        [Self::Json, Self::Yaml, Self::Toml, Self::Properties, Self::Env, Self::Text];
 
     pub const fn name(self) -> &'static str {
         match self {
@@ -84,18 +99,21 @@ impl Format {
             Self::Toml => "toml",
             Self::Properties => "properties",
             Self::Env => "env",
+            Self::Text => "text",
         }
     }
 
     /// Parses the name of a format, case-insensitively.
     pub fn named(name: &str) -> Option<Self> {
-        const NAMES: [(&str, Format); 6] = [
+        const NAMES: [(&str, Format); 8] = [
             ("json", Format::Json),
+            ("jsonc", Format::Json),
             ("yaml", Format::Yaml),
             ("yml", Format::Yaml),
             ("toml", Format::Toml),
             ("properties", Format::Properties),
             ("env", Format::Env),
+            ("text", Format::Text),
         ];
         let mut names = NAMES.into_iter();
         names.find_map(|(known, format)| known.eq_ignore_ascii_case(name).then_some(format))
@@ -109,7 +127,7 @@ impl Format {
             return Some(Self::Env);
         }
         let (_, extension) = lower.rsplit_once('.')?;
-        Self::named(extension)
+        Self::named(extension).filter(|format| *format != Self::Text)
     }
 
     /// Whether names are flat, so that a value and names below it can be in different files.
@@ -130,11 +148,12 @@ impl Format {
     /// Parses a document.
     pub fn read(self, bytes: &[u8]) -> Result<Value, ParseError> {
         let read = match self {
-            Self::Json => json::read(bytes),
+            Self::Json => json::read_file(bytes),
             Self::Yaml => yaml::read(bytes),
             Self::Toml => toml::read(bytes),
             Self::Properties => properties::read(bytes),
             Self::Env => dotenv::read(bytes),
+            Self::Text => self.decode(bytes).map(|text| Value::text(&text)),
         };
         read.map_err(|fault| match self.decode(bytes) {
             Ok(text) => encoding::add_invisible_character(fault, &text),
@@ -150,8 +169,30 @@ impl Format {
             Self::Toml => toml::write(value),
             Self::Properties => properties::write(value),
             Self::Env => dotenv::write(value, variables::Case::Upper),
+            Self::Text => match value {
+                Value::Text(text) => Ok(text.to_string()),
+                other => Err(format!("the document is {}, not text", other.kind()).into()),
+            },
         }
     }
+
+    /// Writes an effective document. Members that are `null` are omitted if the format has none.
+    pub fn write_effective(self, value: &Value) -> Result<String, Box<str>> {
+        match self {
+            Self::Toml | Self::Properties => self.write(&without_nulls(value)),
+            _ => self.write(value),
+        }
+    }
+}
+
+fn without_nulls(value: &Value) -> Value {
+    let Value::Object(object) = value else {
+        return value.clone();
+    };
+    let members = object.in_order().filter(|(_, value)| *value != Value::Null);
+    let members = members.map(|(name, value)| (name.clone(), without_nulls(value)));
+    // Cannot fail, because the names are those of an object.
+    Value::Object(Object::from_members(members.collect()).unwrap_or_default())
 }
 
 /// Converts a text of a format without types to a value.

@@ -29,6 +29,8 @@ pub struct NameTree {
     own: Option<Value>,
     members: BTreeMap<Arc<str>, NameTree>,
     elements: BTreeMap<usize, NameTree>,
+    /// The number of members that its parent had before it.
+    rank: u32,
 }
 
 /// Why names cannot be converted to a value.
@@ -80,7 +82,10 @@ impl NameTree {
         let mut at = self;
         for step in name {
             at = match step {
-                Step::Member(name) => at.members.entry(Arc::clone(name)).or_default(),
+                Step::Member(name) => {
+                    let rank = at.members.len() as u32;
+                    at.members.entry(Arc::clone(name)).or_insert(Self { rank, ..Self::default() })
+                }
                 Step::Element(_) if at.own.is_some() => return Err(CLASH),
                 Step::Element(index) => at.elements.entry(*index).or_default(),
             };
@@ -88,7 +93,7 @@ impl NameTree {
         if let Value::Object(object) = &value
             && !object.is_empty()
         {
-            for (member, value) in object {
+            for (member, value) in object.in_order() {
                 at.insert(&[Step::Member(Arc::clone(member))], value.clone())?;
             }
             return Ok(());
@@ -139,12 +144,13 @@ impl NameTree {
         if self.members.is_empty() {
             return Ok(own.unwrap_or_else(Value::empty));
         }
+        let ranks = self.members.values().map(|member| member.rank).collect();
         let members = self.members.into_iter();
         let members = members.map(|(name, below)| match below.value() {
             Ok(value) => Ok((name, value)),
             Err(error) => Err(error.below(Step::Member(name))),
         });
-        let mut object = Object::from_sorted(members.collect::<Result<_, _>>()?);
+        let mut object = Object::from_ranked(members.collect::<Result<_, _>>()?, ranks);
         if let Some(own) = own
             && object.set(OWN_VALUE, own).is_some()
         {

@@ -10,12 +10,12 @@
 //! Values are text, except numbers, `true` and `false` as recognized by [`super::parse_scalar`]. Lists must not have gaps. The
 //! last of several equal names wins, as in Java. A dot or bracket inside a name of a document is escaped with a backslash.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use meridian_core::limits;
 
-use super::{Bounds, Format, NameTree, NameTreeError, ParseError, Step};
+use super::{Assignment, Bounds, Format, NameTree, NameTreeError, ParseError, Step};
 use crate::value::{Number, OWN_VALUE, Object, Value};
 
 /// Parses a document.
@@ -39,7 +39,7 @@ pub fn read_json_values(bytes: &[u8]) -> Result<Value, ParseError> {
 /// Parses a document for Spring. Its members keep their flat names, because lists of Spring can have gaps: a file for a
 /// profile may contain only `servers[1].port`.
 pub fn read_for_spring(bytes: &[u8]) -> Result<Value, ParseError> {
-    let mut members = BTreeMap::new();
+    let mut members = Object::default();
     for_each(bytes, |line| {
         let mut name = String::new();
         let mut chars = line.name.chars();
@@ -48,13 +48,20 @@ pub fn read_for_spring(bytes: &[u8]) -> Result<Value, ParseError> {
         }
         // `map.[key]` is `map[key]`.
         let name = name.replace(".[", "[");
-        members.insert(name, super::parse_scalar(&line.value));
+        members.set(&name, super::parse_scalar(&line.value));
         Ok(1)
     })?;
-    let members = members.into_iter();
-    let members = members.map(|(name, value)| (name.into(), value)).collect();
-    // Cannot fail, because the names of a map are unique.
-    Ok(Value::Object(Object::from_members(members).unwrap_or_default()))
+    Ok(Value::Object(members))
+}
+
+/// The places of all pairs in a file.
+pub(super) fn assignments(text: &str) -> Option<Vec<Assignment>> {
+    let (mut found, mut at) = (vec![], 0);
+    while let Some(line) = next_line(text, &mut at).ok()? {
+        let value = at - line.written.1.len()..at;
+        found.push(Assignment { name: path(&line.name).ok()?, begins: line.begins, value });
+    }
+    Some(found)
 }
 
 fn read_with(bytes: &[u8], value_of: impl Fn(&str) -> Value) -> Result<Value, ParseError> {
@@ -359,7 +366,7 @@ pub fn flatten(value: &Value) -> Vec<(String, String)> {
     fn walk(value: &Value, name: &str, found: &mut Vec<(String, String)>) {
         match value {
             Value::Object(object) if !object.is_empty() => {
-                for (member, value) in object.iter() {
+                for (member, value) in object.in_order() {
                     let mut below = name.to_owned();
                     let is_own = **member == *OWN_VALUE && !matches!(value, Value::Object(_));
                     if !is_own || name.is_empty() {

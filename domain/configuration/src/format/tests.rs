@@ -36,6 +36,30 @@ fn yaml_follows_the_core_schema() {
 }
 
 #[test]
+fn all_formats_keep_the_order_of_members() {
+    let value = json(r#"{"z":1,"m":{"item2":2,"item10":3},"a":{"b":4}}"#);
+    for format in [Format::Json, Format::Yaml, Format::Toml, Format::Properties] {
+        let back = format.read(format.write(&value).unwrap().as_bytes()).unwrap();
+        assert!(back.is_identical(&value), "{format:?}");
+    }
+    let naming =
+        variables::Naming { separator: "__".parse().unwrap(), ..variables::Naming::default() };
+    let env = dotenv::write_unquoted(&value, naming).unwrap();
+    assert_eq!(env, "Z=1\nM__ITEM2=2\nM__ITEM10=3\nA__B=4\n");
+    let entries = flat::flatten_all(&value);
+    let names = entries.iter().map(|entry| entry.name.as_str());
+    assert!(flat::in_order_of(&value.sorted(), names).is_identical(&value));
+}
+
+#[test]
+fn exponents_are_numbers_in_both_versions_of_yaml() {
+    let value = json("[1e-08,1.5e3,1.5e+3]");
+    let text = yaml::write(&value);
+    assert_eq!(text, "- !!float 1e-08\n- !!float 1.5e3\n- 1.5e+3\n");
+    assert_eq!(yaml::read(text.as_bytes()), Ok(value));
+}
+
+#[test]
 fn yaml_numbers_that_no_program_can_read_are_text() {
     let text = "commit: 123e4567\nbig: -1e999\nrate: 1e3\n";
     let wanted = r#"{"commit":"123e4567","big":"-1e999","rate":1e3}"#;
@@ -316,7 +340,8 @@ proptest! {
             let top = matches!(value, Value::Object(_));
             let whole = matches!(format, Format::Json | Format::Yaml) || top;
             let is_empty = value == Value::empty();
-            if !whole || format == Format::Env || !(is_empty || is_expressible(&value, format)) {
+            let is_flat = matches!(format, Format::Env | Format::Text);
+            if !whole || is_flat || !(is_empty || is_expressible(&value, format)) {
                 continue;
             }
             let text = format.write(&value).unwrap();

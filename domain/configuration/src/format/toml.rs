@@ -35,7 +35,9 @@ fn object(
 ) -> Result<Value, ParseError> {
     bounds.count_value(depth).map_err(|why| ParseError::at(text, span.start, why))?;
     let mut members: Vec<(Arc<str>, Value)> = Vec::with_capacity(table.len());
-    for (name, value) in table {
+    let mut written: Vec<_> = table.iter().collect();
+    written.sort_by_key(|(name, _)| name.span().start);
+    for (name, value) in written {
         let name: &str = name.get_ref();
         members.push((name.into(), convert(text, bounds, depth + 1, value)?));
     }
@@ -102,12 +104,12 @@ pub fn write(value: &Value) -> Result<String, Box<str>> {
 /// Writes members that are not tables first, because everything after a table header belongs to that table.
 fn table(text: &mut String, path: &mut Vec<String>, object: &Object) -> Result<(), Box<str>> {
     let is_table = |value: &Value| matches!(value, Value::Object(_));
-    for (name, value) in object.iter().filter(|(_, value)| !is_table(value)) {
+    for (name, value) in object.in_order().filter(|(_, value)| !is_table(value)) {
         let _ = write!(text, "{} = ", key(name));
         inline(text, value, path)?;
         text.push('\n');
     }
-    for (name, value) in object.iter() {
+    for (name, value) in object.in_order() {
         let Value::Object(inner) = value else {
             continue;
         };
@@ -134,7 +136,7 @@ fn key(name: &str) -> String {
     quoted
 }
 
-fn inline(text: &mut String, value: &Value, path: &[String]) -> Result<(), Box<str>> {
+pub(super) fn inline(text: &mut String, value: &Value, path: &[String]) -> Result<(), Box<str>> {
     match value {
         Value::Null => {
             return Err(format!("TOML cannot express null, as below {:?}", path.join(".")).into());
@@ -154,7 +156,7 @@ fn inline(text: &mut String, value: &Value, path: &[String]) -> Result<(), Box<s
         }
         Value::Object(object) => {
             text.push('{');
-            for (index, (name, member)) in object.iter().enumerate() {
+            for (index, (name, member)) in object.in_order().enumerate() {
                 let _ = write!(text, "{}{} = ", if index == 0 { " " } else { ", " }, key(name));
                 inline(text, member, path)?;
             }

@@ -8,7 +8,7 @@
 //!
 //! Each leaf of the document becomes a variable. `null` and empty lists and objects are omitted.
 //!
-//! - Name: the prefix and the path to the leaf, joined by `_` and converted to capitals ([`Case`]). Characters other
+//! - Name: the prefix and the path to the leaf, joined by `_` or `__` and converted to capitals ([`Naming`]). Characters other
 //!   than ASCII letters and digits become `_`. A name that would begin with a digit gets the prefix `_`.
 //! - Value: strings are unchanged, and numbers are written as in the document (`1.10`).
 //!
@@ -28,20 +28,63 @@ pub enum Case {
     Unchanged,
 }
 
+/// The text between the levels of a name.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Separator {
+    #[default]
+    Underscore,
+    /// As .NET requires.
+    TwoUnderscores,
+}
+
+impl std::str::FromStr for Separator {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text {
+            "_" => Ok(Self::Underscore),
+            "__" => Ok(Self::TwoUnderscores),
+            _ => Err("the separator is _ or __, because shells accept no other in names"),
+        }
+    }
+}
+
+/// How paths become names.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Naming {
+    pub case: Case,
+    pub separator: Separator,
+}
+
+impl From<Case> for Naming {
+    fn from(case: Case) -> Self {
+        Self { case, ..Self::default() }
+    }
+}
+
 /// Converts a document to variables, by name. Error messages contain paths, but never values, which may be secret.
 pub fn from_document(
     document: &Value,
     prefix: Option<&str>,
-    case: Case,
+    naming: impl Into<Naming>,
 ) -> Result<BTreeMap<String, String>, String> {
+    Ok(in_order(document, prefix, naming.into())?.into_iter().collect())
+}
+
+/// As [`from_document`], in the order of the document.
+pub(super) fn in_order(
+    document: &Value,
+    prefix: Option<&str>,
+    naming: Naming,
+) -> Result<Vec<(String, String)>, String> {
     let mut paths: BTreeMap<String, Pointer> = BTreeMap::new();
-    let mut found = BTreeMap::new();
+    let mut found = vec![];
     let mut open = vec![(Pointer::root(), document)];
     while let Some((pointer, value)) = open.pop() {
         let text = match value {
             Value::Null => continue,
             Value::Object(object) => {
-                let members = object.iter().map(|(name, member)| (pointer.child(name), member));
+                let members = object.in_order().map(|(name, member)| (pointer.child(name), member));
                 open.extend(members);
                 continue;
             }
@@ -54,15 +97,15 @@ pub fn from_document(
             Value::Number(number) => number.literal().to_owned(),
             Value::Text(text) => text.to_string(),
         };
-        let name = name(prefix, &pointer, case);
+        let name = name(prefix, &pointer, naming);
         if text.contains('\0') {
             return Err(format!(
                 "{pointer} contains a NUL, which environment variables cannot contain"
             ));
         }
         if let Some(other) = paths.insert(name.clone(), pointer.clone()) {
-            let [first, second] =
-                [&other, &pointer].map(|at| self::name(prefix, at, Case::Unchanged));
+            let unchanged = Naming { case: Case::Unchanged, ..naming };
+            let [first, second] = [&other, &pointer].map(|at| self::name(prefix, at, unchanged));
             let repair = if first == second {
                 "remove one of them, see `meridian config explain`"
             } else {
@@ -72,21 +115,28 @@ pub fn from_document(
                 "{other} and {pointer} would both become the variable {name}; {repair}"
             ));
         }
-        found.insert(name, text);
+        found.push((name, text));
     }
+    // The last leaf was visited first.
+    found.reverse();
     Ok(found)
 }
 
 /// The name of the variable for the value at a pointer.
-fn name(prefix: Option<&str>, pointer: &Pointer, case: Case) -> String {
+fn name(prefix: Option<&str>, pointer: &Pointer, naming: Naming) -> String {
     let steps = match pointer.steps() {
         // An object can have a value of its own in the member `OWN_VALUE`. Its variable has the name of the object.
         [above @ .., last] if **last == *OWN_VALUE => above,
         steps => steps,
     };
-    let steps = steps.iter().map(|step| &**step);
-    let whole = prefix.into_iter().chain(steps).collect::<Vec<_>>().join("_");
-    let letters = whole.chars().map(|letter| match case {
+    let steps: Vec<&str> = steps.iter().map(|step| &**step).collect();
+    let separator = match naming.separator {
+        Separator::Underscore => "_",
+        Separator::TwoUnderscores => "__",
+    };
+    let path = (!steps.is_empty()).then(|| steps.join(separator));
+    let whole = prefix.into_iter().chain(path.as_deref()).collect::<Vec<_>>().join("_");
+    let letters = whole.chars().map(|letter| match naming.case {
         _ if !letter.is_ascii_alphanumeric() => '_',
         Case::Upper => letter.to_ascii_uppercase(),
         Case::Unchanged => letter,

@@ -18,7 +18,7 @@
 //! A file without content (empty, comments, `---`) is an empty document and not `null`: as a layer it adds nothing, and
 //! inherited values remain. An explicit `null` removes them.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -40,8 +40,16 @@ pub fn read_content(bytes: &[u8]) -> Result<Option<Value>, ParseError> {
 /// Parses one document as Spring does, with the booleans and numbers of YAML 1.1. As text, `no` would enable what
 /// `@ConditionalOnProperty` checks, and `10_000` would not be a number.
 pub fn read_for_spring(bytes: &[u8]) -> Result<Value, ParseError> {
-    let builder = Builder { is_for_spring: true, ..Builder::default() };
+    let mut builder = Builder { is_for_spring: true, ..Builder::default() };
     Ok(builder.read(bytes)?.unwrap_or_else(Value::empty))
+}
+
+/// The texts and names without quotes that YAML 1.1 reads as booleans or numbers, such as `no`, `0644` and the name `404`, each
+/// with its line.
+pub fn ambiguous_scalars(bytes: &[u8]) -> Vec<(usize, String)> {
+    let mut builder = Builder { ambiguous: Some(vec![]), ..Builder::default() };
+    let is_valid = builder.read(bytes).is_ok();
+    builder.ambiguous.filter(|_| is_valid).unwrap_or_default()
 }
 
 fn syntax(error: &ScanError) -> ParseError {
@@ -110,10 +118,12 @@ struct Builder {
     is_for_spring: bool,
     /// The length of the text in characters if its last line has no line break.
     open_end: Option<usize>,
+    /// See [`ambiguous_scalars`]; `None` if they are not collected.
+    ambiguous: Option<Vec<(usize, String)>>,
 }
 
 impl Builder {
-    fn read(mut self, bytes: &[u8]) -> Result<Option<Value>, ParseError> {
+    fn read(&mut self, bytes: &[u8]) -> Result<Option<Value>, ParseError> {
         let text = super::text(bytes, super::ParserLimits::DOCUMENT.bytes)?;
         // Blanks at the end are not a line of a block scalar.
         let trimmed = text.trim_end_matches([' ', '\t']);
@@ -124,7 +134,19 @@ impl Builder {
             let (event, span) = event.map_err(|error| syntax(&error))?;
             self.handle_event(event, span)?;
         }
-        Ok(self.root)
+        Ok(self.root.take())
+    }
+
+    /// Remembers a plain scalar that is text here, but not in YAML 1.1.
+    fn note_ambiguous(&mut self, span: Span, text: &str) {
+        let is_name = self.wants_name();
+        let Some(found) = &mut self.ambiguous else { return };
+        let is_typed = |value: &Value| matches!(value, Value::Bool(_) | Value::Number(_));
+        let is_typed_now = plain(text).is_ok_and(|value| is_typed(&value));
+        let was_typed = snake_yaml::resolve(text).map_or(is_typed_now, |value| is_typed(&value));
+        if was_typed && (is_name || !is_typed_now) {
+            found.push((span.start.line(), text.to_owned()));
+        }
     }
 
     fn handle_event(&mut self, event: Event<'_>, span: Span) -> Result<(), ParseError> {
@@ -164,12 +186,15 @@ impl Builder {
             }
             Event::MappingEnd => {
                 if let Some(Open::Mapping { anchor, members, merged, .. }) = self.open.pop() {
-                    let object = join(members, merged)
+                    let object = join(members, &merged)
                         .map_err(|name| fault(span, super::duplicate_name(&name)))?;
                     self.put(span, anchor, Value::Object(object))?;
                 }
             }
             Event::Scalar(text, style, anchor, tag) => {
+                if style == ScalarStyle::Plain && tag.is_none() {
+                    self.note_ambiguous(span, &text);
+                }
                 let forced = tag.map(|tag| (tag.is_yaml_core_schema(), tag.suffix.clone()));
                 self.scalar(span, &text, style, anchor, forced)?;
             }
@@ -350,17 +375,18 @@ fn merge(merged: &mut Vec<Object>, value: Value) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// Adds merged members that are not set explicitly.
-fn join(members: Vec<(Arc<str>, Value)>, merged: Vec<Object>) -> Result<Object, Arc<str>> {
-    let mut object = Object::from_members(members)?;
-    for other in merged {
-        for (name, value) in other.iter() {
-            if object.get(name).is_none() {
-                object.set(name, value.clone());
-            }
-        }
+/// Adds merged members that are not set explicitly. They come first, as in other parsers.
+fn join(members: Vec<(Arc<str>, Value)>, merged: &[Object]) -> Result<Object, Arc<str>> {
+    let explicit = Object::from_members(members)?;
+    if merged.is_empty() {
+        return Ok(explicit);
     }
-    Ok(object)
+    let mut seen = HashSet::new();
+    let all = merged.iter().chain([&explicit]).flat_map(Object::in_order);
+    let all = all.filter(|(name, _)| seen.insert(Arc::clone(name)));
+    let all =
+        all.map(|(name, value)| (Arc::clone(name), explicit.get(name).unwrap_or(value).clone()));
+    Object::from_members(all.collect())
 }
 
 /// Converts a scalar to its value.
@@ -500,7 +526,7 @@ fn indent(text: &mut String, level: usize) {
 }
 
 fn members(text: &mut String, object: &Object, level: usize) {
-    for (index, (name, value)) in object.iter().enumerate() {
+    for (index, (name, value)) in object.in_order().enumerate() {
         // The first member of a list element follows the dash.
         if index > 0 || !text.ends_with("- ") {
             indent(text, level);
@@ -555,8 +581,40 @@ fn below(text: &mut String, value: &Value, level: usize) {
 fn scalar(text: &mut String, value: &Value) {
     match value {
         Value::Text(string) => write_text(text, string),
+        Value::Number(number) if needs_tag(number.literal()) => {
+            text.push_str("!!float ");
+            text.push_str(number.literal());
+        }
         other => text.push_str(&json::write(other)),
     }
+}
+
+/// Whether YAML 1.1 reads a number as text: there, an exponent needs a sign, and a dot before it. A tag keeps the literal.
+fn needs_tag(literal: &str) -> bool {
+    let Some((mantissa, exponent)) = literal.split_once(['e', 'E']) else {
+        return false;
+    };
+    let is_portable = mantissa.contains('.') && exponent.starts_with(['+', '-']);
+    !is_portable && literal.parse::<f64>().is_ok_and(f64::is_finite)
+}
+
+/// Writes a value on one line, with brackets and braces.
+pub(super) fn write_flow(value: &Value) -> String {
+    let mut text = String::new();
+    match value {
+        Value::List(list) => {
+            let elements: Vec<String> = list.iter().map(write_flow).collect();
+            text = format!("[{}]", elements.join(", "));
+        }
+        Value::Object(object) => {
+            let members = object.in_order().map(|(name, value)| {
+                format!("{}: {}", write_flow(&Value::Text(Arc::clone(name))), write_flow(value))
+            });
+            text = format!("{{{}}}", members.collect::<Vec<_>>().join(", "));
+        }
+        other => scalar(&mut text, other),
+    }
+    text
 }
 
 /// Writes text, with quotes unless every parser reads it as text without them. This includes parsers of YAML 1.1, where

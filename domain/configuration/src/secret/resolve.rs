@@ -29,7 +29,7 @@ use crate::pointer::Pointer;
 use crate::reader::Rows;
 use crate::reference::ReferenceError;
 use crate::rejection::ConfigRejection;
-use crate::value::{Object, Value};
+use crate::value::Value;
 
 /// The maximum size of the secrets in one document, in bytes: 16 of the largest ones. A document can refer to a secret many times.
 pub const REVEALED_BYTES_MAX: usize = 16 * VALUE_BYTES_MAX;
@@ -241,7 +241,7 @@ impl MaskedDocument<'_> {
                 for (name, member) in object.iter() {
                     found.push((name.clone(), self.value(&at.child(name), member)?));
                 }
-                Value::Object(Object::from_sorted(found))
+                Value::Object(object.with_members(found))
             }
             other => other.clone(),
         })

@@ -8,16 +8,20 @@ use meridian_secret_value::reference::{self, Encoding, Piece};
 
 use super::referenced::SecretReference;
 use super::resolve::candidates;
-use super::{SecretName, SecretRejection};
+use super::{Label, SecretName, SecretRejection, Versions};
 use crate::key::{Key, RowKind};
 use crate::layer::Layer;
 use crate::pointer::Pointer;
-use crate::reader::{Draft, Rows};
+use crate::reader::{Draft, Rows, state};
 use crate::rejection::ConfigRejection;
+use crate::row::split_content;
 use crate::value::Value;
 
 /// The maximum length of a wrong reference in a rejection, in characters.
 const SHOWN_MAX: usize = 80;
+
+/// The maximum number of documents that the rejection of a deletion names.
+const DOCUMENTS_NAMED_MAX: usize = 10;
 
 const UNCLOSED: &str = "has no closing brace";
 const MISSPELT: &str = "does not begin with `${secret:`";
@@ -89,7 +93,8 @@ pub fn referenced_secrets(value: &Value) -> Vec<SecretName> {
 pub fn all_referenced(rows: &dyn Rows) -> Result<BTreeSet<SecretName>, Rejection> {
     let mut found = BTreeSet::new();
     for (_, held) in rows.peek(&RowKind::Content.prefix(), true)? {
-        if std::str::from_utf8(&held.row.state).is_ok_and(reference::has_reference) {
+        if std::str::from_utf8(split_content(&held.row.state).0).is_ok_and(reference::has_reference)
+        {
             found.extend(referenced_secrets(&*held.content()?));
         }
     }
@@ -103,8 +108,8 @@ pub fn layers(rows: &dyn Rows, name: &SecretName) -> Result<Vec<Layer>, Rejectio
     let text = reference::beginning(&name.to_string());
     let mut found = vec![];
     for (key, held) in rows.peek(&RowKind::Content.prefix(), true)? {
-        let mentions =
-            std::str::from_utf8(&held.row.state).is_ok_and(|state| state.contains(&text));
+        let mentions = std::str::from_utf8(split_content(&held.row.state).0)
+            .is_ok_and(|state| state.contains(&text));
         if !mentions {
             continue;
         }
@@ -116,6 +121,27 @@ pub fn layers(rows: &dyn Rows, name: &SecretName) -> Result<Vec<Layer>, Rejectio
         }
     }
     Ok(found)
+}
+
+/// Rejects the deletion of a secret if a document would lose its value. The value for all environments replaces that of one.
+pub fn check_unused(rows: &dyn Rows, name: &SecretName) -> Result<(), Rejection> {
+    if name.environment.is_some() {
+        let inherited: Option<Versions> = state(rows.get(&Key::Secret(name.at(None)))?.as_ref())?;
+        if inherited.is_some_and(|versions| versions.labelled(Label::Current).is_some()) {
+            return Ok(());
+        }
+    }
+    let layers = layers(rows, name)?;
+    if layers.is_empty() {
+        return Ok(());
+    }
+    let named = layers.iter().take(DOCUMENTS_NAMED_MAX);
+    let mut by = named.map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let more = layers.len().saturating_sub(DOCUMENTS_NAMED_MAX);
+    if more > 0 {
+        by += &format!(" and {more} more");
+    }
+    Err(SecretRejection::InUse { name: name.to_string(), by }.into())
 }
 
 /// Checks the references of a new content: their form, and that the secrets exist. Those of the old content are not checked: they

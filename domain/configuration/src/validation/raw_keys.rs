@@ -108,6 +108,8 @@ fn violations(
     };
     let parsed = match state.format {
         Format::Properties => properties::read_json_values(value),
+        // Other programs read these values, and may not accept comments.
+        Format::Json => crate::format::json::read(value),
         format => format.read(value),
     };
     let parsed = match parsed {

@@ -110,7 +110,7 @@ impl Store {
         let content = json::read(content.as_bytes()).unwrap();
         let edits = vec![
             Edit::SetApplication { name, state: ApplicationState::default(), base: None },
-            Edit::SetContent { layer, content, base: None },
+            Edit::SetContent { layer, content, source: None, base: None },
         ];
         let set = ChangeSet::new(ChangeId::new(&format!("c{}", self.revision))?, edits);
         let operation = ChangeOperation::Commit(set);

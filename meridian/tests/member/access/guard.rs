@@ -286,10 +286,11 @@ async fn a_write_names_what_it_removes_and_where_it_does_not_arrive() {
     }
     let set = "config set shop/app --file - --format yaml";
     for (line, input, note) in [
+        (set, "debug: no\ntls: {cert: a, verify: true}\n", "line 1: no"),
         (
-            set,
-            "password:\ntls: {cert: a, verify: true}\n",
-            "/password has no value at defaults and removes nothing",
+            &format!("{set} --env prod"),
+            "password:\n",
+            "/password has no value at environment/prod and removes nothing",
         ),
         (
             &format!("{set} --env prod"),

@@ -55,7 +55,7 @@ pub struct VisibleSecrets {
 }
 
 /// The state that an observer was sent: a document, or the reason why there is none.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Eq)]
 pub enum ObservedState {
     /// The effective document. Secrets are masked.
     Document(Arc<Value>),
@@ -63,6 +63,20 @@ pub enum ObservedState {
     Revealed(Arc<Value>, Arc<VisibleSecrets>),
     /// The code of the reason.
     Problem(&'static str),
+}
+
+/// Another order of members is another state, because programs can depend on it.
+impl PartialEq for ObservedState {
+    fn eq(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Document(one), Self::Document(other)) => one.is_identical(other),
+            (Self::Revealed(one, seen), Self::Revealed(other, other_seen)) => {
+                one.is_identical(other) && seen == other_seen
+            }
+            (Self::Problem(one), Self::Problem(other)) => one == other,
+            _ => false,
+        }
+    }
 }
 
 /// The last result for a document.
@@ -231,7 +245,7 @@ impl SharedOutcome {
     pub fn has_value_of(&self, other: &Self) -> bool {
         let has_same_secrets = self.outcome.secrets() == other.outcome.secrets();
         match (self.outcome.value(), other.outcome.value()) {
-            (Ok((value, _)), Ok((other, _))) => value == other && has_same_secrets,
+            (Ok((value, _)), Ok((other, _))) => value.is_identical(other) && has_same_secrets,
             _ => false,
         }
     }
@@ -326,7 +340,8 @@ fn answer(
     let body = form.body(value)?;
     // Instances report the hash of the whole document as JSON.
     let (whole, _) = outcome.value().map_err(Clone::clone)?;
-    let is_reported = whole == value && !form.is_flagd && matches!(&*form.format, "" | "json");
+    let is_reported =
+        whole.is_identical(value) && !form.is_flagd && matches!(&*form.format, "" | "json");
     let sha256 = if is_reported { ContentDigest::of(&body) } else { digest(whole)? };
     let sha256 = sha256.to_string();
     Ok(WatchConfigResponse {

@@ -365,6 +365,9 @@ impl Pipeline {
             // A low limit for clients must not stop the cluster itself.
             limit = limit.max(limits::REQUEST_BYTES_DEFAULT);
         }
+        if let Intent::Feature(write) = intent {
+            limit = (limit * write.growth()).min(limits::REQUEST_BYTES_MAX);
+        }
         let bytes = record.len().saturating_sub(RECORD_OVERHEAD_BYTES);
         if bytes > limit {
             return Err(Rejection::RequestTooLarge { bytes, limit }.into());

@@ -7,7 +7,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::change::credentials::{CredentialFound, credentials, replace, value};
+use meridian_domain::change::credentials::{
+    CredentialFound, credentials, in_comments, replace, value,
+};
 use meridian_domain::change::set::Edit;
 use meridian_domain::change::set::secret::SecretEdit;
 use meridian_domain::config::reader::RowReader;
@@ -50,6 +52,13 @@ impl ReceivedChange {
                 warnings.extend(warning);
             }
         }
+        let view = tenant.view();
+        let comments = in_comments(&RowReader::of(&view), &self.set.edits)?;
+        let comments = comments.iter().filter(|found| !found.is_rejected).map(|found| {
+            let (line, layer, credential) = (found.line, &found.layer, &found.credential);
+            format!("the comment in line {line} of {layer} looks like {credential}, and is stored")
+        });
+        warnings.extend(comments.take(WARNINGS_MAX.saturating_sub(warnings.len())));
         Ok(warnings)
     }
 

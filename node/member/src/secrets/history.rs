@@ -77,7 +77,7 @@ impl Pipeline {
             for (key, held) in RowReader::of(&view).peek(&RowKind::Content.prefix(), false)? {
                 if let Key::Content(layer) = key
                     && visibility.can_read(&layer)
-                    && cleaner.content(&*held.content()?).is_some()
+                    && cleaner.state(&held.row.state)?.is_some()
                 {
                     documents.push(layer.to_string());
                 }

@@ -2,10 +2,11 @@
 
 use axum::body::Body;
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
+use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
 use meridian_document_http::events;
 pub use meridian_document_http::response::with_media_type as response;
 use meridian_document_http::response::{self as document_response, Document};
+use meridian_domain::config::format::Format;
 use meridian_proto::api::v1::{self, config_edit::Edit};
 use prost_reflect::{DynamicMessage, MessageDescriptor, ReflectMessage as _};
 use serde_json::{Value, json};
@@ -18,6 +19,10 @@ use crate::threads::at_low_priority;
 
 /// Larger messages are converted to JSON with [`at_low_priority`], in bytes.
 const LIGHT_BYTES_MAX: usize = 256 << 10;
+
+/// The format and the extension of the file of a layer.
+const FORMAT: HeaderName = HeaderName::from_static("meridian-format");
+const EXTENSION: HeaderName = HeaderName::from_static("meridian-extension");
 
 /// The response for an error.
 pub fn error_response(problem: &Problem) -> Response<Body> {
@@ -112,6 +117,9 @@ fn document(
         _ => document_response::tag(&body),
     };
     let sha256 = message.get_field_by_name("sha256");
+    let extension = message.get_field_by_name("extension");
+    let extension = extension.as_ref().and_then(|it| it.as_str()).filter(|it| !it.is_empty());
+    let format = extension.map_or(format, |it| Format::named(it).unwrap_or(Format::Text).name());
     let document = Document {
         body,
         format: format.into(),
@@ -121,7 +129,16 @@ fn document(
         masked: texts(message, "masked").len(),
         binary: texts(message, "binary"),
     };
-    document_response::response(document, &tag, headers).map(Body::from)
+    let mut response = document_response::response(document, &tag, headers).map(Body::from);
+    // Only the file of a layer has an extension.
+    if let Some(extension) = extension {
+        for (name, text) in [(FORMAT, format), (EXTENSION, extension)] {
+            response
+                .headers_mut()
+                .extend(HeaderValue::from_str(text).ok().map(|text| (name, text)));
+        }
+    }
+    response
 }
 
 /// Converts a message to JSON with the document in the field `document`: JSON is embedded, other formats are strings.

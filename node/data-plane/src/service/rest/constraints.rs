@@ -319,7 +319,10 @@ pub const MESSAGE_RULES: &[(&str, &str)] = &[
     ("PutSchema", "Either `document` or `yaml` is required."),
     ("RawKeys", "An empty `key` is only valid with `prefix`."),
     ("Restore", "One of `revision`, `unix_ms` and `label` is required."),
-    ("SetContent", "One of `document`, `yaml`, `toml`, `properties` and `env` is required."),
+    (
+        "SetContent",
+        "One of `document`, `yaml`, `toml`, `properties`, `env`, `json` and `text` is required.",
+    ),
 ];
 
 /// The formats of reports, by the service and the method that write them.

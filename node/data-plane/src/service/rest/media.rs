@@ -17,8 +17,8 @@ pub fn format(headers: &HeaderMap) -> Result<&'static str, HttpError> {
     let media_type = media_type(headers);
     let found = FORMATS.iter().find(|(_, types)| types.contains(&media_type.as_str()));
     found.map(|(name, _)| *name).ok_or(HttpError::UnsupportedMediaType {
-        wanted: "a document with the Content-Type application/json, application/yaml, application/toml or \
-            text/x-java-properties",
+        wanted: "a document with the Content-Type application/json, application/yaml, application/toml, \
+            text/x-java-properties or text/plain",
     })
 }
 

@@ -36,6 +36,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("SetContent", "toml"),
     ("SetContent", "properties"),
     ("SetContent", "env"),
+    ("SetContent", "json"),
+    ("SetContent", "text"),
 ];
 
 /// Maximum depth of a request around a document, which may have the full depth itself.
@@ -98,8 +100,8 @@ fn message(value: &Value, of: &MessageDescriptor, at: &str) -> Result<Json, Stri
             return Err(format!("{at} is unknown"));
         };
         let value = match field.kind() {
-            Kind::Bytes if is_document => STANDARD.encode(json::write(value)).into(),
-            _ if is_document => json::write(value).into(),
+            Kind::Bytes if is_document => STANDARD.encode(json::write_in_order(value)).into(),
+            _ if is_document => json::write_in_order(value).into(),
             _ => any(value, &field, &at)?,
         };
         if found.insert(field.name().to_owned(), value).is_some() {

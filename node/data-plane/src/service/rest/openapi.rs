@@ -11,6 +11,7 @@ use bytes::Bytes;
 use http::{Response, StatusCode};
 use meridian_domain::access::verb::Verb;
 use meridian_domain::audit::record::AuditAction;
+use meridian_proto::api::config::SOURCE;
 use prost_reflect::{DescriptorPool, Kind, MethodDescriptor};
 use serde_json::{Map, Value, json};
 
@@ -266,7 +267,8 @@ fn add_constraints(name: &str, route: &Route, schema: &mut Map<String, Value>) {
             return;
         }
         "format" => {
-            let names: Vec<&str> = media::FORMATS.iter().map(|(name, _)| *name).collect();
+            let mut names: Vec<&str> = media::FORMATS.iter().map(|(name, _)| *name).collect();
+            names.extend((route.answer == Answer::Content).then_some(SOURCE));
             schema.insert("enum".into(), names.into());
             return;
         }
@@ -315,8 +317,8 @@ fn body(route: &Route, method: &MethodDescriptor, schemas: &mut Schemas) -> Opti
             let schema = if is_schema { json!({"type": "object"}) } else { json!({}) };
             let content = json!({"application/json": {"schema": schema}});
             // Generators reject media types that they do not know.
-            let description = "The document. YAML (`application/yaml`), TOML (`application/toml`) and Java properties \
-                (`text/x-java-properties`) are accepted, too.";
+            let description = "The document. YAML (`application/yaml`), TOML (`application/toml`), Java properties \
+                (`text/x-java-properties`) and text (`text/plain`) are accepted, too.";
             return Some(json!({"required": true, "description": description, "content": content}));
         }
     };
@@ -326,7 +328,7 @@ fn body(route: &Route, method: &MethodDescriptor, schemas: &mut Schemas) -> Opti
 /// The content of a response with a document in any format.
 fn documents() -> Value {
     let types = media::FORMATS.iter().map(|(_, types)| {
-        let first = types.first().copied().unwrap_or_default();
+        let first = types.first().and_then(|first| first.split(';').next()).unwrap_or_default();
         (first.to_owned(), json!({"schema": {}}))
     });
     Value::Object(types.collect())
