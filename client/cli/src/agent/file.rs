@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use meridian_domain::config::format::Format;
+use meridian_domain::config::format::variables::{Case, Naming, Separator};
 use meridian_domain::schema::fields::closest;
 use serde::{Deserialize, Deserializer};
 
@@ -60,7 +61,12 @@ pub(super) struct FileEntry {
     pub(super) format: Option<String>,
     /// For `env`: names are not converted to capitals.
     #[serde(default)]
-    pub(super) keep_case: bool,
+    keep_case: bool,
+    /// For `env`: the text between the levels of a name.
+    separator: Option<String>,
+    /// For `env`: values have no quotes.
+    #[serde(default)]
+    pub(super) unquoted: bool,
     /// Path of a Jinja template, instead of a format.
     pub(super) template: Option<PathBuf>,
     /// File mode in octal.
@@ -198,6 +204,13 @@ impl FileEntry {
         self.format.as_deref().is_some_and(is_text)
     }
 
+    /// How the paths of a document become variables.
+    pub(super) fn naming(&self) -> Result<Naming, String> {
+        let separator = self.separator.as_deref().map(str::parse::<Separator>).transpose()?;
+        let case = if self.keep_case { Case::Unchanged } else { Case::Upper };
+        Ok(Naming { case, separator: separator.unwrap_or_default() })
+    }
+
     /// The file mode; none if `mode` is invalid.
     pub(super) fn mode(&self) -> Option<u32> {
         u32::from_str_radix(&self.mode, 8).ok().filter(|mode| *mode <= 0o777)
@@ -222,6 +235,7 @@ impl FileEntry {
         if sources == 0 || sources > DOCUMENTS_MAX {
             return Err(format!("it needs 1 to {DOCUMENTS_MAX} documents"));
         }
+        self.naming()?;
         if self.mode().is_none() {
             return Err(format!("{:?} is not a mode such as 0600", self.mode));
         }

@@ -28,7 +28,6 @@ use meridian_agent::Endpoint;
 use meridian_client::Client;
 use meridian_client::config::Live;
 use meridian_client::config::live::Usage;
-use meridian_domain::config::format::variables::Case;
 use meridian_domain::config::format::{Format, encoding};
 use meridian_domain::config::value::Value;
 use tokio::time::Instant;
@@ -373,8 +372,7 @@ fn render(item: &FileEntry, documents: Vec<(String, DocumentValue)>) -> Result<V
         },
         (None, [(_, document)]) => {
             let format = item.format().ok_or("its format is unknown")?;
-            let case = if item.keep_case { Case::Unchanged } else { Case::Upper };
-            render::document(document, format, case)
+            render::document(document, format, item.naming()?, item.unquoted)
         }
         (None, _) => Err("several documents need a `template`".into()),
     }

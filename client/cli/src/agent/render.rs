@@ -9,7 +9,7 @@ use std::io::{self, Write};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use meridian_domain::config::format::variables::Case;
+use meridian_domain::config::format::variables::Naming;
 use meridian_domain::config::format::{Format, dotenv};
 use meridian_domain::config::value::Value;
 use minijinja::value::Value as TemplateValue;
@@ -25,10 +25,16 @@ const BYTES_MAX: usize = 16 << 20;
 const UNRESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Renders a document in a format.
-pub(super) fn document(value: &Value, format: Format, case: Case) -> Result<Vec<u8>, String> {
+pub(super) fn document(
+    value: &Value,
+    format: Format,
+    naming: Naming,
+    is_unquoted: bool,
+) -> Result<Vec<u8>, String> {
     let mut text = match format {
-        Format::Env => dotenv::write(value, case)?,
-        format => format.write(value)?,
+        Format::Env if is_unquoted => dotenv::write_unquoted(value, naming)?,
+        Format::Env => dotenv::write(value, naming)?,
+        format => format.write_effective(value)?,
     };
     if !text.ends_with('\n') {
         text.push('\n');
@@ -109,8 +115,10 @@ fn to_template_value(value: &Value) -> TemplateValue {
         }
         Value::List(items) => items.iter().map(to_template_value).collect(),
         Value::Object(members) => {
-            let members = members.iter().map(|(name, value)| (&**name, to_template_value(value)));
-            TemplateValue::from(members.collect::<BTreeMap<&str, TemplateValue>>())
+            let members = members.in_order();
+            TemplateValue::from_pairs(
+                members.map(|(name, value)| (&**name, to_template_value(value))),
+            )
         }
     }
 }
@@ -193,8 +201,9 @@ mod tests {
     #[test]
     fn documents_are_written_in_every_format() {
         let value = json::read(br#"{"a":{"b":"x\"$y"},"n":1.0}"#).unwrap();
-        let text =
-            |format| String::from_utf8(document(&value, format, Case::Upper).unwrap()).unwrap();
+        let text = |format| {
+            String::from_utf8(document(&value, format, Naming::default(), false).unwrap()).unwrap()
+        };
         assert_eq!(text(Format::Env), "A_B='x\"$y'\nN=\"1.0\"\n");
         for format in [Format::Json, Format::Yaml, Format::Toml] {
             let back = format.read(text(format).as_bytes()).unwrap();

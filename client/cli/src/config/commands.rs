@@ -5,16 +5,16 @@ use std::process::Command;
 use meridian_client::config::{api, missing_document};
 use meridian_client::{Client, Error};
 use meridian_domain::config::format::Format;
+use meridian_domain::config::source::{Content, Source};
 use meridian_domain::config::value::Value;
 use meridian_domain::rejection::FeatureRejection as _;
 use meridian_private_file as private_file;
 use serde_json::json;
 
 use super::arguments::{ChangeOptions, DocumentPath, Target};
-use super::masks;
-use super::notes;
 use super::profiles::reject_profiles;
 use super::show::{self, submit_edits, time};
+use super::{layer_file, masks, notes};
 use crate::failure::Failure;
 use crate::input;
 use crate::out::Out;
@@ -46,8 +46,8 @@ pub(crate) fn set_json_content(
     if flat_names { api::Edit::SetFlatContent(content) } else { api::Edit::SetContent(content) }
 }
 
-/// Whether a format is that of files whose document is their text, such as certificates and `nginx.conf`. It exists only in
-/// this program: members receive and return JSON.
+/// Whether a format is that of files whose document is their text, such as certificates and `nginx.conf`. With this
+/// format, members receive and return JSON, which all versions know.
 pub(crate) fn is_text(format: &str) -> bool {
     format.eq_ignore_ascii_case("text")
 }
@@ -65,7 +65,8 @@ pub(crate) fn read_content(
     let extension = file.extension().and_then(|end| end.to_str());
     let named = file.file_name().and_then(|name| name.to_str());
     let known = named.and_then(Format::of_file).map(Format::name);
-    let format = format.or(known).or(extension).unwrap_or("yaml").to_owned();
+    let text = layer_file::text_extension(file).map(|extension| format!(".{extension}"));
+    let format = format.or(known).or(text.as_deref()).or(extension).unwrap_or("yaml").to_owned();
     let body = input::read(file, FILE_BYTES_MAX)?;
     reject_profiles(file, &body, &format)?;
     Ok((body, format))
@@ -92,8 +93,9 @@ pub(crate) fn name_invalid_file<'f>(
     }
 }
 
-/// Parses a document.
+/// Parses a document. The format can be an extension with its dot.
 pub(crate) fn parse_document(body: &[u8], format: &str) -> Result<Value, Failure> {
+    let format = Source::new(format, "").map_or(format, |file| file.format().name());
     meridian_proto::api::change::document(body, format).map_err(|rejection| {
         let failure = Failure::general(rejection.to_string());
         match rejection.hint() {
@@ -103,10 +105,10 @@ pub(crate) fn parse_document(body: &[u8], format: &str) -> Result<Value, Failure
     })
 }
 
-/// Parses a document and converts it to JSON on one line.
+/// Parses a document and converts it to JSON on one line, in the order of the file.
 pub(crate) fn document_json(body: &[u8], format: &str) -> Result<String, Failure> {
     let value = parse_document(body, format)?;
-    Ok(meridian_domain::config::format::json::write(&value))
+    Ok(meridian_domain::config::format::json::write_in_order(&value))
 }
 
 /// A document for programs: `document` in the requested format, which is text unless that is JSON, and always `value`.
@@ -140,11 +142,15 @@ pub(super) fn show_document(
         };
         return Ok(out.raw(text.as_bytes())?);
     }
-    let mut shown = body_json(&found.body, format_of_member(format), found.revision);
-    if let Some(object) = shown.as_object_mut() {
-        object.insert("read_revision".into(), json!(found.read_revision));
-    }
-    Ok(out.json(&shown)?)
+    // Written as text, because `serde_json` sorts members.
+    let format = format_of_member(format);
+    let value = document_json(&found.body, format).unwrap_or_else(|_| "null".into());
+    let text = json!(String::from_utf8_lossy(&found.body)).to_string();
+    let document = if format == "json" { &value } else { &text };
+    let (read, revision) = (found.read_revision, found.revision);
+    Ok(out.line(format!(
+        r#"{{"document":{document},"read_revision":{read},"revision":{revision},"value":{value}}}"#
+    ))?)
 }
 
 /// Prints the content of a layer.
@@ -153,6 +159,8 @@ pub(super) fn show_content(
     found: &api::GetContentResponse,
     format: &str,
 ) -> Result<(), Failure> {
+    let of_file = format!(".{}", found.extension);
+    let format = if found.extension.is_empty() { format } else { &of_file };
     out.show_large(
         |_| body_json(&found.body, format, found.revision),
         |out| Ok(out.raw(&found.body)?),
@@ -207,43 +215,51 @@ pub(super) async fn watch(
     }
 }
 
+/// The file for the editor: the one that was written, unless another format is requested.
+fn file_to_edit(held: Option<&Content>, format: Option<&str>) -> Result<Source, Failure> {
+    let empty = Source::new(format.unwrap_or("yaml"), "").ok_or_else(|| {
+        Failure::usage(format!("{:?} is not a format", format.unwrap_or_default()))
+            .hint("select json, yaml, toml, properties, env or text")
+    })?;
+    let Some(held) = held else {
+        return Ok(empty);
+    };
+    let written = held.source.clone().unwrap_or_else(|| Source::of_value(&held.value));
+    if format.is_none() || written.format() == empty.format() {
+        return Ok(written);
+    }
+    // Formats without types would convert null, empty lists and some numbers to text.
+    empty.rendered(&held.value).ok_or_else(|| {
+        let format = empty.format().name();
+        Failure::general(format!(
+            "{format} cannot express all values of this layer; edit it as yaml"
+        ))
+    })
+}
+
 pub(super) async fn edit(
     client: &Client,
     out: &mut Out,
     layer: &api::ConfigLayer,
-    format: &str,
+    format: Option<&str>,
     options: &ChangeOptions,
 ) -> Result<(), Failure> {
-    let request = |format: &str| api::GetContentRequest {
-        layer: Some(layer.clone()),
-        when: None,
-        format: format.into(),
-    };
-    let (before, base) = match client.config_content(request(format)).await {
-        Ok(found) => (found.body.to_vec(), found.revision),
-        Err(error) if error.code() == Some("CONFIG_NOT_FOUND") => (vec![], 0),
+    let (held, base) = match layer_file::request(client, layer).await {
+        Ok(found) => (Some(layer_file::content(&found)?), found.revision),
+        Err(error) if error.code() == Some("CONFIG_NOT_FOUND") => (None, 0),
         Err(error) => return Err(error.into()),
     };
-    // Formats without types would convert null, empty lists and some numbers to text.
-    if matches!(Format::named(format), Some(Format::Properties | Format::Env)) && base != 0 {
-        let content = client.config_content(request("json")).await?;
-        let mut content = parse_document(&content.body, "json")?;
-        content.unmark_flat_names();
-        if parse_document(&before, format)? != content {
-            return Err(Failure::general(format!(
-                "{format} cannot express all values of this layer; edit it as yaml"
-            )));
-        }
-    }
+    let before = file_to_edit(held.as_ref(), format)?;
+    let (format, extension) = (before.format().name(), before.extension());
     let names = ["VISUAL", "EDITOR"].into_iter();
     let mut editors = names.filter_map(|name| std::env::var(name).ok());
     let editor = editors.find(|editor| !editor.trim().is_empty());
     let editor = editor.unwrap_or_else(|| "vi".into());
     // A random name; the file must not exist yet and is readable by its owner only.
-    let name = format!("meridian-{}-{:08x}.{format}", std::process::id(), rand::random::<u32>());
+    let name = format!("meridian-{}-{:08x}.{extension}", std::process::id(), rand::random::<u32>());
     let file = std::env::temp_dir().join(name);
     let io = |error| Failure::io(&format!("cannot write {}", file.display()), &error);
-    private_file::create(&file, &before).map_err(io)?;
+    private_file::create(&file, before.bytes()).map_err(io)?;
     let status = Command::new("sh").args(["-c", &format!("{editor} \"$0\"")]).arg(&file).status();
     let kept = EditorFile(Some(file));
     match status {
@@ -254,11 +270,18 @@ pub(super) async fn edit(
         }
     }
     let after = kept.read()?;
-    if after == before {
+    if *after == **before.bytes() {
         return Ok(out.line("nothing changed")?);
     }
     notes::report("your text", &after, format);
-    let edit = set_content(layer.clone(), after, format.into(), Some(base));
+    let written = held.and_then(|held| held.source);
+    let edit = match set_content(layer.clone(), after, format.into(), Some(base)) {
+        // The names of properties stay flat in another format.
+        api::Edit::SetContent(set) if written.is_some_and(|it| it.format().has_flat_names()) => {
+            api::Edit::SetFlatContent(set)
+        }
+        edit => edit,
+    };
     submit_edits(client, out, options, vec![edit])
         .await
         .map_err(|failure| kept.keep_after_failure(failure))
@@ -370,7 +393,7 @@ fn show_differences(
     before: Option<&[u8]>,
     after: Option<&[u8]>,
 ) -> Result<(), Failure> {
-    use meridian_domain::change::diff::diff;
+    use meridian_domain::change::files::diff_with_order;
     use meridian_domain::config::format::json;
     use meridian_domain::config::query::Disclosure;
     let read = |body: Option<&[u8]>| {
@@ -378,7 +401,7 @@ fn show_differences(
         value.map_err(|fault| Failure::general(format!("the response is invalid: {fault}")))
     };
     let (before, after) = (read(before)?, read(after)?);
-    let all: Vec<api::ChangeDifference> = diff(before.as_ref(), after.as_ref())
+    let all: Vec<api::ChangeDifference> = diff_with_order(before.as_ref(), after.as_ref())
         .iter()
         .map(|found| meridian_proto::api::change::difference(found, Disclosure::Full))
         .collect();

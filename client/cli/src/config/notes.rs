@@ -1,21 +1,31 @@
 //! Notes about a file whose content replaces a layer: what is stored in another way than it may look.
 //!
-//! - Layers are stored as values, so that comments are lost. The place for an explanation is the reason of the change, which
-//!   `meridian config history` shows beside the values.
+//! - YAML is read as version 1.2, where `no` and `0644` are texts. The program that has read the file so far may follow version 1.1.
+//! - Of a very large file, only the values are stored.
 //! - In properties and env files, `true` is a boolean, while `TRUE` and `"true"` are texts: programs receive a text as it was
 //!   typed. Schemas and references distinguish both.
 
-use meridian_domain::config::format::Format;
+use meridian_domain::config::format::{Format, yaml};
+use meridian_domain::config::row::RowState as _;
+use meridian_domain::config::source::{Content, STATE_BYTES_MAX, Source};
 use meridian_domain::config::value::Value;
 
 use super::commands::parse_document;
 
 /// Prints the notes about a file.
 pub(crate) fn report(file: &str, body: &[u8], format: &str) {
-    if let Some(line) = first_comment(body, format) {
+    super::interpolation::report(file, body, format);
+    let scalars = ambiguous_scalars(body, format);
+    if !scalars.is_empty() {
         eprintln!(
-            "meridian: {file}, line {line}: comments are not stored; explain the values with --reason, which `meridian config \
-             history` shows"
+            "meridian: {file}: stored as text, but booleans or numbers in YAML 1.1 (PyYAML, Ruby, Helm, Ansible): {}; write true, \
+             false or a decimal number, or put text and names in quotes",
+            scalars.join(", ")
+        );
+    }
+    if is_too_large(body, format) {
+        eprintln!(
+            "meridian: {file} is too large to be stored with its comments; only its values are"
         );
     }
     let names = textual_booleans(body, format);
@@ -32,7 +42,7 @@ pub(crate) fn report(file: &str, body: &[u8], format: &str) {
 fn textual_booleans(body: &[u8], format: &str) -> Vec<String> {
     /// The maximum number of paths in the note.
     const PATHS_MAX: usize = 8;
-    if !Format::named(format).is_some_and(Format::has_flat_names) {
+    if !Format::named(format.trim_start_matches('.')).is_some_and(Format::has_flat_names) {
         return vec![];
     }
     let Ok(value) = parse_document(body, format) else {
@@ -45,39 +55,32 @@ fn textual_booleans(body: &[u8], format: &str) -> Vec<String> {
     found.take(PATHS_MAX).map(|(path, _)| path.to_string()).collect()
 }
 
-/// The line of the first comment.
-///
-/// A line that looks like one can be part of a text. It is a comment if the document has the same value without it.
-pub(crate) fn first_comment(body: &[u8], format: &str) -> Option<usize> {
-    /// The maximum number of lines that are tried.
-    const LINES_MAX: usize = 32;
-    let format_of_file = Format::named(format)?;
-    let marks: &[char] = match format_of_file {
-        Format::Json => return None,
-        Format::Properties => &['#', '!'],
-        _ => &['#'],
-    };
-    let text = std::str::from_utf8(body).ok()?;
-    let whole = parse_document(body, format).ok()?;
-    let candidates = text.lines().enumerate().filter_map(|(index, line)| {
-        if line.trim_start().starts_with(marks) {
-            return Some((index, 0));
-        }
-        // Only whole lines are comments in properties.
-        let inline = line.find(" #").filter(|_| format_of_file != Format::Properties);
-        inline.map(|at| (index, at))
+/// The scalars of a YAML file that have another meaning in version 1.1, with their lines.
+fn ambiguous_scalars(body: &[u8], format: &str) -> Vec<String> {
+    let is_yaml = Format::named(format.trim_start_matches('.')) == Some(Format::Yaml);
+    // Only Meridian reads flags, whose variants are often called `on` and `off`.
+    if !is_yaml || yaml::read(body).is_ok_and(|value| has_flags(&value)) {
+        return vec![];
+    }
+    let found = yaml::ambiguous_scalars(body).into_iter();
+    let each = found.map(|(line, text)| {
+        // Digits can be a credential.
+        let is_word = text.bytes().all(|byte| byte.is_ascii_alphabetic());
+        format!("line {line}: {}", if is_word { &text } else { "a number" })
     });
-    let mut candidates = candidates.take(LINES_MAX);
-    candidates.find_map(|(index, at)| {
-        let lines = text.lines().enumerate().map(|(other, line)| match line.get(..at) {
-            Some(kept) if other == index => kept,
-            _ => line,
-        });
-        let without = lines.collect::<Vec<_>>().join("\n") + "\n";
-        let is_comment =
-            parse_document(without.as_bytes(), format).is_ok_and(|value| value == whole);
-        is_comment.then_some(index + 1)
-    })
+    each.collect()
+}
+
+fn has_flags(document: &Value) -> bool {
+    let flags = document.as_object().and_then(|document| document.get("flags")?.as_object());
+    flags.is_some_and(|flags| flags.iter().all(|(_, flag)| flag.as_object().is_some()))
+}
+
+fn is_too_large(body: &[u8], format: &str) -> bool {
+    let source =
+        Source::new(format, body.to_vec()).filter(|_| !Source::is_only_values(format, body));
+    let value = source.as_ref().and_then(|source| source.read().ok());
+    value.is_some_and(|value| Content { value, source }.encode().len() > STATE_BYTES_MAX)
 }
 
 #[cfg(test)]
@@ -85,23 +88,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn comments_are_found_and_texts_are_not() {
-        for (format, text, line) in [
-            ("yaml", "# three\nretries: 3\n", Some(1)),
-            ("yaml", "a: 1\nretries: 3 # because\n", Some(2)),
-            ("yaml", "script: |\n  # no comment\n  run\n", None),
-            ("yaml", "script: |\n  # no comment\n  run\n# but this\n", Some(4)),
-            ("yaml", "colour: \"a #fff\"\n", None),
-            ("toml", "a = 1\n# b\n", Some(2)),
-            ("toml", "a = \"x # y\"\n", None),
-            ("properties", "! old\na=1\n", Some(1)),
-            ("properties", "a=1 # part of the value\n", None),
-            ("env", "A=1\n#B=2\n", Some(2)),
-            ("json", "{\"a\": \"#\"}", None),
-        ] {
-            assert_eq!(first_comment(text.as_bytes(), format), line, "{format}: {text}");
-        }
+    fn scalars_with_another_meaning_in_yaml_1_1_are_named_with_their_lines() {
+        let text = "debug: no\nmode: 0644\nlimit: 10_000\nok: ['no', 10, true, 0x1F]\nerrors:\n  404: missing\n";
+        let named = ["line 1: no", "line 2: a number", "line 3: a number", "line 6: a number"];
+        assert_eq!(ambiguous_scalars(text.as_bytes(), "yaml"), named);
+        assert!(ambiguous_scalars(b"flags:\n  pay: {default: off}\n", "yaml").is_empty());
+        assert!(ambiguous_scalars(b"debug=no\n", "properties").is_empty());
     }
+
     #[test]
     fn texts_that_look_like_booleans_are_named() {
         for (format, text, paths) in [

@@ -55,7 +55,7 @@ fn select(
     let (mut count, mut omitted) = (0, 0);
     for mut item in items {
         if replacement == Replacement::Removed {
-            item.differences.retain(|difference| difference.after.is_none());
+            item.differences.retain(|it| it.before.is_some() && it.after.is_none());
         }
         let space = VALUES_MAX.saturating_sub(count);
         omitted += item.differences.len().saturating_sub(space);

@@ -37,7 +37,7 @@ pub(super) fn show(
     out.show(&json, |out| match value {
         Value::Text(text) if Format::named(format) != Some(Format::Json) => Ok(out.line(text)?),
         Value::List(_) | Value::Object(_) if !is_text(format) => {
-            let shown = Format::named(format).map(|format| format.write(value));
+            let shown = Format::named(format).map(|format| format.write_effective(value));
             match shown {
                 Some(Ok(text)) => Ok(out.raw(text.as_bytes())?),
                 Some(Err(reason)) => Err(Failure::general(format!(

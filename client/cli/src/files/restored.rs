@@ -49,7 +49,8 @@ impl Tree {
                 let key = layer_key(&write_layer(&listed.layer));
                 let content = query::Content { layer: listed.layer, when: When::Now };
                 let content = content.answer(call)?;
-                tree.documents.insert(key, json::write(&content.value));
+                tree.originals.extend(content.source.map(|source| (key.clone(), source)));
+                tree.documents.insert(key, json::write_in_order(&content.value));
             }
         }
         Ok(tree)

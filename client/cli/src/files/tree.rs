@@ -6,7 +6,7 @@
 //!   schemas/NAME.json                      or .yaml
 //!   bindings.yaml                          - {document: APPLICATION/DOCUMENT, layer: PLACE, schema: SCHEMA}
 //!   documents/APPLICATION/DOCUMENT/        defaults.yaml, environment/prod.yaml, profile/gold.yaml, region/eu.yaml,
-//!                                          labels/tier=canary.yaml; or .json, .toml, .properties
+//!                                          labels/tier=canary.yaml; or .json, .toml, .properties, .env, or a text such as .conf
 //!   documents/_all/DOCUMENT/               the same for all applications
 //! ```
 //!
@@ -16,19 +16,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use meridian_client::Client;
 use meridian_client::config::api;
-use meridian_domain::config::format::Format;
+use meridian_domain::config::format::{Format, json};
 use meridian_domain::config::layer::Place;
 use meridian_domain::config::name::{Application as Name, Document};
+use meridian_domain::config::order;
 use meridian_domain::config::pointer::Pointer;
+use meridian_domain::config::source::Source;
+use meridian_domain::config::value::Value;
 use meridian_domain::rejection::Detail;
 use meridian_domain::schema::drafts;
 use meridian_domain::secret::usage::referenced_secrets;
 use serde::{Deserialize, Serialize};
+use serde_json::to_string;
 
 use super::settings_file::SettingsFile;
+use crate::config::layer_file::{self, TEXT_EXTENSIONS, text_extension};
 use crate::config::profiles::reject_profiles;
-use crate::config::{Sources, document_json, notes};
+use crate::config::{Sources, parse_document};
 use crate::failure::Failure;
 
 /// The directory for all applications. Names of applications cannot begin with an underscore.
@@ -45,6 +51,8 @@ pub(crate) struct Tree {
     pub(crate) bindings: BTreeMap<LayerKey, String>,
     /// Content by layer.
     pub(crate) documents: BTreeMap<LayerKey, String>,
+    /// The files of layers as they were written.
+    pub(crate) originals: BTreeMap<LayerKey, Source>,
     /// The documents from formats with flat names.
     pub(super) flat_names: BTreeSet<LayerKey>,
     /// The files with documents, for errors of the cluster.
@@ -134,6 +142,15 @@ pub(super) fn layer_key(layer: &api::ConfigLayer) -> LayerKey {
     (layer.application.clone(), layer.document.clone(), layer.place.clone())
 }
 
+/// Reads a layer of a cluster: its values as JSON on one line, and its file if that is stored.
+pub(super) async fn fetch_layer(
+    client: &Client,
+    layer: api::ConfigLayer,
+) -> Result<(String, Option<Source>), Failure> {
+    let content = layer_file::content(&layer_file::request(client, &layer).await?)?;
+    Ok((json::write_in_order(&content.value), content.source))
+}
+
 fn fault(file: &Path, reason: impl std::fmt::Display) -> Failure {
     Failure::general(format!("{}: {reason}", file.display()))
 }
@@ -143,15 +160,15 @@ fn format_of(file: &Path) -> Option<Format> {
     name.and_then(Format::of_file)
 }
 
-/// Reads a file in the format of its extension and converts it to JSON on one line.
-fn json(file: &Path) -> Result<String, Failure> {
-    json_of(file, &read(file)?)
-}
-
-fn json_of(file: &Path, body: &[u8]) -> Result<String, Failure> {
-    let format = format_of(file).map_or("", Format::name);
-    reject_profiles(file, body, format)?;
-    document_json(body, format).map_err(|failure| failure.within(&file.display().to_string()))
+/// Reads a file in the format of its extension, and parses it.
+fn read_file(file: &Path) -> Result<(Source, Value), Failure> {
+    let extension = file.extension().and_then(|extension| extension.to_str());
+    let source = Source::new(&format!(".{}", extension.unwrap_or_default()), read(file)?);
+    let source = source.ok_or_else(|| fault(file, EXTENSIONS))?;
+    let format = source.format().name();
+    reject_profiles(file, source.bytes(), format)?;
+    let value = parse_document(source.bytes(), format);
+    Ok((source, value.map_err(|failure| failure.within(&file.display().to_string()))?))
 }
 
 fn read(file: &Path) -> Result<Vec<u8>, Failure> {
@@ -181,7 +198,17 @@ fn entries(folder: &Path) -> Result<Vec<(PathBuf, String, bool)>, Failure> {
 fn stem(path: &Path, name: &str) -> Result<String, Failure> {
     match name.rsplit_once('.') {
         Some((stem, _)) if Format::of_file(name).is_some() => Ok(stem.to_owned()),
-        _ => Err(fault(path, "the extension must be .yaml, .json, .toml, .properties or .env")),
+        _ => Err(fault(path, EXTENSIONS)),
+    }
+}
+
+/// The same for the file of a layer, which can be a text.
+fn layer_stem(path: &Path, name: &str) -> Result<String, Failure> {
+    match name.rsplit_once('.') {
+        Some((stem, _)) if text_extension(path).is_some() => Ok(stem.to_owned()),
+        _ => stem(path, name).map_err(|failure| {
+            failure.hint(format!("a text has one of .{}", TEXT_EXTENSIONS.join(", .")))
+        }),
     }
 }
 
@@ -215,7 +242,7 @@ impl Tree {
                 return Err(fault(&path, UNEXPECTED_FILE));
             }
             let name = stem(&path, &name)?;
-            let source = json(&path)?;
+            let source = json::write(&read_file(&path)?.1);
             // The cluster stores the converted schema, so only that one can be compared.
             let converted = drafts::converted(&source).map_err(|reason| fault(&path, reason))?;
             let source = converted.unwrap_or(source);
@@ -278,14 +305,14 @@ impl Tree {
         let mut files = vec![];
         for (path, name, is_folder) in entries(folder)? {
             if !is_folder {
-                files.push((stem(&path, &name)?, path));
+                files.push((layer_stem(&path, &name)?, path));
                 continue;
             }
             for (path, below, is_folder) in entries(&path)? {
                 if is_folder {
                     return Err(fault(&path, UNEXPECTED_FILE));
                 }
-                files.push((format!("{name}/{}", stem(&path, &below)?), path));
+                files.push((format!("{name}/{}", layer_stem(&path, &below)?), path));
             }
         }
         for (place, path) in files {
@@ -293,16 +320,15 @@ impl Tree {
                 return Err(fault(&path, NO_PLACE));
             }
             let layer_key = (application.to_owned(), document.to_owned(), place);
-            let format = format_of(&path);
-            if format.is_some_and(Format::has_flat_names) {
+            let (source, value) = read_file(&path)?;
+            if source.format().has_flat_names() {
                 self.flat_names.insert(layer_key.clone());
             }
-            let body = read(&path)?;
-            if self.documents.insert(layer_key.clone(), json_of(&path, &body)?).is_some() {
+            if self.documents.insert(layer_key.clone(), json::write_in_order(&value)).is_some() {
                 return Err(fault(&path, DUPLICATE));
             }
-            let format = format.map_or("", Format::name);
-            self.sources.add(&path, &body, format, &api_layer(&layer_key));
+            self.sources.add(&path, source.bytes(), source.format().name(), &api_layer(&layer_key));
+            self.originals.insert(layer_key.clone(), source);
             self.files.insert(layer_key, path);
         }
         Ok(())
@@ -339,84 +365,137 @@ impl Tree {
     pub(super) fn secrets(&self) -> Vec<String> {
         let mut found = BTreeSet::new();
         for body in self.documents.values() {
-            let value = crate::config::parse_document(body.as_bytes(), "json");
+            let value = parse_document(body.as_bytes(), "json");
             let names = value.iter().flat_map(referenced_secrets);
             found.extend(names.map(|name| name.to_string()));
         }
         found.into_iter().collect()
     }
 
-    /// Writes a directory in YAML, with schemas in JSON. Existing files with the same content stay as they are, so that they keep
-    /// their comments; the others are replaced.
+    /// Writes a directory. A layer becomes the file that somebody wrote, if that is stored. For other objects, an existing file is
+    /// edited in place, so that it keeps its comments; new ones are YAML, and schemas JSON.
     pub(super) fn write(&self, folder: &Path) -> Result<WrittenFiles, Failure> {
-        let mut files: Vec<(PathBuf, String)> = vec![];
-        let text = |value: Result<String, serde_json::Error>| {
-            value.map_err(|error| Failure::general(error.to_string()))
-        };
-        let exists = |name: &str| same_object(&folder.join(name)).next().is_some();
-        if !self.environments.is_empty() || exists("environments.yaml") {
-            let json = text(serde_json::to_string(&self.environments))?;
-            files.push(("environments.yaml".into(), yaml(&json)?));
-        }
-        if !self.applications.is_empty() || exists("applications.yaml") {
-            let json = text(serde_json::to_string(&self.applications))?;
-            files.push(("applications.yaml".into(), yaml(&json)?));
-        }
-        if !self.bindings.is_empty() || exists("bindings.yaml") {
-            let all = self.bindings.iter().map(|((application, document, place), schema)| {
-                let application = if application.is_empty() { "*" } else { application };
-                Binding {
-                    document: format!("{application}/{document}"),
-                    layer: place.clone(),
-                    schema: schema.clone(),
-                }
-            });
-            let json = text(serde_json::to_string(&all.collect::<Vec<_>>()))?;
-            files.push(("bindings.yaml".into(), yaml(&json)?));
-        }
+        let mut objects = self.settings(folder)?;
         for (name, source) in &self.schemas {
-            let value = crate::config::parse_document(source.as_bytes(), "json")?;
-            let pretty = meridian_domain::config::format::json::write_pretty(&value);
-            files.push((format!("schemas/{name}.json").into(), pretty));
+            let value = parse_document(source.as_bytes(), "json")?;
+            let file = Source::new("json", json::write_pretty(&value));
+            let file = file.unwrap_or_else(|| Source::of_value(&value));
+            objects.push(Exported { file, ..Exported::of(format!("schemas/{name}"), value) });
         }
-        for ((application, document, place), body) in &self.documents {
+        for (key @ (application, document, place), body) in &self.documents {
             let application = if application.is_empty() { ALL } else { application };
-            let path = format!("documents/{application}/{document}/{place}.yaml");
-            files.push((path.into(), yaml(body)?));
+            let stem = format!("documents/{application}/{document}/{place}");
+            let made = Exported::of(stem, parse_document(body.as_bytes(), "json")?);
+            objects.push(match self.originals.get(key) {
+                Some(file) => Exported { file: file.clone(), is_original: true, ..made },
+                None => made,
+            });
         }
-        let mut written = WrittenFiles { count: files.len(), without_comments: vec![] };
-        for (path, text) in &files {
-            let path = folder.join(path);
-            let io = |error| Failure::io(&format!("cannot write {}", path.display()), &error);
-            let wanted = json_of(&path, text.as_bytes())?;
-            let old: Vec<PathBuf> = same_object(&path).collect();
-            let held = |old: &PathBuf| {
-                let held = json(old).ok()?;
-                // The cluster returns the converted schema.
-                let converted = path
-                    .starts_with(folder.join("schemas"))
-                    .then(|| drafts::converted(&held).ok().flatten());
-                Some(converted.flatten().unwrap_or(held))
-            };
-            if let [old] = old.as_slice()
-                && held(old).is_some_and(|held| held == wanted)
-            {
-                continue;
-            }
-            for old in old {
-                let format = format_of(&old).map_or("", Format::name);
-                if read(&old).is_ok_and(|body| notes::first_comment(&body, format).is_some()) {
-                    written.without_comments.push(old.display().to_string());
-                }
-                // The same object in another format would be a duplicate.
-                std::fs::remove_file(&old).map_err(io)?;
-            }
-            if let Some(above) = path.parent() {
-                std::fs::create_dir_all(above).map_err(io)?;
-            }
-            std::fs::write(&path, text).map_err(io)?;
+        let mut written = WrittenFiles { count: objects.len(), without_comments: vec![] };
+        for object in &objects {
+            written.without_comments.extend(object.write(folder)?);
         }
         Ok(written)
+    }
+
+    /// The lists of environments, applications and bindings that have entries or exist in a directory.
+    fn settings(&self, folder: &Path) -> Result<Vec<Exported>, Failure> {
+        let bindings = self.bindings.iter().map(|((application, document, place), schema)| {
+            let application = if application.is_empty() { "*" } else { application };
+            Binding {
+                document: format!("{application}/{document}"),
+                layer: place.clone(),
+                schema: schema.clone(),
+            }
+        });
+        let bindings: Vec<Binding> = bindings.collect();
+        let held = Self::read(folder).unwrap_or_default();
+        let lists = [
+            ("environments", held.environments == self.environments, to_string(&self.environments)),
+            ("applications", held.applications == self.applications, to_string(&self.applications)),
+            ("bindings", held.bindings == self.bindings, to_string(&bindings)),
+        ];
+        let mut found = vec![];
+        for (stem, is_held, text) in lists {
+            let text = text.map_err(|error| Failure::general(error.to_string()))?;
+            let is_empty = matches!(text.as_str(), "{}" | "[]");
+            let value = match existing_files(folder, stem).first() {
+                None if is_empty => continue,
+                // The file can say the same in another order, or with defaults.
+                Some(file) if is_held && !is_empty => read_file(file)?.1,
+                _ => parse_document(text.as_bytes(), "json")?.sorted(),
+            };
+            found.push(Exported::of(stem.to_owned(), value));
+        }
+        Ok(found)
+    }
+}
+
+/// An object that becomes a file.
+struct Exported {
+    /// The path in the directory, without an extension.
+    stem: String,
+    value: Value,
+    file: Source,
+    /// Whether somebody wrote `file`. Otherwise it was made from the value.
+    is_original: bool,
+}
+
+impl Exported {
+    fn of(stem: String, value: Value) -> Self {
+        Self { stem, file: Source::of_value(&value), value, is_original: false }
+    }
+
+    /// Writes the file unless it is there. Returns the name of a replaced file whose comments are gone.
+    fn write(&self, folder: &Path) -> Result<Option<String>, Failure> {
+        let existing = existing_files(folder, &self.stem);
+        let held = match existing.as_slice() {
+            [only] => read_file(only).ok(),
+            _ => None,
+        };
+        let edited = held.as_ref().filter(|_| !self.is_original).and_then(|it| self.edited(it));
+        let file = edited.as_ref().unwrap_or(&self.file);
+        let is_known = file.format() != Format::Text || TEXT_EXTENSIONS.contains(&file.extension());
+        let extension = if is_known { file.extension() } else { "txt" };
+        let path = folder.join(format!("{}.{extension}", self.stem));
+        let held = held.map(|(held, _)| held);
+        if held.as_ref().is_some_and(|it| it.extension() == extension && it.bytes() == file.bytes())
+        {
+            return Ok(None);
+        }
+        let io = |error| Failure::io(&format!("cannot write {}", path.display()), &error);
+        // The same object in another format would be a duplicate.
+        existing.iter().try_for_each(std::fs::remove_file).map_err(io)?;
+        if let Some(above) = path.parent() {
+            std::fs::create_dir_all(above).map_err(io)?;
+        }
+        std::fs::write(&path, file.bytes()).map_err(io)?;
+        let kept: BTreeSet<String> = file.comments().into_iter().map(|(_, text)| text).collect();
+        let has_lost =
+            held.iter().flat_map(Source::comments).any(|(_, text)| !kept.contains(&text));
+        Ok(existing.first().filter(|_| has_lost).map(|old| old.display().to_string()))
+    }
+
+    /// An existing file with the values of the object. If the cluster has them sorted, the file keeps its order.
+    fn edited(&self, (file, held): &(Source, Value)) -> Option<Source> {
+        // The cluster returns the converted schema.
+        let is_schema = self.stem.starts_with("schemas/");
+        let converted = is_schema.then(|| drafts::converted(&json::write(held)).ok()?).flatten();
+        if converted
+            .is_some_and(|text| json::read(text.as_bytes()).is_ok_and(|it| it == self.value))
+        {
+            return Some(file.clone());
+        }
+        if self.file.format() == Format::Text
+            && file.format() != Format::Text
+            && *held != self.value
+        {
+            return None;
+        }
+        if self.value.is_identical(&self.value.sorted()) {
+            return file.patched(&order::merge(&self.value, [None, None, Some(held)]));
+        }
+        file.patched(&self.value)
     }
 }
 
@@ -427,18 +506,12 @@ pub(super) struct WrittenFiles {
     pub(super) without_comments: Vec<String>,
 }
 
-/// The existing files with the same name as `path`, in any format.
-fn same_object(path: &Path) -> impl Iterator<Item = PathBuf> {
-    const EXTENSIONS: [&str; 6] = ["yaml", "yml", "json", "toml", "properties", "env"];
-    let stem = path.with_extension("");
-    let name = stem.file_name().unwrap_or_default().to_owned();
-    EXTENSIONS.into_iter().filter_map(move |extension| {
-        // Names can contain dots, such as `labels/version=1.2`.
-        let mut name = name.clone();
-        name.push(".");
-        name.push(extension);
-        Some(stem.with_file_name(name)).filter(|path| path.is_file())
-    })
+/// The files of an object in a directory, in any format.
+fn existing_files(folder: &Path, stem: &str) -> Vec<PathBuf> {
+    const FORMATS: [&str; 7] = ["yaml", "yml", "json", "jsonc", "toml", "properties", "env"];
+    let extensions = FORMATS.into_iter().chain(TEXT_EXTENSIONS);
+    let paths = extensions.map(|extension| folder.join(format!("{stem}.{extension}")));
+    paths.filter(|path| path.is_file()).collect()
 }
 
 /// A text of the domain, without the name of the product.
@@ -447,15 +520,11 @@ fn without_prefix(reason: &impl std::fmt::Display) -> String {
     text.strip_prefix("meridian: ").unwrap_or(&text).to_owned()
 }
 
+const EXTENSIONS: &str = "the extension must be .yaml, .json, .toml, .properties or .env";
 const UNEXPECTED_FILE: &str =
     "this file does not belong in a configuration directory; see `meridian apply --help`";
 const NO_PLACE: &str = "this is not a layer: use defaults, environment/NAME, profile/NAME, region/NAME or labels/NAME=VALUE";
 const DUPLICATE: &str = "it exists twice, in two formats";
-
-fn yaml(json: &str) -> Result<String, Failure> {
-    let value = crate::config::parse_document(json.as_bytes(), "json")?;
-    Ok(meridian_domain::config::format::yaml::write(&value))
-}
 
 #[cfg(test)]
 mod tests {
@@ -489,10 +558,26 @@ mod tests {
         assert_eq!(tree.write(to.path()).unwrap().count, 7);
         let back = Tree::read(to.path()).unwrap();
         assert_eq!(back.documents, tree.documents);
+        assert_eq!(back.originals, tree.originals);
         assert_eq!(back.environments, tree.environments);
         assert_eq!(back.applications, tree.applications);
         assert_eq!(back.bindings, tree.bindings);
         assert_eq!(back.schemas, tree.schemas);
+    }
+
+    #[test]
+    fn an_export_edits_existing_files_in_place() {
+        let folder = tempfile::tempdir().unwrap();
+        put(
+            folder.path(),
+            "environments.yaml",
+            "# live\nprod: {approvals: 1} # two soon\nbase: {}\n",
+        );
+        let mut tree = Tree::read(folder.path()).unwrap();
+        tree.environments.get_mut("prod").unwrap().approvals = 2;
+        assert!(tree.write(folder.path()).unwrap().without_comments.is_empty());
+        let text = std::fs::read_to_string(folder.path().join("environments.yaml")).unwrap();
+        assert_eq!(text, "# live\nprod: {approvals: 2} # two soon\nbase: {}\n");
     }
 
     #[test]
@@ -502,7 +587,7 @@ mod tests {
             ("environments.yaml", "a: {parnt: b}\n", "parnt"),
             ("documents/shop/defaults.yaml", "a: 1\n", "does not belong"),
             ("documents/shop/l/defaults.yaml", "a: 1\na: 2\n", "line 2"),
-            ("documents/shop/l/defaults.txt", "a", "extension"),
+            ("documents/shop/l/defaults.ymal", "a", "extension"),
             (
                 "documents/shop/l/defaults.properties",
                 "a=1\n#---\nspring.profiles=prod\na=2\n",

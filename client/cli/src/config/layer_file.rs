@@ -1,0 +1,48 @@
+//! The file of a layer: reading it from a member, and the files that are text.
+
+use std::path::Path;
+
+use meridian_client::config::api;
+use meridian_client::{Client, Error};
+use meridian_domain::config::source::{Content, Source};
+use meridian_proto::api::config::SOURCE;
+
+use super::commands::parse_document;
+use crate::failure::Failure;
+
+/// The extensions of files whose document is their text. Any other could be a misspelt format.
+pub(crate) const TEXT_EXTENSIONS: [&str; 24] = [
+    "txt", "text", "conf", "cfg", "cnf", "config", "ini", "xml", "html", "css", "js", "md", "csv",
+    "sql", "sh", "lua", "hcl", "rego", "vcl", "tpl", "tmpl", "j2", "pem", "crt",
+];
+
+/// The extension of a file if it is one of [`TEXT_EXTENSIONS`].
+pub(crate) fn text_extension(file: &Path) -> Option<&str> {
+    file.extension()?.to_str().filter(|extension| TEXT_EXTENSIONS.contains(extension))
+}
+
+/// Requests the file of a layer. Members of earlier versions do not know this format, and return JSON.
+pub(crate) async fn request(
+    client: &Client,
+    layer: &api::ConfigLayer,
+) -> Result<api::GetContentResponse, Error> {
+    let request = |format: &str| api::GetContentRequest {
+        layer: Some(layer.clone()),
+        when: None,
+        format: format.into(),
+    };
+    match client.config_content(request(SOURCE)).await {
+        Err(error) if error.code() == Some("CONFIG_NOT_FOUND") => {
+            client.config_content(request("json")).await
+        }
+        found => found,
+    }
+}
+
+/// The values and the file in the response to [`request`].
+pub(crate) fn content(found: &api::GetContentResponse) -> Result<Content, Failure> {
+    let file = Source::new(&format!(".{}", found.extension), found.body.clone());
+    let format = file.as_ref().map_or("json", |file| file.format().name());
+    let value = parse_document(&found.body, format)?;
+    Ok(Content { value, source: file.filter(|_| found.is_source) })
+}
