@@ -11,6 +11,7 @@ pub use meridian_access::grant::{
     AuthMethod, AuthMethods, Conditions, Effect, Grant, Network, Window,
 };
 pub use meridian_access::identity::Subject;
+pub use meridian_access::issuer_rules::{ClaimPatterns, GroupRule, IssuerRules, RulesByIssuer};
 pub use meridian_access::policy::{Policy, ReadAuditLevel, ReadAuditRule};
 pub use meridian_access::role::{Assignment, Role};
 pub use meridian_access::scope::Scope;
@@ -210,6 +211,35 @@ fn binding(binding: api::Binding) -> std::result::Result<Binding, Rejection> {
         subject: wire::subject_of(binding.subject)?,
         roles: wire::assignments_of(binding.roles)?,
     })
+}
+
+/// What a tenant makes of a JWT.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TokenExplanation {
+    /// Why it is rejected. Then the other fields are empty.
+    pub rejection: Option<String>,
+    /// The name of its holder in the audit trail.
+    pub actor: String,
+    /// The name for people to read; may be empty.
+    pub display_name: String,
+    /// The groups from its claim and from the rules of the issuer, as `issuer|group`.
+    pub groups: Vec<String>,
+    /// The roles of its holder.
+    pub roles: Vec<HeldRole>,
+    /// The end of its validity, in milliseconds since the Unix epoch.
+    pub until_unix_ms: u64,
+}
+
+fn held_roles(operation: &'static str, roles: Vec<api::HeldRole>) -> Result<Vec<HeldRole>> {
+    let read = |held: api::HeldRole| {
+        Ok(HeldRole {
+            subject: wire::subject_of(held.subject)?,
+            assignment: wire::assignment_of(held.assignment.unwrap_or_default())?,
+        })
+    };
+    let roles: std::result::Result<_, Rejection> = roles.into_iter().map(read).collect();
+    roles.map_err(|rejection| decode_error(operation, &rejection))
 }
 
 impl Client {
@@ -481,10 +511,61 @@ impl Client {
         wire::trust_of(answer.trust).map_err(|rejection| decode_error(operation, &rejection))
     }
 
-    /// Replaces the trust configuration of the tenant.
+    /// The same with the rules for the claims of the issuers.
+    pub async fn access_trust_with_rules(&self) -> Result<(Trust, RulesByIssuer)> {
+        let operation = "trust show";
+        let request = api::GetTrustRequest {};
+        let answer = call!(self, Call::read(operation), request, AccessServiceClient.get_trust)?;
+        wire::trust_with_rules_of(answer.trust)
+            .map_err(|rejection| decode_error(operation, &rejection))
+    }
+
+    /// Replaces the trust configuration of the tenant, and the rules of the issuers that `rules` names. With `check_keys`, it is
+    /// rejected if the member cannot use the keys of a new issuer.
+    pub async fn access_trust_with_rules_set(
+        &self,
+        trust: &Trust,
+        rules: &RulesByIssuer,
+        check_keys: bool,
+    ) -> Result<i64> {
+        let operation = "trust set";
+        if !rules.0.values().all(IssuerRules::is_empty) {
+            // Members of earlier versions would trust the issuer without its rules.
+            let request = api::GetTrustRequest {};
+            let answer =
+                call!(self, Call::read(operation), request, AccessServiceClient.get_trust)?;
+            if !answer.supports_rules {
+                let why =
+                    "rules of issuers need a newer version on all members, and a finished upgrade";
+                return Err(Error::misuse(operation, why));
+            }
+        }
+        let request =
+            api::SetTrustRequest { trust: Some(wire::trust_with_rules(trust, rules)), check_keys };
+        let answer = change!(self, Call::write(operation), request, AccessServiceClient.set_trust)?;
+        Ok(answer.revision)
+    }
+
+    /// Explains why the tenant rejects a JWT, or which identity and roles it has.
+    pub async fn access_explain_token(&self, token: &str) -> Result<TokenExplanation> {
+        let operation = "explain-token";
+        let request = api::ExplainTokenRequest { token: token.to_owned() };
+        let answer =
+            call!(self, Call::read(operation), request, AccessServiceClient.explain_token)?;
+        Ok(TokenExplanation {
+            rejection: (!answer.accepted).then_some(answer.why),
+            actor: answer.actor,
+            display_name: answer.display_name,
+            groups: answer.groups,
+            roles: held_roles(operation, answer.roles)?,
+            until_unix_ms: answer.until_unix_ms,
+        })
+    }
+
+    /// Replaces the trust configuration of the tenant. Issuers that stay keep the rules for their claims.
     pub async fn access_trust_set(&self, trust: &Trust) -> Result<i64> {
         let trust = Some(wire::trust(trust));
-        let request = api::SetTrustRequest { trust };
+        let request = api::SetTrustRequest { trust, check_keys: false };
         let answer =
             change!(self, Call::write("trust set"), request, AccessServiceClient.set_trust)?;
         Ok(answer.revision)
@@ -539,20 +620,13 @@ impl Client {
         let operation = "whoami";
         let request = api::WhoAmIRequest {};
         let me = call!(self, Call::read(operation), request, AccessServiceClient.who_am_i)?;
-        let read = |held: api::HeldRole| {
-            Ok(HeldRole {
-                subject: wire::subject_of(held.subject)?,
-                assignment: wire::assignment_of(held.assignment.unwrap_or_default())?,
-            })
-        };
-        let roles: std::result::Result<_, Rejection> = me.roles.into_iter().map(read).collect();
         Ok(Whoami {
             tenant: me.tenant,
             authenticated: me.authenticated,
             actor: me.actor,
             proof: me.proof,
             groups: me.groups,
-            roles: roles.map_err(|rejection| decode_error(operation, &rejection))?,
+            roles: held_roles(operation, me.roles)?,
             until_unix_ms: (me.until_unix_ms != 0).then_some(me.until_unix_ms),
         })
     }

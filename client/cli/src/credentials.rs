@@ -59,6 +59,13 @@ impl Credentials {
         Ok(self.login.get_or_init(|| found).clone())
     }
 
+    /// Whether an option or a variable names credentials.
+    pub(super) fn is_given(&self) -> bool {
+        let files = [&self.password_file, &self.token_file];
+        [&self.user, &self.password, &self.token].iter().any(|one| one.is_some())
+            || files.iter().any(|file| file.is_some())
+    }
+
     /// The token, if one is set.
     pub(super) fn token(&self) -> Result<Option<String>, Failure> {
         match (self.token_file_in_use(), &self.token) {

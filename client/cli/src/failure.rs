@@ -146,6 +146,11 @@ impl Failure {
         self.code
     }
 
+    /// The kind of the client's error, if it is one.
+    pub(crate) fn kind(&self) -> Option<&meridian_client::Kind> {
+        self.error.as_ref().map(Error::kind)
+    }
+
     /// The error for `-o json`.
     fn to_json(&self) -> serde_json::Value {
         let error = self.error.as_ref();
@@ -283,14 +288,15 @@ fn role_for(permission: &str, is_on_cluster: bool) -> &'static str {
 fn next_step(error: &Error) -> Option<String> {
     let text = match error.code() {
         Some("USER_NAME_EMPTY") => {
-            "authentication is enabled: log in with --user NAME, or give --token-file or --token, or --cert and --key; if a certificate \
+            "authentication is enabled: run `meridian login`, log in with --user NAME, or give --token-file or --token, or --cert and --key; if a certificate \
              was given, the log of the member says why it has no name"
         }
         Some("AUTH_FAILED") => {
             "check --user and its password (--password-file, MERIDIAN_PASSWORD), and --tenant: each tenant has its own users"
         }
         Some("INVALID_TOKEN") => {
-            "the token has expired, was revoked, or belongs to another cluster: get a new one, or use --user"
+            "the token has expired, was revoked, or belongs to another cluster: get a new one, run `meridian login`, or use --user\n\
+             for a JWT, `meridian access explain-token` tells an administrator why it is rejected"
         }
         Some("ROLE_NOT_GRANTED") => "see `meridian access bind list`",
         Some("LEASE_NOT_FOUND") => "see `meridian lease list`",

@@ -1,6 +1,10 @@
 //! The options that all commands share: cluster, credentials and output format.
+//!
+//! Without credentials in options or variables, a command uses the session of `meridian login`, or else the JWT of its job in GitHub
+//! Actions.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::parser::ValueSource;
@@ -10,8 +14,10 @@ use meridian_client::{Client, Locality, Login, Options, Policy, Tls};
 use super::clients::Clients;
 use super::credentials::Credentials;
 use super::failure::{DEFAULT_ENDPOINT, Failure};
+use super::github_actions::Job;
 use super::out::{Out, OutputFormat};
 use super::renewal;
+use super::stored_login::{self, StoredLogin};
 
 /// The time limit of a request, unless `--timeout` is given.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
@@ -21,7 +27,7 @@ const PLAN_TIMEOUT_DEFAULT: Duration = Duration::from_mins(2);
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Cluster and output")]
 pub(super) struct GlobalOptions {
-    /// Client URLs of members, separated by commas
+    /// Client URLs of members, separated by commas; after `meridian login`, the default is that cluster
     #[arg(long, global = true, env = "MERIDIAN_ENDPOINTS", value_delimiter = ',')]
     #[arg(default_value = DEFAULT_ENDPOINT, value_name = "URL")]
     pub(super) endpoints: Vec<String>,
@@ -32,6 +38,10 @@ pub(super) struct GlobalOptions {
 
     #[command(flatten)]
     credentials: Credentials,
+
+    /// Audience of the JWT that a job in GitHub Actions fetches if it has no other credentials; default: meridian
+    #[arg(long, global = true, env = "MERIDIAN_JWT_AUDIENCE", value_name = "TEXT")]
+    jwt_audience: Option<String>,
 
     /// Name of the caller while authentication is off; for `access can`, the identity to check. With authentication on,
     /// any other name than the authenticated one is rejected
@@ -66,6 +76,20 @@ pub(super) struct GlobalOptions {
     /// All clients that were created with these options
     #[arg(skip)]
     clients: Clients,
+
+    #[arg(skip)]
+    found: Found,
+}
+
+/// What a command has besides its options.
+#[derive(Clone, Debug, Default)]
+struct Found {
+    /// Whether an option or a variable names the endpoints.
+    has_endpoints: bool,
+    /// The endpoints and the certificate authority of the stored login.
+    cluster: Option<(Vec<String>, Option<PathBuf>)>,
+    login: Option<StoredLogin>,
+    job: Option<Arc<Job>>,
 }
 
 impl GlobalOptions {
@@ -73,8 +97,60 @@ impl GlobalOptions {
     pub(super) fn client_for_endpoints(&self, endpoints: &[String]) -> Result<Client, Failure> {
         // Reads the password before the options are copied, so that the user enters it only once.
         self.credentials.login()?;
-        let other = Self { endpoints: endpoints.to_vec(), ..self.clone() };
+        // What was found belongs to the own cluster.
+        let other = Self { endpoints: endpoints.to_vec(), found: Found::default(), ..self.clone() };
         other.client()
+    }
+
+    /// Looks for a stored login and for a job in GitHub Actions, unless the options name credentials.
+    pub(super) fn find_credentials(&mut self, matches: &ArgMatches) {
+        let mut levels = std::iter::successors(Some(matches), |outer| Some(outer.subcommand()?.1));
+        self.found.has_endpoints = levels.any(|level| {
+            level.try_contains_id("endpoints").unwrap_or(false)
+                && level.value_source("endpoints") != Some(ValueSource::DefaultValue)
+        });
+        if self.has_credentials() {
+            return;
+        }
+        let (all, given) = (stored_login::read(), self.given_endpoints());
+        let login = stored_login::choose(&all, given, self.tenant());
+        // Somebody who names the cluster may want to use it without credentials.
+        let Some(login) = login.filter(|login| given.is_none() || !login.has_ended()) else {
+            self.found.job = Job::find(self.jwt_audience.as_deref().unwrap_or("meridian"));
+            return;
+        };
+        let urls = login.urls_of(given.unwrap_or(&login.endpoints));
+        self.found.cluster = urls.map(|urls| (urls, login.cacert.clone()));
+        self.found.login = Some(login.clone());
+    }
+
+    /// Whether an option or a variable names credentials.
+    pub(super) fn has_credentials(&self) -> bool {
+        self.credentials.is_given() || self.cert.is_some()
+    }
+
+    /// The endpoints, if an option or a variable names them.
+    pub(super) fn given_endpoints(&self) -> Option<&[String]> {
+        self.found.has_endpoints.then_some(self.endpoints.as_slice())
+    }
+
+    /// The value of `--cacert`.
+    pub(super) fn cacert(&self) -> Option<&Path> {
+        self.cacert.as_deref()
+    }
+
+    /// The token of the options, of the stored login, or of the job.
+    fn token(&self) -> Result<Option<String>, Failure> {
+        match (&self.found.login, &self.found.job) {
+            (Some(login), _) if login.has_ended() => {
+                let text = format!("the login to {} has ended", login.endpoints.join(","));
+                Err(Failure::general(text)
+                    .hint("run `meridian login` again; after `meridian logout`, commands use the local member"))
+            }
+            (Some(login), _) => Ok(Some(login.token.clone())),
+            (None, Some(job)) => job.token().map(Some),
+            (None, None) => self.credentials.token(),
+        }
     }
 
     /// The tenant that the user has named.
@@ -108,7 +184,8 @@ impl GlobalOptions {
 
     /// A client without password and token, for requests that must work when no login does.
     pub(super) fn client_without_login(&self) -> Result<Client, Failure> {
-        let own = Self { credentials: Credentials::default(), ..self.clone() };
+        let found = Found { login: None, job: None, ..self.found.clone() };
+        let own = Self { credentials: Credentials::default(), found, ..self.clone() };
         own.client()
     }
 
@@ -150,7 +227,7 @@ impl GlobalOptions {
     ) -> Result<Client, Failure> {
         let tls = self.tls()?;
         let login = self.credentials.login()?;
-        let token = if login.is_none() { self.credentials.token()? } else { None };
+        let token = if login.is_none() { self.token()? } else { None };
         let token_file = token.as_ref().and_then(|_| self.credentials.token_file());
         let options = Options {
             tenant: self.tenant.clone(),
@@ -170,13 +247,17 @@ impl GlobalOptions {
             user_agent: Some(concat!("meridian/", env!("CARGO_PKG_VERSION")).into()),
             ..Options::default()
         };
-        let client = Client::lazy(&self.endpoints, options)?
+        let endpoints = self.found.cluster.as_ref().map_or(&self.endpoints, |(urls, _)| urls);
+        let client = Client::lazy(endpoints, options)?
             .with_plan_timeout(self.given_timeout().unwrap_or(PLAN_TIMEOUT_DEFAULT));
         let client = match (login, token_file) {
             (Some(login), _) => client.with_login(login)?,
             (None, Some(file)) => client.with_token_file(file)?,
             (None, None) => client,
         };
+        if let Some(job) = &self.found.job {
+            tokio::spawn(Arc::clone(job).renew(client.clone()));
+        }
         self.clients.add(&client);
         Ok(client)
     }
@@ -200,7 +281,8 @@ impl GlobalOptions {
 
     /// Reads the certificates of the options.
     pub(super) fn tls(&self) -> Result<Option<Tls>, Failure> {
-        let ca = self.cacert.as_deref().map(read_certificates).transpose()?;
+        let stored = self.found.cluster.as_ref().and_then(|(_, cacert)| cacert.as_deref());
+        let ca = self.cacert().or(stored).map(read_certificates).transpose()?;
         let identity = self.identity()?;
         if ca.is_none() && identity.is_none() {
             return Ok(None);
@@ -254,6 +336,9 @@ impl GlobalOptions {
         }
         if is_given("tenant") {
             self.tenant = given.tenant;
+        }
+        if is_given("jwt_audience") {
+            self.jwt_audience = given.jwt_audience;
         }
         if is_given("acting_as") {
             self.acting_as = given.acting_as;

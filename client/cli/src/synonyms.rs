@@ -70,11 +70,6 @@ const SYNONYMS: &[(&str, &[&str], &str)] = &[
     ("", &["policy", "policies", "acl"], "use `meridian access`"),
     ("", &["whoami"], "use `meridian access whoami`"),
     ("", &["can", "can-i"], "use `meridian access can`"),
-    (
-        "",
-        &["login"],
-        "use --user with each command, or set MERIDIAN_USER and MERIDIAN_PASSWORD_FILE",
-    ),
     ("", &["endpoint", "health", "info", "ping", "top"], "use `meridian status`"),
     ("", &["cluster-info"], "use `meridian status --cluster`"),
     (
@@ -159,11 +154,8 @@ const SYNONYMS: &[(&str, &[&str], &str)] = &[
     ("access user", &["revoke-role", "revoke"], "use `meridian access bind remove NAME ROLE`"),
     ("access token", &["create", "new", "add"], "use `meridian access token issue`"),
     ("access token", &["delete", "rm"], "use `meridian access token revoke ID`"),
-    (
-        "auth",
-        &["login"],
-        "use --user with each command, or set MERIDIAN_USER and MERIDIAN_PASSWORD_FILE",
-    ),
+    ("auth", &["login"], "use `meridian login URL`"),
+    ("auth", &["logout"], "use `meridian logout`"),
     ("auth", &["on"], "use `meridian auth enable`"),
     ("auth", &["off"], "use `meridian auth disable`"),
     ("lease", &["renew"], "use `meridian lease keep-alive ID`"),

@@ -8,6 +8,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::document;
 use crate::identity::{Identity, IdentityKind};
+use crate::issuer_rules::{RulesByIssuer, TrustedIssuer};
 use crate::trust::{Issuer, Trust};
 
 /// Checks that the tenant still trusts an identity. Returns the generation of the issuer or of the break-glass shares,
@@ -19,7 +20,7 @@ pub fn check_identity(view: &dyn View, identity: &Identity) -> Result<Option<u64
             let trust = document::trust(view)?;
             let issuer = trust.issuer_of(&identity.name);
             let issuer = issuer.ok_or(Rejection::InvalidToken)?;
-            Ok(Some(issuer.generation()))
+            Ok(Some(document::issuer_rules(view)?.attach(issuer.clone()).generation_with_rules()))
         }
         (IdentityKind::Certificate | IdentityKind::User, AuthMethod::Certificate) => {
             let trust: Option<Trust> = document::find(view, &document::Location::trust())?;
@@ -47,8 +48,23 @@ impl Issuer {
     /// A number that changes with every change of the issuer; identities that it vouched for become invalid then.
     pub fn generation(&self) -> u64 {
         let trust = Trust { issuers: vec![self.clone()], ..Trust::default() };
-        let digest: [u8; 32] = Sha256::digest(document::encode(&trust)).into();
-        let [a, b, c, d, e, f, g, h, ..] = digest;
-        u64::from_be_bytes([a, b, c, d, e, f, g, h])
+        number_of(&document::encode(&trust))
     }
+}
+
+impl TrustedIssuer {
+    /// Like [`Issuer::generation`], but it also changes with the rules: sessions contain what the old ones made of the claims.
+    pub fn generation_with_rules(&self) -> u64 {
+        if self.rules.is_empty() {
+            return self.settings.generation();
+        }
+        let rules = RulesByIssuer([(self.name.clone(), self.rules.clone())].into());
+        self.settings.generation() ^ number_of(&document::encode(&rules))
+    }
+}
+
+fn number_of(document: &[u8]) -> u64 {
+    let digest: [u8; 32] = Sha256::digest(document).into();
+    let [a, b, c, d, e, f, g, h, ..] = digest;
+    u64::from_be_bytes([a, b, c, d, e, f, g, h])
 }

@@ -8,12 +8,13 @@ use meridian_core::verb::{Verb, Verbs};
 
 use crate::grant::{Conditions, Effect, Grant, Network, Permission};
 use crate::identity::{Identity, Subject};
+use crate::issuer_rules::RulesByIssuer;
 use crate::key::SecretKey;
 use crate::policy::Policy;
 use crate::role::{Assignment, Role};
 use crate::scope::Scope;
 use crate::shares::BreakGlassShares;
-use crate::sign_in::SignInId;
+use crate::sign_in::{ConfirmedLogin, SignInId};
 use crate::token::Token;
 use crate::trust::Trust;
 use crate::user::User;
@@ -105,6 +106,8 @@ pub enum AccessChange {
         holder: Box<str>,
         now_ms: u64,
     },
+    /// Confirm the login of the command line that shows this code.
+    LoginConfirm { code: Box<str>, login: ConfirmedLogin },
     /// Store a secret key with which members sign or hash credentials, unless a key of this name exists.
     KeyCreate {
         /// The purpose of the key; see [`crate::key`].
@@ -119,8 +122,10 @@ pub enum AccessChange {
     PolicySet(Policy),
     /// Set whether administrators need a second person; see [`crate::policy::SecondPerson`].
     SecondPersonSet { is_required: bool },
-    /// Set the trusted issuers and domains.
+    /// Set the trusted issuers and domains. Issuers that stay keep the rules for their claims.
     TrustSet(Trust),
+    /// The same, with new rules for some issuers.
+    TrustWithRulesSet(Trust, RulesByIssuer),
     /// Create the first administrator of a tenant without rules, and enable authentication.
     Bootstrap {
         /// The subject that gets the role `root`.

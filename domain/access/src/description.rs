@@ -122,13 +122,16 @@ impl Describe for AccessChange {
             Self::TokenConfirm { id } => format!("confirm the token {id}"),
             Self::TokenRevoke { id } => format!("revoke the token {id}"),
             Self::SignInEnd { holder, .. } => format!("end a sign-in of {holder}"),
+            Self::LoginConfirm { login, .. } => {
+                format!("confirm a login of the command line for {}", login.holder)
+            }
             Self::KeyCreate { name, .. } => format!("create the key {name} for credentials"),
             Self::Enable => "enable authentication".into(),
             Self::Disable => "disable authentication".into(),
             Self::PolicySet(_) => "set the security policy".into(),
             Self::SecondPersonSet { is_required: true } => "require a second person".into(),
             Self::SecondPersonSet { is_required: false } => "stop requiring a second person".into(),
-            Self::TrustSet(trust) => {
+            Self::TrustSet(trust) | Self::TrustWithRulesSet(trust, _) => {
                 let issuers = trust.issuers.iter().map(|issuer| &issuer.issuer);
                 let parts = issuers.chain(&trust.domains).map(Some);
                 return Description::listing("set the trusted issuers and domains", parts);

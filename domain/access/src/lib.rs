@@ -26,6 +26,7 @@ pub mod inheritance;
 pub mod role;
 
 pub mod identity;
+pub mod issuer_rules;
 pub mod key;
 pub mod policy;
 pub mod shares;

@@ -56,6 +56,10 @@ pub struct SecondPerson;
 #[derive(Clone, Copy, Debug)]
 pub struct Trust;
 
+/// The same with the rules for the claims of the issuers.
+#[derive(Clone, Copy, Debug)]
+pub struct TrustWithRules;
+
 /// A page of the roles with their grants, built-in roles first.
 #[derive(Clone, Debug)]
 pub struct RolePage(pub PageStart);

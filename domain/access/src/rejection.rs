@@ -8,6 +8,19 @@ rejections! {
     pub enum AccessRejection {
         #[error("meridian: the name {name:?} contains a control character")]
         ControlCharacter { name: String } => Invalid "ACCESS_MALFORMED", "choose a name without line breaks, tabs and escapes";
+        #[error("meridian: nobody matches {subject:?}: names in bindings are exact, and * is no wildcard")]
+        PatternInSubject { subject: String } => Invalid "ACCESS_MALFORMED",
+            "bind the exact name; for many JWTs, bind a group that a rule of their issuer derives from claims (group_rules)";
+        #[error("meridian: nobody matches {subject:?}: it does not begin with the short name of a trusted issuer and |")]
+        UnknownIssuer { subject: String } => Invalid "ACCESS_MALFORMED",
+            "see `meridian access trust show`, or add the issuer first with `meridian access trust set`";
+        #[error("meridian: the keys of the issuer {issuer:?} cannot be used: {why}")]
+        IssuerKeys { issuer: String, why: String } => Precondition "ISSUER_KEYS_UNUSABLE",
+            "check `issuer`, `keys_url` and `ca_file`; the keys of Kubernetes need the setting --jwt-kubernetes-url of the members. \
+             --skip-key-check stores the issuer as it is";
+        #[error("meridian: the login with this code was confirmed by another sign-in")]
+        LoginTaken => Precondition "LOGIN_TAKEN",
+            "if that was not you, run `meridian logout`; then run `meridian login` again";
         #[error("meridian: the holder {holder:?} {why}")]
         UnknownHolder { holder: String, why: &'static str } => Precondition "HOLDER_NOT_FOUND",
             "name an enabled user, `jwt:ISSUER|SUBJECT` of a trusted issuer, `certificate:NAME` or `program:NAME`";

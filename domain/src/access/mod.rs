@@ -6,8 +6,8 @@ pub mod required;
 pub use meridian_access::amend::plan_change;
 pub use meridian_access::{
     Caller, Identity, IdentityKind, Principal, builtin, change, compile, coverage, decide,
-    document, duties, filter, grant, key, person, policy, query, reach, role, scope, shares,
-    sign_in, token, user,
+    document, duties, filter, grant, key, person, policy, query, reach, rejection, role, scope,
+    shares, sign_in, token, user,
 };
 pub use meridian_configuration::permissions::can_read_any_configuration;
 pub use meridian_core::verb;
@@ -29,6 +29,7 @@ pub mod principal {
 /// The certificate names and JWT issuers that a tenant trusts.
 pub mod trust {
     pub use meridian_access::acceptance::check_identity;
+    pub use meridian_access::issuer_rules::*;
     pub use meridian_access::trust::*;
 }
 

@@ -105,6 +105,7 @@ impl Request for Action<'_> {
                 | Intent::Compact { .. }
                 | Intent::Access(
                     AccessChange::SignInEnd { .. }
+                    | AccessChange::LoginConfirm { .. }
                     | AccessChange::KeyCreate { .. }
                     | AccessChange::Bootstrap { .. },
                 ) => true,

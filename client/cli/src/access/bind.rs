@@ -71,6 +71,7 @@ impl Bind {
         match &self.verb {
             Verb::List => list(client, out).await,
             Verb::Add { subject, role, scope, window } => {
+                check_issuer(client, subject).await?;
                 let assignment = assignment(role, scope, window);
                 let revision = client.access_bind(subject, &assignment).await?;
                 let message = format!("{subject} has {}", show::assignment(&assignment));
@@ -83,6 +84,19 @@ impl Bind {
             }
         }
     }
+}
+
+/// Members accept any issuer until the tenant trusts its first one, for programs that set it up in this order.
+async fn check_issuer(client: &Client, subject: &Subject) -> Result<(), Failure> {
+    let is_of_issuer = matches!(subject, Subject::Jwt(_) | Subject::Group(_));
+    // A caller who may not read the trust gets the member's answer.
+    if is_of_issuer && client.access_trust().await.is_ok_and(|trust| trust.issuers.is_empty()) {
+        return Err(Failure::general(format!(
+            "nobody matches {subject}: the tenant trusts no issuer"
+        ))
+        .hint("add the issuer first with `meridian access trust set`"));
+    }
+    Ok(())
 }
 
 /// Lists all subjects. Users and tokens contain their roles; those of other subjects are bindings.

@@ -1,6 +1,6 @@
 //! `meridian access export` and `apply`: all rules as a file, for version control.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use meridian_client::Client;
@@ -8,7 +8,7 @@ use meridian_client::access::{Assignment, AuthMethod, Issuer, Policy, Subject};
 use serde_json::{Value, json};
 
 use super::rules_file::{self, ParsedRules, Rules};
-use super::{policy, role, show};
+use super::{policy, role, show, trust_file};
 use crate::failure::Failure;
 use crate::out::Out;
 
@@ -19,14 +19,35 @@ pub(super) struct Apply {
     /// The file, in JSON or TOML; `-` is standard input
     #[arg(short, long, value_name = "FILE")]
     file: PathBuf,
+    /// Also remove the roles of groups, certificates and subjects of identity providers that the file does not name
+    #[arg(long)]
+    prune: bool,
 }
 
 impl Apply {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         // The whole file is validated before anything is sent.
-        let wanted = rules_file::read::<Rules>(&self.file)?.read()?;
+        let folder = meridian_private_file::folder_of(&self.file);
+        let wanted = rules_file::read::<Rules>(&self.file)?.read(folder)?;
+        let named: Vec<Subject> =
+            wanted.bindings.iter().map(|(subject, _)| subject.clone()).collect();
         let applied = RulesFile(wanted).apply(client).await?;
-        out.show(&json!({"applied": applied}), |out| {
+        let mut removed = vec![];
+        if self.prune {
+            // Users and tokens have commands of their own, which also end their credentials.
+            for held in client.access_bindings().await? {
+                if !named.contains(&held.subject)
+                    && !matches!(held.subject, Subject::User(_) | Subject::Token(_))
+                {
+                    bind(client, &held.subject, &held.roles, &[]).await?;
+                    removed.push(held.subject.to_string());
+                }
+            }
+        }
+        out.show(&json!({"applied": applied, "removed": removed}), |out| {
+            for one in &removed {
+                out.line(format!("{one}: removed"))?;
+            }
             for one in applied {
                 out.line(format!("{one}: applied"))?;
             }
@@ -41,7 +62,7 @@ pub(crate) struct RulesFile(ParsedRules);
 impl RulesFile {
     /// Parses rules that a user with a password will apply.
     pub(crate) fn parse(text: &str) -> Result<Self, Failure> {
-        let rules = rules_file::parse::<Rules>(text).and_then(Rules::read);
+        let rules = rules_file::parse::<Rules>(text).and_then(|rules| rules.read(Path::new(".")));
         let rules = rules.map_err(|failure| failure.within("rules"))?;
         if let Some(form) = &rules.policy
             && !form.applied_to(Policy::default())?.proofs.accepts(AuthMethod::Password)
@@ -54,7 +75,7 @@ impl RulesFile {
 
     /// The hosts from which members fetch the keys of the trusted issuers.
     pub(crate) fn jwt_key_hosts(&self) -> Vec<String> {
-        let issuers = self.0.trust.iter().flat_map(|trust| &trust.issuers);
+        let issuers = self.0.trust.iter().flat_map(|(trust, _)| &trust.issuers);
         let host = |issuer: &Issuer| {
             let url = if issuer.keys_url.is_empty() { &issuer.issuer } else { &issuer.keys_url };
             Some(url.parse::<http::Uri>().ok()?.host()?.to_owned())
@@ -71,13 +92,26 @@ impl RulesFile {
             applied.push(format!("role {}", role.name));
         }
         let held = CurrentRoles::of(client, &bindings).await?;
-        for (subject, roles) in &bindings {
+        // Members reject the subjects of a new issuer until it is trusted. Others come first, because the trust may exclude the caller.
+        let trusted = match &trust {
+            Some(_) => Some(client.access_trust().await?),
+            None => None,
+        };
+        let (later, first): (Vec<_>, Vec<_>) = bindings.into_iter().partition(|(subject, _)| {
+            matches!(subject, Subject::Jwt(_) | Subject::Group(_))
+                && trusted.as_ref().is_some_and(|old| old.issuer_of(subject.name()).is_none())
+        });
+        for (subject, roles) in &first {
             bind(client, subject, held.roles(subject), roles).await?;
             applied.push(subject.to_string());
         }
-        if let Some(trust) = &trust {
-            client.access_trust_set(trust).await?;
+        if let Some((trust, rules)) = &trust {
+            client.access_trust_with_rules_set(trust, rules, false).await?;
             applied.push("trust".into());
+        }
+        for (subject, roles) in &later {
+            bind(client, subject, held.roles(subject), roles).await?;
+            applied.push(subject.to_string());
         }
         // The policy is last, because it may exclude the caller.
         if let Some(form) = policy {
@@ -160,7 +194,7 @@ pub(super) async fn export(client: &Client, out: &mut Out) -> Result<(), Failure
         "roles": roles,
         "bindings": bindings,
         "policy": policy::to_json(out, &client.access_policy().await?),
-        "trust": policy::trust_json(&client.access_trust().await?),
+        "trust": trust_file::to_json(&client.access_trust_with_rules().await?),
     });
     let text = serde_json::to_string_pretty(&document)
         .map_err(|error| Failure::general(format!("cannot write the rules: {error}")))?;

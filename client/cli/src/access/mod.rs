@@ -6,11 +6,13 @@
 //!   user, token       users and API tokens
 //!   policy, trust     accepted credentials, certificate domains and JWT issuers
 //!   can, who, whoami  effective permissions
+//!   explain-token     why a JWT is rejected
 //!   export, apply     all rules as a file
 //! ```
 
 mod bind;
 mod check;
+mod explain_token;
 mod file;
 mod grant;
 mod policy;
@@ -20,6 +22,7 @@ mod rules_file;
 mod scope;
 mod show;
 mod token;
+mod trust_file;
 mod user;
 mod who;
 
@@ -72,6 +75,8 @@ enum Verb {
     Who(who::Who),
     /// Show your identity and roles
     Whoami,
+    /// Explain why a JWT is rejected, or show its groups and roles; the exit code is 0 if it is accepted, otherwise 1
+    ExplainToken(explain_token::ExplainToken),
     /// Print roles, bindings, policy and trust as a JSON document
     Export,
     /// Set roles, bindings, policy and trust from a file; objects that the file does not name stay unchanged
@@ -92,6 +97,7 @@ impl Verb {
             | Self::Can(_)
             | Self::Who(_)
             | Self::Whoami
+            | Self::ExplainToken(_)
             | Self::Export
             | Self::Apply(_) => Ok(None),
         }
@@ -126,6 +132,7 @@ impl Access {
             Verb::Can(_) => {}
             Verb::Who(who) => who.run(client, out).await?,
             Verb::Whoami => check::whoami(client, out).await?,
+            Verb::ExplainToken(explain) => return explain.run(client, out).await,
             Verb::Export => file::export(client, out).await?,
             Verb::Apply(apply) => apply.run(client, out).await?,
         }

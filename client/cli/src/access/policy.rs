@@ -7,14 +7,15 @@ use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::access::{
     AuthMethod, AuthMethods, Network, Policy as Rules, PolicyStatus, ReadAuditLevel, ReadAuditRule,
-    Scope, Trust as TrustSettings,
+    Scope,
 };
 use meridian_domain::key::Space;
 use meridian_proto::api::access as wire;
 use serde_json::{Value, json};
 
-use super::rules_file::{self, PolicyForm, TrustForm};
+use super::rules_file::{self, PolicyForm};
 use super::scope::{parse_auth_method, parse_network};
+use super::trust_file::{self, TrustForm};
 use super::{report_change, show};
 use crate::failure::Failure;
 use crate::out::Out;
@@ -237,6 +238,9 @@ enum TrustVerb {
         /// The file, in JSON or TOML; `-` is standard input
         #[arg(short, long, value_name = "FILE")]
         file: PathBuf,
+        /// Do not try whether the member can fetch the keys of new issuers
+        #[arg(long)]
+        skip_key_check: bool,
     },
 }
 
@@ -244,7 +248,7 @@ impl Trust {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         match &self.verb {
             TrustVerb::Show => {
-                let object = trust_json(&client.access_trust().await?);
+                let object = trust_file::to_json(&client.access_trust_with_rules().await?);
                 out.show(&object, |out| {
                     let text = serde_json::to_string_pretty(&object).map_err(|error| {
                         Failure::general(format!("cannot write the trust settings: {error}"))
@@ -252,9 +256,11 @@ impl Trust {
                     Ok(out.line(text)?)
                 })
             }
-            TrustVerb::Set { file } => {
-                let trust = rules_file::read::<TrustForm>(file)?.read()?;
-                let revision = client.access_trust_set(&trust).await?;
+            TrustVerb::Set { file, skip_key_check } => {
+                let folder = meridian_private_file::folder_of(file);
+                let (trust, rules) = rules_file::read::<TrustForm>(file)?.read(folder)?;
+                let revision =
+                    client.access_trust_with_rules_set(&trust, &rules, !skip_key_check).await?;
                 report_change(
                     out,
                     revision,
@@ -263,34 +269,6 @@ impl Trust {
             }
         }
     }
-}
-
-/// Trust settings as a JSON object in the format of `trust set --file`.
-pub(super) fn trust_json(trust: &TrustSettings) -> Value {
-    let issuers: Vec<Value> = trust
-        .issuers
-        .iter()
-        .map(|issuer| {
-            let algorithms: Vec<&str> = issuer.algorithms.iter().map(|one| one.name()).collect();
-            json!({
-                "name": issuer.name,
-                "issuer": issuer.issuer,
-                "audiences": issuer.audiences,
-                "algorithms": algorithms,
-                "keys_url": issuer.keys_url,
-                "keys": issuer.keys,
-                "name_claim": issuer.name_claim,
-                "groups_claim": issuer.groups_claim,
-                "skew_seconds": issuer.skew_seconds,
-            })
-        })
-        .collect();
-    json!({
-        "domains": trust.domains,
-        "dns_names": trust.dns_names,
-        "common_names": trust.common_names,
-        "issuers": issuers,
-    })
 }
 
 #[cfg(test)]

@@ -16,13 +16,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use meridian_client::access::{
-    Algorithm, Assignment, AuthMethods, Conditions, Effect, GrantSpec, Issuer, Policy,
-    ReadAuditLevel, ReadAuditRule, Role, Scope, Subject, Trust, Verb, Verbs, Window,
+    Assignment, AuthMethods, Conditions, Effect, GrantSpec, Policy, ReadAuditLevel, ReadAuditRule,
+    Role, RulesByIssuer, Scope, Subject, Trust, Verb, Verbs, Window,
 };
 use meridian_domain::key::{KeyRange, RangeEnd, Space};
 use serde::Deserialize;
 
 use super::scope::{parse_auth_method, parse_network, parse_time};
+use super::trust_file::TrustForm;
 use crate::failure::Failure;
 use crate::input;
 
@@ -140,35 +141,6 @@ pub(super) struct PolicyForm {
 struct AuditedForm {
     scope: ScopeForm,
     detail: String,
-}
-
-/// The complete trust settings of the tenant.
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct TrustForm {
-    domains: Vec<String>,
-    dns_names: bool,
-    common_names: bool,
-    issuers: Vec<IssuerForm>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct IssuerForm {
-    name: String,
-    issuer: String,
-    audiences: Vec<String>,
-    algorithms: Vec<String>,
-    #[serde(default)]
-    keys_url: String,
-    /// A JWK set, as text or as an object.
-    #[serde(default)]
-    keys: serde_json::Value,
-    #[serde(default)]
-    name_claim: String,
-    #[serde(default)]
-    groups_claim: String,
-    skew_seconds: Option<u32>,
 }
 
 /// Reads a file of rules, or a part of one; `-` is standard input.
@@ -354,45 +326,6 @@ impl PolicyForm {
     }
 }
 
-impl TrustForm {
-    /// Converts the file format to the trust settings.
-    pub(super) fn read(&self) -> Result<Trust, Failure> {
-        let issuer = |form: &IssuerForm| {
-            let algorithm = |name: &String| {
-                Algorithm::named(name).ok_or_else(|| {
-                    invalid(format!("{name:?} is not an algorithm; use RS256, ES256 or EdDSA"))
-                })
-            };
-            let default_issuer = Issuer::default();
-            Ok(Issuer {
-                name: form.name.as_str().into(),
-                issuer: form.issuer.as_str().into(),
-                audiences: boxed(&form.audiences),
-                algorithms: form
-                    .algorithms
-                    .iter()
-                    .map(algorithm)
-                    .collect::<Result<_, Failure>>()?,
-                keys_url: form.keys_url.as_str().into(),
-                groups_claim: form.groups_claim.as_str().into(),
-                keys: match &form.keys {
-                    serde_json::Value::Null => "".into(),
-                    serde_json::Value::String(text) => text.as_str().into(),
-                    set => set.to_string().into(),
-                },
-                name_claim: form.name_claim.as_str().into(),
-                skew_seconds: form.skew_seconds.unwrap_or(default_issuer.skew_seconds),
-            })
-        };
-        Ok(Trust {
-            domains: boxed(&self.domains),
-            dns_names: self.dns_names,
-            common_names: self.common_names,
-            issuers: self.issuers.iter().map(issuer).collect::<Result<_, Failure>>()?,
-        })
-    }
-}
-
 /// Parsed and validated rules.
 #[derive(Debug)]
 pub(super) struct ParsedRules {
@@ -403,12 +336,13 @@ pub(super) struct ParsedRules {
     /// Changes of the policy.
     pub(super) policy: Option<PolicyForm>,
     /// The complete trust settings.
-    pub(super) trust: Option<Trust>,
+    pub(super) trust: Option<(Trust, RulesByIssuer)>,
 }
 
 impl Rules {
     /// Validates the whole file, before anything is sent.
-    pub(super) fn read(self) -> Result<ParsedRules, Failure> {
+    /// Files that it names are relative to `folder`.
+    pub(super) fn read(self, folder: &Path) -> Result<ParsedRules, Failure> {
         let role = |form: &RoleForm| {
             let mut role = Role::new(&form.name);
             role.parents = boxed(&form.parents);
@@ -427,7 +361,7 @@ impl Rules {
             roles: self.roles.iter().map(role).collect::<Result<_, Failure>>()?,
             bindings: self.bindings.iter().map(binding).collect::<Result<_, Failure>>()?,
             policy: self.policy,
-            trust: self.trust.as_ref().map(TrustForm::read).transpose()?,
+            trust: self.trust.as_ref().map(|form| form.read(folder)).transpose()?,
         })
     }
 }
@@ -456,7 +390,7 @@ mod tests {
             role = 'shop'
         ";
         for text in [json, toml] {
-            let rules = parse::<Rules>(text).unwrap().read().unwrap();
+            let rules = parse::<Rules>(text).unwrap().read(Path::new(".")).unwrap();
             let (role, grants) = rules.roles.first().unwrap();
             assert_eq!(&*role.name, "shop");
             assert_eq!(grants.first().unwrap().effect, Effect::Deny);
@@ -477,7 +411,7 @@ mod tests {
             r#"{"bindings": [{"subject": "role:x"}]}"#,
             "roles = 7",
         ] {
-            let read = parse::<Rules>(wrong).and_then(Rules::read);
+            let read = parse::<Rules>(wrong).and_then(|rules| rules.read(Path::new(".")));
             assert!(read.is_err(), "{wrong}");
         }
     }

@@ -8,6 +8,7 @@ mod assignments;
 mod bootstrap;
 pub(crate) mod difference;
 mod holders;
+mod issuers;
 mod own_rights;
 mod roles;
 mod sign_ins;
@@ -24,6 +25,7 @@ use meridian_core::{level, limits};
 use crate::change::AccessChange;
 use crate::document::{self, Document, Location};
 use crate::grant::{Network, Window};
+use crate::issuer_rules::RulesByIssuer;
 use crate::policy::{Policy, SecondPerson};
 use crate::principal::Caller;
 use crate::rejection::AccessRejection;
@@ -80,6 +82,7 @@ fn transaction(
             users::set_disabled(view, identity, name, *disabled)
         }
         AccessChange::Assign { subject, assignment } => {
+            issuers::check_can_match(view, subject)?;
             assignments::assign(view, identity, subject, assignment)
         }
         AccessChange::Unassign { subject, role, scope } => {
@@ -89,6 +92,7 @@ fn transaction(
         AccessChange::TokenConfirm { id } => tokens::confirm(view, caller, id),
         AccessChange::TokenRevoke { id } => tokens::revoke(view, id),
         AccessChange::SignInEnd { id, holder, now_ms } => sign_ins::end(view, *id, holder, *now_ms),
+        AccessChange::LoginConfirm { code, login } => sign_ins::confirm_login(view, code, login),
         AccessChange::KeyCreate { name, key } => tokens::create_key(view, name, key),
         AccessChange::Enable => enable(view),
         AccessChange::Disable => {
@@ -109,10 +113,8 @@ fn transaction(
             Ok(put(Location::policy(), policy))
         }
         AccessChange::SecondPersonSet { is_required } => set_second_person(view, *is_required),
-        AccessChange::TrustSet(trust) => {
-            trust.check()?;
-            Ok(put(Location::trust(), trust))
-        }
+        AccessChange::TrustSet(trust) => issuers::set_trust(view, trust, &RulesByIssuer::default()),
+        AccessChange::TrustWithRulesSet(trust, rules) => issuers::set_trust(view, trust, rules),
         AccessChange::Bootstrap { administrator, token } => {
             bootstrap::create_administrator(view, administrator.as_ref(), token.as_ref())
         }

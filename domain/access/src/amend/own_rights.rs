@@ -63,6 +63,13 @@ fn check_second_person(view: &dyn View, change: &AccessChange) -> Result<(), Rej
         AccessChange::TrustSet(trust) if *trust != document::trust(view)? => {
             "changing the trusted issuers and domains"
         }
+        AccessChange::TrustWithRulesSet(trust, given) => {
+            let stored = document::issuer_rules(view)?;
+            if *trust == document::trust(view)? && stored.clone().updated(trust, given) == stored {
+                return Ok(());
+            }
+            "changing the trusted issuers and domains"
+        }
         AccessChange::Disable => "disabling authentication",
         AccessChange::SharesSet(_) => "creating break-glass shares",
         _ => return Ok(()),

@@ -18,6 +18,7 @@ use crate::builtin;
 use crate::change::{CallerInfo, Explanation, HolderList, Preview, TokenInfo, UserInfo};
 use crate::document::{self, Document, Location};
 use crate::identity::{Binding, Identity, IdentityKind, Subject};
+use crate::issuer_rules::RulesByIssuer;
 use crate::policy::Policy;
 use crate::principal::{Caller, Principal};
 use crate::query::{self, AuthStatus, Page, PageStart};
@@ -186,6 +187,18 @@ impl Read for query::SecondPerson {
 
     fn answer(&self, call: Call<'_>) -> Result<bool, Rejection> {
         document::requires_second_person(call.view)
+    }
+}
+
+impl Read for query::TrustWithRules {
+    type Answer = (Trust, RulesByIssuer);
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_tenant(Verb::AuthRead))
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
+        Ok((document::trust(call.view)?, document::issuer_rules(call.view)?))
     }
 }
 

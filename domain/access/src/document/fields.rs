@@ -1,19 +1,20 @@
 //! The encoded fields of each document, in order.
 
 use meridian_core::caller::Address;
-use meridian_core::codec::{Reader, Writer};
+use meridian_core::codec::{self, Reader, Writer};
 use meridian_core::key::{KeyRange, RangeEnd, Space};
 use meridian_core::verb::Verbs;
 
 use super::Document;
 use crate::grant::{AuthMethods, Conditions, Effect, Grant, Network, Window};
 use crate::identity::{Binding, Subject};
+use crate::issuer_rules::RulesByIssuer;
 use crate::key::SecretKey;
 use crate::policy::{AuthState, Policy, ReadAuditLevel, ReadAuditRule, SecondPerson};
 use crate::role::{Assignment, Role};
 use crate::scope::Scope;
 use crate::shares::BreakGlassShares;
-use crate::sign_in::EndedSignIn;
+use crate::sign_in::{ConfirmedLogin, EndedSignIn};
 use crate::token::{Limit, Origin, Token};
 use crate::trust::{Algorithm, Issuer, SKEW_SECONDS, Trust};
 use crate::user::User;
@@ -290,6 +291,26 @@ impl Document for SecondPerson {
 
     fn read(from: &mut Reader<'_>) -> Option<Self> {
         Some(Self { is_required: from.flag()? })
+    }
+}
+
+impl Document for RulesByIssuer {
+    fn write(&self, to: &mut Writer) {
+        codec::Encoding::write(&self.0, to);
+    }
+
+    fn read(from: &mut Reader<'_>) -> Option<Self> {
+        codec::Encoding::read(from).map(Self)
+    }
+}
+
+impl Document for ConfirmedLogin {
+    fn write(&self, to: &mut Writer) {
+        codec::Encoding::write(self, to);
+    }
+
+    fn read(from: &mut Reader<'_>) -> Option<Self> {
+        codec::Encoding::read(from)
     }
 }
 

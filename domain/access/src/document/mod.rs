@@ -5,6 +5,7 @@
 //!                       policy                   the tenant's security policy
 //!                       second-person            whether administrators need a second person
 //!                       trust                    the trusted issuers and domains
+//!                       issuer-rules             the rules for the claims of these issuers
 //!                       role/<name>              a role
 //!                       user/<name>              a user
 //!                       bind/<kind>/<name>       the roles of a certificate, JWT subject or group
@@ -12,6 +13,7 @@
 //!                       key/<name>               a secret key of the cluster
 //!                       shares                   the hash that verifies break-glass shares
 //!                       ended/<until><random>    a sign-in of a browser that has ended early
+//!                       login/<code>             a login of the command line that a browser has confirmed
 //! ```
 //!
 //! A value is one byte with the version, then the fields of the document in order ([`meridian_core::codec`]). A document
@@ -33,6 +35,7 @@ use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
 use crate::identity::{Binding, Subject};
+use crate::issuer_rules::{RulesByIssuer, TrustedIssuer};
 use crate::key::SecretKey;
 use crate::policy::{AuthState, Policy, SecondPerson};
 use crate::role::{Assignment, Role};
@@ -91,6 +94,10 @@ impl Location {
         Self::in_access(&["trust"])
     }
 
+    pub fn issuer_rules() -> Self {
+        Self::in_access(&["issuer-rules"])
+    }
+
     pub fn role(name: &str) -> Self {
         Self::in_access(&["role/", name])
     }
@@ -120,6 +127,16 @@ impl Location {
             space: Space::CREDENTIALS,
             key: format!("ended/{until_ms:016x}{random:016x}").into(),
         }
+    }
+
+    /// A confirmed login of the command line.
+    pub fn login(code: &str) -> Self {
+        Self { space: Space::CREDENTIALS, key: ["login/", code].concat().into() }
+    }
+
+    /// The range of all confirmed logins.
+    pub fn logins() -> Range {
+        Range::of(Space::CREDENTIALS, KeyRange::prefix(Bytes::from_static(b"login/")))
     }
 
     /// The document with the roles of a subject.
@@ -315,6 +332,17 @@ pub fn requires_second_person(view: &dyn View) -> Result<bool, Rejection> {
 /// Returns the trusted issuers and domains.
 pub fn trust(view: &dyn View) -> Result<Trust, Rejection> {
     Ok(find(view, &Location::trust())?.unwrap_or_default())
+}
+
+/// Returns the rules for the claims of the trusted issuers.
+pub fn issuer_rules(view: &dyn View) -> Result<RulesByIssuer, Rejection> {
+    Ok(find(view, &Location::issuer_rules())?.unwrap_or_default())
+}
+
+/// Returns the trusted issuers with their rules.
+pub fn trusted_issuers(view: &dyn View) -> Result<Vec<TrustedIssuer>, Rejection> {
+    let rules = issuer_rules(view)?;
+    Ok(trust(view)?.issuers.into_iter().map(|issuer| rules.attach(issuer)).collect())
 }
 
 /// Returns the roles that are assigned to a subject.

@@ -70,6 +70,7 @@ pub fn change(
         }
         // The receiving member has verified the cookie of the browser.
         AccessChange::SignInEnd { .. }
+        | AccessChange::LoginConfirm { .. }
         | AccessChange::KeyCreate { .. }
         | AccessChange::Bootstrap { .. } => {
             require(required, Verb::AuthWrite, Target::SystemOnly);
@@ -84,7 +85,8 @@ pub fn change(
         }
         AccessChange::PolicySet(_)
         | AccessChange::SecondPersonSet { .. }
-        | AccessChange::TrustSet(_) => {
+        | AccessChange::TrustSet(_)
+        | AccessChange::TrustWithRulesSet(..) => {
             require(required, Verb::AuthWrite, Target::Everything);
             require(required, Verb::PolicyWrite, Target::Everything);
         }

@@ -52,6 +52,11 @@ fn kid(key: &Ed25519KeyPair) -> String {
     b64(key.public_key())
 }
 
+fn key_set(key: &Ed25519KeyPair) -> String {
+    let x = kid(key);
+    json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": x, "x": x}]}).to_string()
+}
+
 impl Authority {
     pub async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -65,9 +70,7 @@ impl Authority {
                 count.fetch_add(1, Ordering::SeqCst);
                 let mut request = [0; 2048];
                 let _ = stream.read(&mut request).await;
-                let x = kid(&member.lock());
-                let set = json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": x, "x": x}]});
-                let body = set.to_string();
+                let body = key_set(&member.lock());
                 let length = body.len();
                 let answer = format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n{body}");
                 let _ = stream.write_all(answer.as_bytes()).await;
@@ -98,6 +101,11 @@ impl Authority {
             "iss": issuer, "aud": "meridian", "sub": name, "groups": groups,
             "nbf": now - 1, "exp": now + lasts_s,
         }))
+    }
+
+    /// The JWK set.
+    pub fn keys(&self) -> String {
+        key_set(&self.key.lock())
     }
 
     /// Signs any claims.
@@ -436,7 +444,7 @@ async fn an_issuer_whose_keys_may_not_be_fetched_is_rejected() {
             "[[issuers]]\nname = 'idp'\naudiences = ['meridian']\nalgorithms = ['ES256']\n{fields}\n"
         );
         std::fs::write(&file, trust).unwrap();
-        let line = format!("access trust set --file {}", file.path().display());
+        let line = format!("access trust set --skip-key-check --file {}", file.path().display());
         let (succeeded, output) = super::configuration::run(&secured, &secured.root, &line).await;
         assert_eq!(succeeded, is_accepted, "{fields}: {output}");
         assert_eq!(output.contains("--jwt-key-hosts"), !is_accepted, "{output}");

@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use meridian_domain::access::change::AccessChange;
+use meridian_domain::access::principal::Subject;
+use meridian_domain::access::role::Assignment;
 use meridian_domain::access::trust::Issuer;
 use meridian_node::authn::unix_ms;
 use meridian_proto::etcdserverpb::auth_client::AuthClient;
@@ -18,6 +21,7 @@ use super::{Browser, first_session};
 use crate::access::credentials::change;
 use crate::access::jwt::{Authority, trust};
 use crate::access::{enable_authentication, log_in};
+use crate::rest::send_request;
 use crate::test_member::TestMember;
 
 const CLIENT: &str = "console";
@@ -135,6 +139,30 @@ async fn come_back(browser: &mut Browser, query: &str) -> String {
     target.split('"').next().unwrap().to_owned()
 }
 
+/// Entra ID sends up to 200 ids of groups.
+async fn many_groups_fit_into_a_sign_in(served: &TestMember, root: &str, provider: &Provider) {
+    let groups: Vec<String> =
+        (0..200).map(|_| format!("{:032x}", rand::random::<u128>())).collect();
+    let bound = format!("idp|{}", groups[170]);
+    let subject = Subject::Group(bound.as_str().into());
+    change(
+        served,
+        root,
+        AccessChange::Assign { subject, assignment: Assignment::of("meridian:reader") },
+    )
+    .await;
+    let mut browser = Browser::open(&served.authority());
+    let state = begin(&mut browser, provider).await;
+    *provider.forged.lock() = json!({"groups": groups, "email": "ann@example.com"});
+    assert_eq!(come_back(&mut browser, &format!("code=good&state={state}")).await, "../");
+    let session = first_session(&browser.renew().await);
+    assert_eq!(session["name"], "ann@example.com");
+    let bearer = format!("Authorization: Bearer {}", session["token"].as_str().unwrap());
+    let me =
+        send_request(&served.authority(), "POST /v1/access/whoami", &[&bearer], "").await.json();
+    assert_eq!((&me["groups"], &me["display_name"]), (&json!([bound]), &session["name"]), "{me}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sign_in_belongs_to_one_browser_and_one_id_token() {
     let provider = Provider::start().await;
@@ -161,7 +189,7 @@ async fn a_sign_in_belongs_to_one_browser_and_one_id_token() {
     let good = format!("code=good&state={state}");
     // Another page of the browser may ask for a session meanwhile.
     assert_eq!(browser.renew().await.status, 401);
-    assert_eq!(come_back(&mut browser, &good).await, "/ui/");
+    assert_eq!(come_back(&mut browser, &good).await, "../");
     let session = first_session(&browser.renew().await);
     assert_eq!(session["actor"], "jwt:idp|ann");
     // The sign-in lasts longer than the ID token, which is valid for a minute.
@@ -172,7 +200,7 @@ async fn a_sign_in_belongs_to_one_browser_and_one_id_token() {
     // The same link again, also in the browser of somebody else.
     for browser in [&mut browser, &mut Browser::open(&authority)] {
         let target = come_back(browser, &good).await;
-        assert_eq!(target, "/ui/?error=OIDC_EXPIRED");
+        assert_eq!(target, "../?error=OIDC_EXPIRED");
     }
     let mut browser = Browser::open(&authority);
     for (query, forged, error) in [
@@ -188,8 +216,16 @@ async fn a_sign_in_belongs_to_one_browser_and_one_id_token() {
         let state = begin(&mut browser, &provider).await;
         *provider.forged.lock() = forged;
         let target = come_back(&mut browser, &query.replace("STATE", &state)).await;
-        assert_eq!(target, format!("/ui/?error={error}"), "{query}");
+        assert_eq!(target, format!("../?error={error}"), "{query}");
         assert_eq!(browser.renew().await.status, 401);
+    }
+    many_groups_fit_into_a_sign_in(&served, &root, &provider).await;
+    for (prefix, status) in [("/tools/meridian", 200), ("@evil.example", 400), ("/a?b", 400)] {
+        let begun =
+            browser.post("/ui/session/oidc", &json!({"provider": "IdP", "prefix": prefix})).await;
+        assert_eq!(begun.status, status, "{prefix}");
+        let has_prefix = begun.body.contains("test%2Ftools%2Fmeridian%2Fui%2Fsession%2Fcallback");
+        assert_eq!(has_prefix, status == 200, "{}", begun.body);
     }
     let unknown = json!({"provider": "other"});
     let said = browser.post("/ui/session/oidc", &unknown).await;

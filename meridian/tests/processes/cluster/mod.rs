@@ -11,6 +11,7 @@ mod kill_switch;
 mod leadership;
 mod live_instances;
 mod local_reads;
+mod login;
 mod members;
 mod membership;
 mod metrics;

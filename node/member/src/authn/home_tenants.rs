@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use meridian_domain::access::document;
-use meridian_domain::access::trust::{Issuer, Trust};
+use meridian_domain::access::trust::{RulesByIssuer, Trust, TrustedIssuer};
 use meridian_domain::name::TenantId;
 use meridian_storage::store::Store;
 use parking_lot::Mutex;
@@ -40,7 +40,9 @@ struct Index {
     applied: u64,
     /// Rules revision and trust configuration of the tenants with rules, at the last check.
     tenants: HashMap<TenantId, (u64, Option<Trust>)>,
-    issuers: HashMap<Box<str>, Vec<(TenantId, Arc<Issuer>)>>,
+    /// The rules for the claims of their issuers.
+    rules: HashMap<TenantId, RulesByIssuer>,
+    issuers: HashMap<Box<str>, Vec<(TenantId, Arc<TrustedIssuer>)>>,
     domains: HashMap<Box<str>, Vec<(TenantId, Box<str>)>>,
 }
 
@@ -50,11 +52,11 @@ impl HomeTenants {
         let mut found = self.index.lock();
         found.refresh(store);
         let matching = found.issuers.get(jwt.issuer()?)?;
-        only(
-            matching
-                .iter()
-                .filter_map(|(tenant, issuer)| jwt.is_for(&issuer.audiences).then_some(*tenant)),
-        )
+        let matching: Vec<_> =
+            matching.iter().filter(|(_, issuer)| jwt.is_for(&issuer.audiences)).cloned().collect();
+        drop(found);
+        let accepting = matching.iter().filter(|(_, one)| jwt.unmet_claim(&one.rules).is_none());
+        only(accepting.map(|(tenant, _)| *tenant))
     }
 
     /// Returns the home tenant of a SPIFFE id.
@@ -82,7 +84,7 @@ impl HomeTenants {
         store: &Store,
         jwt: &Jwt<'_>,
         tenant: Option<TenantId>,
-    ) -> Vec<(TenantId, Arc<Issuer>)> {
+    ) -> Vec<(TenantId, Arc<TrustedIssuer>)> {
         let mut found = self.index.lock();
         found.refresh(store);
         let matching = jwt.issuer().and_then(|issuer| found.issuers.get(issuer));
@@ -120,9 +122,13 @@ impl Index {
             let trust: Option<Trust> = trust.ok().flatten();
             changed |= self.tenants.get(&id).is_none_or(|(_, previous)| *previous != trust);
             self.tenants.insert(id, (rules, trust));
+            let claims = document::issuer_rules(&tenant.view()).unwrap_or_default();
+            changed |= self.rules.get(&id) != Some(&claims);
+            self.rules.insert(id, claims);
         }
         let known = self.tenants.len();
         self.tenants.retain(|id, _| store.tenant(*id).is_some());
+        self.rules.retain(|id, _| self.tenants.contains_key(id));
         if changed || self.tenants.len() < known {
             self.rebuild();
         }
@@ -138,10 +144,10 @@ impl Index {
         self.issuers.clear();
         self.domains.clear();
         for (tenant, (_, trust)) in &self.tenants {
-            let Some(trust) = trust else { continue };
+            let (Some(trust), Some(rules)) = (trust, self.rules.get(tenant)) else { continue };
             for issuer in &trust.issuers {
                 let named = self.issuers.entry(issuer.issuer.clone()).or_default();
-                named.push((*tenant, Arc::new(issuer.clone())));
+                named.push((*tenant, Arc::new(rules.attach(issuer.clone()))));
             }
             for part in &trust.domains {
                 let domain = part.split('/').next().unwrap_or_default();

@@ -17,6 +17,7 @@
 
 pub mod cache;
 pub mod credentials;
+mod explain;
 pub mod home_tenants;
 pub mod rule_locks;
 mod verify;

@@ -6,12 +6,13 @@
 //!   mrt_   API token, for the web console: the page never keeps the token itself
 //!   mrb_   holder of break-glass shares
 //!
-//!   ..<holder>~<until, ms>~<random>.<HMAC>      a session of the web console, which ends with its sign-in
+//!   ..<holder>~<until, ms>~<random>.<HMAC>      a session of the web console or of `meridian login`, which ends with its sign-in
 //! ```
 //!
 //! Sessions are signed with a key of the cluster, so all members can verify them without communication, even
 //! immediately after their start. They are valid for [`TTL_MS`], as in etcd, or [`BREAK_GLASS_MS`]; after that, clients
-//! request a new one. As in etcd, a member extends the session of a user while it is used ([`super::cache`]), because every login
+//! request a new one. That of `meridian login` is valid until the end of the sign-in that has confirmed it.
+//! As in etcd, a member extends the session of a user while it is used ([`super::cache`]), because every login
 //! is expensive, and some clients fail over if it takes longer than usual.
 //!
 //! A session contains the generation of the credential it was issued for. It becomes invalid when
@@ -77,7 +78,7 @@ pub enum Holder {
 
 impl Holder {
     /// The prefix of sessions of this kind.
-    pub(super) fn prefix(&self) -> &'static str {
+    pub(crate) fn prefix(&self) -> &'static str {
         match self {
             Self::User(_) => "mrs_",
             Self::Jwt { .. } => "mrj_",
@@ -86,7 +87,7 @@ impl Holder {
         }
     }
 
-    pub(super) fn encode(&self) -> String {
+    pub(crate) fn encode(&self) -> String {
         match self {
             Self::User(name) | Self::Token(name) | Self::BreakGlass(name) => name.clone(),
             Self::Jwt { name, display_name, groups, until_ms } => {
@@ -105,7 +106,7 @@ impl Holder {
     }
 
     /// Parses a holder. `kind` is the prefix without its underscore.
-    pub(super) fn decode(kind: &str, text: String) -> Option<Self> {
+    pub(crate) fn decode(kind: &str, text: String) -> Option<Self> {
         match kind {
             "mrs" => Some(Self::User(text)),
             "mrt" => Some(Self::Token(text)),

@@ -63,8 +63,13 @@ pub fn read<T: DeserializeOwned>(key: &SecretKey, kind: &str, text: &str) -> Opt
 
 /// Derives a secret from a random seed: the browser may know the seed, but not the result.
 pub fn derive(key: &SecretKey, purpose: &str, seed: &[u8; 32]) -> String {
+    URL_SAFE_NO_PAD.encode(derive_bytes(key, purpose, seed))
+}
+
+/// The same without an encoding.
+pub fn derive_bytes(key: &SecretKey, purpose: &str, seed: &[u8; 32]) -> [u8; 32] {
     let text = [purpose.as_bytes(), b":", seed].concat();
-    URL_SAFE_NO_PAD.encode(signer(key, &text).finalize().into_bytes())
+    signer(key, &text).finalize().into_bytes().into()
 }
 
 #[cfg(test)]

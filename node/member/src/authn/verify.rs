@@ -14,7 +14,8 @@ use std::time::Instant;
 
 use meridian_domain::access::grant::{AccessContext, Address, AuthMethod};
 use meridian_domain::access::key;
-use meridian_domain::access::trust::Issuer;
+use meridian_domain::access::policy::Policy;
+use meridian_domain::access::trust::TrustedIssuer;
 use meridian_domain::access::{Identity, IdentityKind, document};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View;
@@ -129,39 +130,55 @@ impl Authn {
         view: &dyn View,
         text: &[u8],
         now_ms: u64,
-    ) -> Result<(Issuer, Claims, u64), JwtError> {
+    ) -> Result<(TrustedIssuer, Claims, u64), JwtError> {
         let jwt = Jwt::read(text).ok_or(JwtError::Form)?;
-        let trust = document::trust(view).map_err(|_| JwtError::Issuer)?;
+        let issuers = document::trusted_issuers(view).map_err(|_| JwtError::Issuer)?;
         let policy = document::policy(view).map_err(|_| JwtError::Issuer)?;
         let mut error = JwtError::Issuer;
-        for issuer in trust.issuers {
-            if jwt.issuer() != Some(&*issuer.issuer) {
-                continue;
-            }
-            let Some(keys) = self.issuers.keys(view.tenant().id, &issuer) else {
-                error = JwtError::Signature;
-                continue;
-            };
-            match jwt.verify(&issuer, &keys, now_ms) {
-                Ok(claims) => {
-                    if claims.groups_omitted {
-                        tracing::warn!(
-                            issuer = %issuer.issuer, subject = %claims.name,
-                            "the token has no groups, because its holder is in too many: roles that are bound to groups do not \
-                             apply; assign groups to the application at the issuer, or use app roles"
-                        );
-                    }
-                    let life_s = claims.until_s.saturating_sub(claims.from_s);
-                    if life_s > policy.token_ttl_seconds_max {
-                        return Err(JwtError::Times);
-                    }
-                    let until_s = claims.until_s.saturating_add(issuer.skew_seconds.into());
-                    return Ok((issuer, claims, until_s.saturating_mul(1000)));
-                }
+        for issuer in issuers.into_iter().filter(|one| jwt.issuer() == Some(&*one.issuer)) {
+            match self.verify_with(view, &jwt, (&issuer, &policy), now_ms) {
+                Ok((claims, until_ms)) => return Ok((issuer, claims, until_ms)),
                 Err(found) => error = found,
             }
         }
         Err(error)
+    }
+
+    /// The same with one issuer.
+    pub(super) fn verify_with(
+        &self,
+        view: &dyn View,
+        jwt: &Jwt<'_>,
+        (issuer, policy): (&TrustedIssuer, &Policy),
+        now_ms: u64,
+    ) -> Result<(Claims, u64), JwtError> {
+        let keys = self.issuers.keys(view.tenant().id, issuer).ok_or(JwtError::Signature)?;
+        let mut claims = jwt.verify(issuer, &keys, now_ms)?;
+        if jwt.unmet_claim(&issuer.rules).is_some() {
+            return Err(JwtError::Required);
+        }
+        if claims.groups_omitted {
+            tracing::warn!(
+                issuer = %issuer.settings.issuer, subject = %claims.name,
+                "the token has no groups, because its holder is in too many: roles that are bound to groups do not \
+                 apply; assign groups to the application at the issuer, or use app roles"
+            );
+        }
+        let is_allowed =
+            |end_s: &u64| end_s.saturating_sub(claims.from_s) <= policy.token_ttl_seconds_max;
+        let end_s =
+            [Some(claims.until_s), jwt.replaced_by_s()].into_iter().flatten().find(is_allowed);
+        let end_s = end_s.ok_or(JwtError::Lifetime)?.saturating_add(issuer.skew_seconds.into());
+        let until_ms = end_s.saturating_mul(1000);
+        if now_ms >= until_ms {
+            return Err(JwtError::Expired);
+        }
+        for group in jwt.derived_groups(&issuer.rules) {
+            if !claims.groups.contains(&group) {
+                claims.groups.push(group);
+            }
+        }
+        Ok((claims, until_ms))
     }
 
     /// Checks that the rules accept the holder of a session from this address. Returns the identity of the holder.
@@ -235,15 +252,16 @@ fn caller_of_session(session: &Session, from: AccessContext) -> AuthenticatedCal
     AuthenticatedCaller {
         identity: Arc::new(identity),
         generation,
-        until_ms,
+        // Streams must not outlast the sign-in: after its end, nothing remembers that it was ended early.
+        until_ms: until_ms.into_iter().chain(session.sign_in.map(|id| id.until_ms)).min(),
         access_context: from,
         sign_in: session.sign_in,
     }
 }
 
-fn caller_of_jwt(
+pub(super) fn caller_of_jwt(
     view: &dyn View,
-    issuer: &Issuer,
+    issuer: &TrustedIssuer,
     claims: &Claims,
     until_ms: u64,
     from: AccessContext,
@@ -259,7 +277,7 @@ fn caller_of_jwt(
     };
     AuthenticatedCaller {
         identity: Arc::new(identity),
-        generation: Some(issuer.generation()),
+        generation: Some(issuer.generation_with_rules()),
         until_ms: Some(until_ms),
         access_context: from,
         sign_in: None,

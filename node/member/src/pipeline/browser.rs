@@ -46,8 +46,12 @@ pub struct BrowserSession {
     pub token: String,
     /// The name of the caller in audit records.
     pub actor: String,
+    /// The name for people to read that an identity provider has sent; may be empty.
+    pub display_name: Box<str>,
     /// When the session expires, in milliseconds since the Unix epoch.
     pub expires_ms: u64,
+    /// When its sign-in ends, in milliseconds since the Unix epoch.
+    pub ends_ms: u64,
 }
 
 impl Pipeline {
@@ -112,7 +116,7 @@ impl Pipeline {
             return Ok(());
         }
         let holder = Authn::actor_of_session(sign_in);
-        let mut reason = format!("{holder} signed out of the console").into_boxed_str();
+        let mut reason = format!("{holder} signed out").into_boxed_str();
         truncate(&mut reason, TEXT_BYTES_MAX);
         let ctx = RequestContext { reason, ..self.system_context(tenant.record().name.clone()) };
         let change = AccessChange::SignInEnd { id, holder: holder.into(), now_ms: unix_ms() };
@@ -143,11 +147,44 @@ impl Pipeline {
                 tenant: tenant.record().name.clone(),
                 token: session::write(key, &session),
                 actor: identity.actor(),
+                display_name: identity.display_name.clone(),
                 expires_ms: session.expires_ms,
+                ends_ms: sign_in.expires_ms,
             });
             true
         });
         issued
+    }
+
+    /// A session with the permissions of an API token, which ends after `ttl_ms` or with the token. `None` for other credentials, and
+    /// for tokens that need a client certificate, which a session cannot require.
+    pub async fn session_of_token(
+        &self,
+        ctx: &RequestContext,
+        ttl_ms: u64,
+    ) -> Result<Option<String>, RequestError> {
+        let key = self.cluster_key(key::SESSION).await?;
+        let tenant = self.known_tenant(ctx)?;
+        let view = tenant.view();
+        let principal = self.authn.principal(&view, &ctx.requester)?;
+        let (Requester::Unverified(credentials), Some(identity)) =
+            (&ctx.requester, principal.identity())
+        else {
+            return Ok(None);
+        };
+        // Otherwise a session could prolong itself.
+        if !matches!(credentials.token, Some(PresentedToken::Token(_))) {
+            return Ok(None);
+        }
+        let session = Session {
+            tenant: tenant.id(),
+            holder: Holder::Token(identity.name.to_string()),
+            generation: 0,
+            expires_ms: unix_ms().saturating_add(ttl_ms),
+            sign_in: None,
+        };
+        let accepted = self.authn.check_session_holder(&view, &session, credentials.source);
+        Ok(accepted.is_ok().then(|| session::write(&key, &session)))
     }
 
     /// Logs in with a JWT as its own subject.

@@ -14,11 +14,13 @@ use std::time::{Duration, Instant};
 use meridian_domain::access::change::AccessChange;
 use meridian_domain::access::grant::{Address, AuthMethod};
 use meridian_domain::access::policy::Policy;
+use meridian_domain::access::principal::Subject;
 use meridian_domain::access::user::User;
 use meridian_domain::access::{Action, IdentityKind, document, key};
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::view::View;
 use meridian_raft::unavailable::{Delay, Unavailable};
 use meridian_storage::store::Tenant;
 
@@ -33,6 +35,9 @@ use crate::status::{EtcdError, RequestError};
 
 /// Represents all tenants that do not exist in the counters of failures.
 const NO_TENANT: TenantId = TenantId(u32::MAX);
+
+/// The size of the names of groups up to which a session contains all of them, in bytes.
+const GROUPS_BYTES_MAX: usize = 2_048;
 
 /// The result of a successful login.
 pub struct LoggedIn {
@@ -161,13 +166,13 @@ impl Pipeline {
         let holder = Holder::Jwt {
             name: full_name(&subject.name),
             display_name: subject.display_name.to_string(),
-            groups: subject.groups.iter().map(|group| full_name(group)).collect(),
+            groups: kept_groups(&view, subject.groups.iter().map(|one| full_name(one)).collect())?,
             until_ms,
         };
         let session = Session {
             tenant: tenant.id(),
             holder,
-            generation: issuer.generation(),
+            generation: issuer.generation_with_rules(),
             expires_ms: unix_ms().saturating_add(session::TTL_MS).min(until_ms),
             sign_in: None,
         };
@@ -257,6 +262,21 @@ impl Pipeline {
         let owner = Owner { tenant: tenant.id(), user: None };
         self.authn.passwords.hash(owner, password).await.map_err(refusal_of)
     }
+}
+
+/// The groups that a session contains. Many groups do not fit into a cookie, so only those with roles are kept. Few are all kept, so
+/// that a new binding applies without a new login.
+fn kept_groups(view: &dyn View, groups: Vec<String>) -> Result<Vec<String>, Rejection> {
+    if groups.iter().map(String::len).sum::<usize>() <= GROUPS_BYTES_MAX {
+        return Ok(groups);
+    }
+    let mut kept = vec![];
+    for group in groups {
+        if document::binding(view, &Subject::Group(group.as_str().into()))?.is_some() {
+            kept.push(group);
+        }
+    }
+    Ok(kept)
 }
 
 fn locked() -> RequestError {

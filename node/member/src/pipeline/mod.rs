@@ -16,6 +16,7 @@ mod allowance;
 pub mod assurance;
 mod audit;
 pub mod browser;
+pub mod command_line;
 mod counting;
 mod halt;
 mod header;

@@ -6,6 +6,7 @@
 
 mod changes;
 mod credentials;
+mod issuers;
 mod requests;
 
 use std::sync::Arc;
@@ -20,16 +21,16 @@ use meridian_proto::api::v1::{
     CanManyResponse, CanRequest, CanResponse, ChangePasswordRequest, ChangePasswordResponse,
     ConfirmTokenRequest, ConfirmTokenResponse, CreateUserRequest, CreateUserResponse,
     DeleteRoleRequest, DeleteRoleResponse, DeleteUserRequest, DeleteUserResponse,
-    DisableUserRequest, DisableUserResponse, GetPolicyRequest, GetPolicyResponse, GetRoleRequest,
-    GetRoleResponse, GetTrustRequest, GetTrustResponse, HeldRole, IssueTokenRequest,
-    IssueTokenResponse, ListBindingsRequest, ListBindingsResponse, ListHoldersRequest,
-    ListHoldersResponse, ListRolesRequest, ListRolesResponse, ListTokensRequest,
-    ListTokensResponse, ListUsersRequest, ListUsersResponse, PreviewChangeRequest,
-    PreviewChangeResponse, PutRoleRequest, PutRoleResponse, RemoveGrantRequest,
-    RemoveGrantResponse, RevokeTokenRequest, RevokeTokenResponse, SetPasswordRequest,
-    SetPasswordResponse, SetPolicyRequest, SetPolicyResponse, SetSecondPersonRequest,
-    SetSecondPersonResponse, SetTrustRequest, SetTrustResponse, UnbindRequest, UnbindResponse,
-    WhoAmIRequest, WhoAmIResponse,
+    DisableUserRequest, DisableUserResponse, ExplainTokenRequest, ExplainTokenResponse,
+    GetPolicyRequest, GetPolicyResponse, GetRoleRequest, GetRoleResponse, GetTrustRequest,
+    GetTrustResponse, HeldRole, IssueTokenRequest, IssueTokenResponse, ListBindingsRequest,
+    ListBindingsResponse, ListHoldersRequest, ListHoldersResponse, ListRolesRequest,
+    ListRolesResponse, ListTokensRequest, ListTokensResponse, ListUsersRequest, ListUsersResponse,
+    PreviewChangeRequest, PreviewChangeResponse, PutRoleRequest, PutRoleResponse,
+    RemoveGrantRequest, RemoveGrantResponse, RevokeTokenRequest, RevokeTokenResponse,
+    SetPasswordRequest, SetPasswordResponse, SetPolicyRequest, SetPolicyResponse,
+    SetSecondPersonRequest, SetSecondPersonResponse, SetTrustRequest, SetTrustResponse,
+    UnbindRequest, UnbindResponse, WhoAmIRequest, WhoAmIResponse,
 };
 use tonic::{Request, Response};
 
@@ -217,16 +218,19 @@ impl AccessService for Access {
     }
 
     async fn get_trust(&self, request: Request<GetTrustRequest>) -> Answer<GetTrustResponse> {
-        let trust = self.pipeline.read_for(&request, query::Trust).await?;
-        Ok(Response::new(GetTrustResponse { trust: Some(wire::trust(&trust)) }))
+        Ok(Response::new(self.trust(&request).await?))
     }
 
     async fn set_trust(&self, request: Request<SetTrustRequest>) -> Answer<SetTrustResponse> {
-        let trust = request.get_ref().trust.clone();
-        let trust = wire::trust_of(trust)?;
-        self.check_key_hosts(&request, &trust).await?;
-        let change = AccessChange::TrustSet(trust);
-        changed!(self, request, change, SetTrustResponse)
+        let revision = self.replace_trust(&request).await?;
+        Ok(Response::new(SetTrustResponse { revision }))
+    }
+
+    async fn explain_token(
+        &self,
+        request: Request<ExplainTokenRequest>,
+    ) -> Answer<ExplainTokenResponse> {
+        Ok(Response::new(self.explain_jwt(&request).await?))
     }
 
     async fn preview_change(
@@ -279,6 +283,7 @@ impl AccessService for Access {
             tenant,
             authenticated: true,
             actor: identity.actor(),
+            display_name: identity.display_name.to_string(),
             proof: identity.auth_method.name().into(),
             groups: identity.groups.into_iter().map(Into::into).collect(),
             roles: me.roles.into_iter().map(role).collect(),

@@ -9,7 +9,6 @@ use meridian_domain::access::grant::{AccessContext, AuthMethod};
 use meridian_domain::access::principal::Subject;
 use meridian_domain::access::required::Target;
 use meridian_domain::access::scope::Scope;
-use meridian_domain::access::trust::Trust;
 use meridian_domain::access::verb::Verb;
 use meridian_domain::access::{Identity, IdentityKind, query};
 use meridian_domain::intent::Intent;
@@ -46,19 +45,6 @@ impl Access {
     ) -> Result<Revision, RequestError> {
         let receipt = self.pipeline.write(ctx, Intent::Access(change)).await?;
         Ok(receipt.revision)
-    }
-
-    /// Rejects new issuers on hosts that the settings of the members do not allow.
-    pub(super) async fn check_key_hosts<T>(
-        &self,
-        request: &Request<T>,
-        trust: &Trust,
-    ) -> Result<(), RequestError> {
-        // A caller who may not read the stored issuers learns nothing about them here. Their keys are not fetched either way.
-        let Ok(stored) = self.pipeline.read_for(request, query::Trust).await else {
-            return Ok(());
-        };
-        Ok(self.pipeline.authn.issuers.client().check_new_issuers(&stored, trust)?)
     }
 
     /// Replaces a role, and returns the result.

@@ -86,6 +86,8 @@ enum Failure {
     Failed,
     /// The tenant does not accept the user.
     Rejected,
+    /// The groups of the user do not fit into a cookie.
+    TooLarge,
 }
 
 /// Why a code could not be exchanged. For the log only.
@@ -107,6 +109,9 @@ struct Begin {
     provider: String,
     #[serde(default)]
     tenant: String,
+    /// The path below which a proxy serves the member, without a last slash.
+    #[serde(default)]
+    prefix: String,
 }
 
 /// The parameters of the callback. Providers may send others.
@@ -249,6 +254,7 @@ impl Failure {
             Self::Expired => "OIDC_EXPIRED",
             Self::Failed => "OIDC_FAILED",
             Self::Rejected => "OIDC_REJECTED",
+            Self::TooLarge => "SESSION_TOO_LARGE",
         }
     }
 }
@@ -262,12 +268,12 @@ pub(super) async fn begin(State(console): State<Console>, request: Request) -> R
 }
 
 /// Ends with a page that opens the console. The browser does not send the cookie of the console with the redirect of another
-/// site, but with this step.
+/// site, but with this step. The target is fixed, so that no link can lead elsewhere: the page remembers which address was opened.
 pub(super) async fn finish(State(console): State<Console>, request: Request) -> Response<Body> {
     let (head, _) = request.into_parts();
     let (target, value) = match console.finish_oidc(&head).await {
-        Ok(sign_in) => ("/ui/".to_owned(), sign_in),
-        Err(failure) => (format!("/ui/?error={}", failure.code()), String::new()),
+        Ok(sign_in) => ("../".to_owned(), sign_in),
+        Err(failure) => (format!("../?error={}", failure.code()), String::new()),
     };
     let page = format!(
         "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>Meridian</title>\
@@ -287,7 +293,10 @@ pub(super) async fn finish(State(console): State<Console>, request: Request) -> 
 impl Console {
     async fn begin_oidc(&self, head: &Parts, body: Body) -> Result<Response<Body>, Problem> {
         check_page(head)?;
-        let Begin { provider, tenant } = read_form(head, body).await?;
+        let Begin { provider, tenant, prefix } = read_form(head, body).await?;
+        if !is_prefix(&prefix) {
+            return Err(HttpError::Malformed("the prefix is not a plain path".into()).into());
+        }
         let provider = self.providers.find(&provider, &tenant);
         let provider = provider.ok_or_else(unknown_provider)?;
         // The address of the page, also behind a proxy. The provider accepts registered addresses only.
@@ -310,7 +319,7 @@ impl Console {
         let pending = Pending {
             provider: provider.name.clone(),
             tenant: provider.tenant.clone(),
-            redirect_url: format!("{origin}/ui/session/callback"),
+            redirect_url: format!("{origin}{prefix}/ui/session/callback"),
             seed: rand::random(),
         };
         let key = self.pipeline.cluster_key(key::SESSION).await?;
@@ -391,8 +400,20 @@ impl Console {
         })?;
         let mut sign_ins = SignIns::default();
         sign_ins.add(sign_in);
-        sign_ins.write(key, unix_ms()).ok_or(Failure::Rejected)
+        sign_ins.write(key, unix_ms()).ok_or_else(|| {
+            tracing::warn!(
+                provider = provider.name,
+                "a user is in more groups with roles than fit into a cookie"
+            );
+            Failure::TooLarge
+        })
     }
+}
+
+/// Whether a text is empty or a path that cannot change the host of a URL.
+fn is_prefix(text: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte);
+    text.is_empty() || (text.starts_with('/') && text.len() <= 200 && text.bytes().all(is_plain))
 }
 
 fn authorization_url(

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use http::request::Parts;
 use http::{Extensions, HeaderMap, HeaderValue, Response, StatusCode, header};
 use meridian_data_plane::service::rest::answer::{error_response, response};
-use meridian_data_plane::service::rest::{media, read_body};
+use meridian_data_plane::service::rest::{media, read_body_up_to};
 use meridian_domain::access::key;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -24,10 +24,13 @@ use crate::authn::credentials::{Peer, TOKEN_KEY, source};
 use crate::authn::session::Session;
 use crate::authn::{Requester, unix_ms};
 use crate::context::TENANT_KEY;
-use crate::pipeline::browser::FormCredentials;
+use crate::pipeline::browser::{BrowserSession, FormCredentials};
 use crate::request::RequestContext;
 use crate::status::problem::{HttpError, Problem};
 use crate::version;
+
+/// The maximum size of a form, in bytes. Callers without credentials can send one.
+const FORM_BYTES_MAX: usize = 64 << 10;
 
 /// A sign-in form: a name with its password, or a token.
 #[derive(Default, Deserialize)]
@@ -156,7 +159,11 @@ impl Console {
 
     /// The sign-ins in the cookies of a request, including one that an identity provider has just confirmed, and those that it
     /// replaces.
-    fn sign_ins(&self, key: &key::SecretKey, headers: &HeaderMap) -> (SignIns, Vec<Session>) {
+    pub(super) fn sign_ins(
+        &self,
+        key: &key::SecretKey,
+        headers: &HeaderMap,
+    ) -> (SignIns, Vec<Session>) {
         let cluster = self.pipeline.ids.cluster;
         let read = |cookie: Cookie| {
             let text = cookie.read(headers)?;
@@ -182,14 +189,7 @@ impl Console {
         }
         let value = sign_ins.write(key, unix_ms()).ok_or_else(too_many_groups)?;
         let ends_ms = sign_ins.each().map(|sign_in| sign_in.expires_ms).max();
-        let sessions = issued.iter().map(|session| {
-            json!({
-                "tenant": session.tenant.as_str(),
-                "token": session.token,
-                "actor": session.actor,
-                "expires_unix_ms": session.expires_ms,
-            })
-        });
+        let sessions = issued.iter().map(session_json);
         let mut response = answer(&json!({
             "sessions": sessions.collect::<Vec<_>>(),
             "ends_unix_ms": ends_ms,
@@ -206,6 +206,17 @@ impl Console {
         }
         Ok(response)
     }
+}
+
+pub(super) fn session_json(session: &BrowserSession) -> Value {
+    json!({
+        "tenant": session.tenant.as_str(),
+        "token": session.token,
+        "actor": session.actor,
+        "name": session.display_name,
+        "expires_unix_ms": session.expires_ms,
+        "ends_unix_ms": session.ends_ms,
+    })
 }
 
 fn delete_cookies(cookies: &[Cookie], headers: &mut HeaderMap) {
@@ -228,7 +239,7 @@ pub(super) fn check_page(head: &Parts) -> Result<(), Problem> {
 /// Reads the JSON body of a request. Forms of web pages cannot have this media type.
 pub(super) async fn read_form<T: DeserializeOwned>(head: &Parts, body: Body) -> Result<T, Problem> {
     media::json(&head.headers)?;
-    let body = read_body(body).await?;
+    let body = read_body_up_to(body, FORM_BYTES_MAX).await?;
     // The error must not quote the body, which contains credentials.
     let form = serde_json::from_slice(&body);
     form.map_err(|_| invalid_form())
@@ -238,7 +249,7 @@ fn invalid_form() -> Problem {
     HttpError::Malformed("the form has an unknown or invalid field".into()).into()
 }
 
-fn respond(outcome: Result<Response<Body>, Problem>) -> Response<Body> {
+pub(super) fn respond(outcome: Result<Response<Body>, Problem>) -> Response<Body> {
     let mut response = outcome.unwrap_or_else(|problem| error_response(&problem));
     // Browsers show a dialogue of their own for this header.
     response.headers_mut().remove(header::WWW_AUTHENTICATE);
@@ -259,7 +270,7 @@ fn no_store(response: &mut Response<Body>) {
     response.headers_mut().insert(header::CACHE_CONTROL, never);
 }
 
-fn session_ended() -> Problem {
+pub(super) fn session_ended() -> Problem {
     Problem {
         status: StatusCode::UNAUTHORIZED,
         code: "SESSION_ENDED".into(),
@@ -273,8 +284,8 @@ fn too_many_groups() -> Problem {
     Problem {
         status: StatusCode::CONFLICT,
         code: "SESSION_TOO_LARGE".into(),
-        message: "meridian: the groups of this user do not fit into a cookie".into(),
+        message: "meridian: this user is in more groups with roles than fit into a cookie".into(),
         missing: None,
-        hint: Some("let the identity provider send only the groups that have roles here".into()),
+        hint: Some("bind the roles to fewer groups, or sign out of other tenants".into()),
     }
 }

@@ -2,6 +2,7 @@
 //! messages and may return an error; the others convert to messages.
 
 mod grant;
+mod issuer_rules;
 mod policy;
 mod preview;
 mod scope;
@@ -10,6 +11,7 @@ pub use grant::{
     assignment, assignment_of, assignments, assignments_of, conditions, conditions_of, grant,
     granted_of, role, role_of, verb_of,
 };
+pub use issuer_rules::{trust_with_rules, trust_with_rules_of};
 pub use policy::{policy, policy_of, trust, trust_of};
 pub use preview::{preview, preview_of, previewed};
 pub use scope::{network, network_of, networks, networks_of, scope, scope_of};

@@ -117,5 +117,6 @@ fn issuer(issuer: &Issuer) -> v1::JwtIssuer {
         name_claim: text(&issuer.name_claim),
         groups_claim: text(&issuer.groups_claim),
         skew_seconds: Some(issuer.skew_seconds),
+        rules: None,
     }
 }

@@ -7,7 +7,8 @@ terminationGracePeriodSeconds: {{ add $delay 30 }}
 serviceAccountName: {{ include "meridian.serviceAccount" . }}
 # Kubernetes would fill in this alias itself and keep it, so after a rollback to version 0.1 pods would need the deleted account.
 serviceAccount: {{ .Values.podPatch.serviceAccountName | default (include "meridian.serviceAccount" .) }}
-automountServiceAccountToken: false
+{{- /* Only to fetch the keys with which the API server signs the tokens of pods. */}}
+automountServiceAccountToken: {{ hasKey (.Values.settings | default dict) "jwt-kubernetes-url" }}
 # Kubernetes would set variables such as MERIDIAN_PORT for the service.
 enableServiceLinks: false
 securityContext: {{- include "meridian.podSecurity" . | nindent 2 }}

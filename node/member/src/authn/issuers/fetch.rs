@@ -3,14 +3,19 @@
 //!
 //! All resources that the server controls are limited: [`TIMEOUT`] for the complete fetch, a body of
 //! [`ISSUER_KEYS_BYTES_MAX`], and the limits of [`Client`]. There are no redirects, compression or cookies. Connections are
-//! encrypted, except to the local host. TLS uses the certificate authorities of the settings, or by default those of the system.
+//! encrypted, except to the local host. TLS uses the certificate authorities of the settings, or by default those of the system,
+//! unless the issuer has its own.
+//!
+//! Kubernetes gives its keys only to callers with a token. The member sends that of its service account to exactly one URL, which
+//! follows from the settings: tenants choose neither a file, nor a recipient, nor its certificate authorities.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use meridian_domain::access::trust::{Trust, is_fetchable};
+use meridian_domain::access::trust::{TrustedIssuer, is_fetchable};
 use meridian_domain::limits::ISSUER_KEYS_BYTES_MAX;
 use meridian_domain::rejection::Rejection;
 use meridian_notifier::url::Url;
@@ -28,6 +33,11 @@ pub const TIMEOUT: Duration = Duration::from_secs(5);
 /// Path of the discovery document, appended to the issuer.
 const DISCOVERY: &str = "/.well-known/openid-configuration";
 
+/// Path of the keys of a Kubernetes API server.
+const KUBERNETES_KEYS: &str = "/openid/v1/jwks";
+/// Where Kubernetes puts the files `token` and `ca.crt` of a pod.
+const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+
 /// In the list of hosts, allows all of them.
 const ANY_HOST: &str = "*";
 
@@ -38,6 +48,13 @@ pub struct Fetch {
     ca_file: Arc<str>,
     /// Allowed hosts, in lower case. [`ANY_HOST`] allows all.
     hosts: Arc<[String]>,
+    kubernetes: Option<Arc<Kubernetes>>,
+}
+
+/// The API server of the cluster in which this member runs.
+struct Kubernetes {
+    keys_url: String,
+    service_account_dir: PathBuf,
 }
 
 /// The result of a fetch.
@@ -47,7 +64,7 @@ pub struct Fetched {
     pub fresh: Option<Duration>,
 }
 
-/// Why keys could not be fetched. For the log only.
+/// Why keys could not be fetched. For the log and for administrators.
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
     /// The URL is not allowed.
@@ -70,6 +87,9 @@ pub enum FetchError {
     /// The discovery document is invalid or belongs to another issuer.
     #[error("the discovery document belongs to another issuer or has no jwks_uri")]
     Discovery,
+    /// The token for Kubernetes is missing.
+    #[error("the member cannot read the token of its service account: {0}")]
+    ServiceAccount(std::io::Error),
     /// The key set is invalid.
     #[error("the response is not a valid key set, or has too many keys")]
     Keys,
@@ -89,13 +109,26 @@ impl Fetch {
         // The operator has chosen these as well.
         let providers = settings.console.providers.iter();
         hosts.extend(providers.filter_map(|each| Some(Url::parse(&each.issuer)?.address.host)));
-        Ok(Self::new(&access.jwt_ca_file, &hosts))
+        let kubernetes = (!access.jwt_kubernetes_url.is_empty()).then(|| {
+            let server = access.jwt_kubernetes_url.trim_end_matches('/');
+            let dir = match access.jwt_service_account_dir.as_str() {
+                "" => SERVICE_ACCOUNT_DIR,
+                dir => dir,
+            };
+            let keys_url = format!("{server}{KUBERNETES_KEYS}");
+            Arc::new(Kubernetes { keys_url, service_account_dir: dir.into() })
+        });
+        Ok(Self { kubernetes, ..Self::new(&access.jwt_ca_file, &hosts) })
     }
 
     fn new(ca_file: &str, hosts: &[String]) -> Self {
-        let client = Client::new(TIMEOUT).with_body_limit(ISSUER_KEYS_BYTES_MAX);
         let hosts = hosts.iter().map(|host| host.to_ascii_lowercase()).collect();
-        Self { client: Arc::new(client), ca_file: ca_file.into(), hosts }
+        Self { client: Arc::new(client()), ca_file: ca_file.into(), hosts, kubernetes: None }
+    }
+
+    /// The API server of Kubernetes, if this is the source of its keys.
+    fn kubernetes_of(&self, source: &Source) -> Option<&Kubernetes> {
+        self.kubernetes.as_deref().filter(|server| source.url() == Some(server.keys_url.as_str()))
     }
 
     /// The URL, if requests to it are allowed.
@@ -106,17 +139,21 @@ impl Fetch {
     }
 
     /// Rejects issuers whose keys would never be fetched. Those in `stored` may stay, so that others can always be removed.
-    pub fn check_new_issuers(&self, stored: &Trust, new: &Trust) -> Result<(), Rejection> {
-        let is_stored =
-            |source: &Source| stored.issuers.iter().any(|old| Source::of(old) == *source);
-        for source in new.issuers.iter().map(Source::of).filter(|source| !is_stored(source)) {
+    pub fn check_new_issuers(
+        &self,
+        stored: &[TrustedIssuer],
+        new: &[TrustedIssuer],
+    ) -> Result<(), Rejection> {
+        let is_stored = |source: &Source| stored.iter().any(|old| Source::of(old) == *source);
+        for source in new.iter().map(Source::of).filter(|source| !is_stored(source)) {
             // Other checks explain what is wrong with an invalid URL.
-            if let Source::Url(url) | Source::Discovered(url) = &source
+            if let Some(url) = source.url()
                 && is_fetchable(url)
                 && self.allowed(url).is_none()
+                && self.kubernetes_of(&source).is_none()
             {
                 let what = "the members may not fetch keys from the host of an issuer: give its `keys`, or ask an \
-                            operator to add the host to --jwt-key-hosts";
+                            operator to add the host to --jwt-key-hosts, or for Kubernetes to set --jwt-kubernetes-url";
                 return Err(Rejection::TrustInvalid { what });
             }
         }
@@ -129,13 +166,44 @@ impl Fetch {
     }
 
     async fn find(&self, source: &Source) -> Result<Fetched, FetchError> {
-        let url = match source {
-            Source::Inline(_) => return Err(FetchError::Keys),
-            Source::Url(url) => url.to_string(),
-            Source::Discovered(issuer) => self.discover(issuer).await?,
+        let (headers, body) = match (self.kubernetes_of(source), source) {
+            (Some(server), _) => self.get_from_kubernetes(server).await?,
+            (None, Source::WithAuthorities(source, authorities)) => {
+                let client = Arc::new(client().with_authorities(authorities));
+                Self { client, ..self.clone() }.get_keys(source).await?
+            }
+            (None, source) => self.get_keys(source).await?,
         };
-        let (headers, body) = self.get(&url).await?;
         Ok(Fetched { keys: Keys::read(&body).ok_or(FetchError::Keys)?, fresh: max_age(&headers) })
+    }
+
+    async fn get_keys(&self, source: &Source) -> Result<(HeaderMap, Bytes), FetchError> {
+        match source {
+            Source::Inline(_) | Source::WithAuthorities(..) => Err(FetchError::Keys),
+            Source::Url(url) => self.get(url).await,
+            Source::Discovered(issuer) => self.get(&self.discover(issuer).await?).await,
+        }
+    }
+
+    async fn get_from_kubernetes(
+        &self,
+        server: &Kubernetes,
+    ) -> Result<(HeaderMap, Bytes), FetchError> {
+        let dir = &server.service_account_dir;
+        // Read each time, because Kubernetes replaces it.
+        let token =
+            std::fs::read_to_string(dir.join("token")).map_err(FetchError::ServiceAccount)?;
+        let value = HeaderValue::try_from(format!("Bearer {}", token.trim()));
+        let mut value =
+            value.map_err(|error| FetchError::ServiceAccount(std::io::Error::other(error)))?;
+        value.set_sensitive(true);
+        let own = Self {
+            ca_file: dir.join("ca.crt").to_string_lossy().into(),
+            hosts: [ANY_HOST.to_owned()].into(),
+            ..self.clone()
+        };
+        let headers = HeaderMap::from_iter([(header::AUTHORIZATION, value)]);
+        own.send(Method::GET, &server.keys_url, headers, Bytes::new()).await
     }
 
     async fn discover(&self, issuer: &str) -> Result<String, FetchError> {
@@ -195,6 +263,10 @@ impl Fetch {
         }
         Ok((response.headers, response.body))
     }
+}
+
+fn client() -> Client {
+    Client::new(TIMEOUT).with_body_limit(ISSUER_KEYS_BYTES_MAX)
 }
 
 /// Kubernetes serves the keys of its issuer only as a set of keys (RFC 7517), and everybody else as JSON.

@@ -15,7 +15,7 @@
 //! A slow or endless response occupies one task for [`fetch::TIMEOUT`], and requests wait at most [`WAIT_MAX`] for it.
 //! Each tenant configures its own issuers, so each has its own limit of [`FETCHES_PER_TENANT_MAX`] concurrent fetches. Sources
 //! whose last fetch failed can only use half of this limit and of the total limit. Responses of sources are never shown
-//! to clients.
+//! to clients; administrators learn why a fetch has failed.
 
 pub mod fetch;
 
@@ -23,7 +23,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use meridian_domain::access::trust::{Algorithm, Issuer};
+use meridian_domain::access::trust::{Algorithm, TrustedIssuer};
 use meridian_domain::name::TenantId;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -78,6 +78,8 @@ pub enum Source {
     Url(Box<str>),
     /// The issuer whose discovery document contains the URL.
     Discovered(Box<str>),
+    /// A URL or an issuer, with the certificate authorities of its hosts in PEM. Tenants with other authorities do not share its keys.
+    WithAuthorities(Box<Self>, Box<str>),
 }
 
 struct CachedSource {
@@ -91,8 +93,8 @@ struct CachedSource {
     /// Incremented after each fetch. Waiting requests hold a receiver.
     done: watch::Sender<u64>,
     fetching: bool,
-    /// Whether the last fetch failed.
-    failed: bool,
+    /// Why the last fetch failed; `None` if it did not.
+    failure: Option<String>,
 }
 
 /// What to do before a JWT is verified.
@@ -106,13 +108,27 @@ enum Action {
 }
 
 impl Source {
-    fn of(issuer: &Issuer) -> Self {
+    fn of(issuer: &TrustedIssuer) -> Self {
         if !issuer.keys.is_empty() {
-            Self::Inline(issuer.keys.clone())
-        } else if issuer.keys_url.is_empty() {
+            return Self::Inline(issuer.keys.clone());
+        }
+        let source = if issuer.keys_url.is_empty() {
             Self::Discovered(issuer.issuer.clone())
         } else {
             Self::Url(issuer.keys_url.clone())
+        };
+        match &*issuer.rules.authorities {
+            "" => source,
+            authorities => Self::WithAuthorities(Box::new(source), authorities.into()),
+        }
+    }
+
+    /// The first URL of a fetch.
+    fn url(&self) -> Option<&str> {
+        match self {
+            Self::Inline(_) => None,
+            Self::Url(url) | Self::Discovered(url) => Some(url),
+            Self::WithAuthorities(source, _) => source.url(),
         }
     }
 }
@@ -128,7 +144,7 @@ impl CachedSource {
             used: now,
             done: watch::Sender::new(0),
             fetching: false,
-            failed: false,
+            failure: None,
         }
     }
 
@@ -173,7 +189,7 @@ impl Issuers {
     }
 
     /// Returns the cached keys of an issuer that a tenant trusts.
-    pub fn keys(&self, tenant: TenantId, issuer: &Issuer) -> Option<Arc<Keys>> {
+    pub fn keys(&self, tenant: TenantId, issuer: &TrustedIssuer) -> Option<Arc<Keys>> {
         let now = Instant::now();
         let source = Source::of(issuer);
         let mut sources = self.sources.lock();
@@ -181,7 +197,7 @@ impl Issuers {
             state.used = now;
             return match source {
                 Source::Inline(_) => state.keys.clone(),
-                Source::Url(_) | Source::Discovered(_) => state.keys(now),
+                _ => state.keys(now),
             };
         }
         let Source::Inline(text) = &source else {
@@ -195,7 +211,7 @@ impl Issuers {
 
     /// Fetches the keys that are needed for a JWT, if necessary. Returns when they are available, or after
     /// [`WAIT_MAX`].
-    pub async fn fetch_if_needed(&self, tenant: TenantId, issuer: &Issuer, jwt: &Jwt<'_>) {
+    pub async fn fetch_if_needed(&self, tenant: TenantId, issuer: &TrustedIssuer, jwt: &Jwt<'_>) {
         if !issuer.keys.is_empty() || !issuer.algorithms.contains(&jwt.algorithm) {
             return;
         }
@@ -211,6 +227,74 @@ impl Issuers {
         }
     }
 
+    /// Fetches the keys of an issuer at once, unless `stored` has an issuer with the same source. The error says why they cannot be
+    /// used.
+    pub async fn try_new(
+        &self,
+        tenant: TenantId,
+        issuer: &TrustedIssuer,
+        stored: &[TrustedIssuer],
+    ) -> Result<(), String> {
+        let source = Source::of(issuer);
+        if stored.iter().any(|old| Source::of(old) == source) {
+            return Ok(());
+        }
+        if source.url().is_some() {
+            let mut done = self.begin_fetch(tenant, &source);
+            let done = done.as_mut().ok_or("the member is fetching too many keys; try again")?;
+            // The fetch has a time limit.
+            let _ = done.changed().await;
+            if let Some(failure) = self.failure(&source) {
+                return Err(failure);
+            }
+        }
+        let keys = self.keys(tenant, issuer).ok_or("they are not a valid key set")?;
+        if !issuer.algorithms.iter().any(|algorithm| keys.has(None, *algorithm)) {
+            return Err("there is no key for one of its `algorithms`".into());
+        }
+        Ok(())
+    }
+
+    /// Starts a fetch, or joins the running one. `None` if the tenant may not start another one.
+    fn begin_fetch(&self, tenant: TenantId, source: &Source) -> Option<watch::Receiver<u64>> {
+        let now = Instant::now();
+        let mut sources = self.sources.lock();
+        // As for failing sources, so that there is capacity for the requests of callers.
+        let is_free = sources.is_free(tenant, true);
+        let state = sources.entry(tenant, source.clone(), now)?;
+        let done = state.done.subscribe();
+        if !state.fetching {
+            if !is_free {
+                return None;
+            }
+            state.fetching = true;
+            state.last_attempt = Some(now);
+            sources.fetching.push(tenant);
+            self.spawn(tenant, source.clone());
+        }
+        Some(done)
+    }
+
+    fn failure(&self, source: &Source) -> Option<String> {
+        self.sources.lock().by_source.get(source)?.failure.clone()
+    }
+
+    /// Why there is no key for a JWT; `None` if there is one.
+    pub fn problem(&self, issuer: &TrustedIssuer, jwt: &Jwt<'_>) -> Option<String> {
+        let source = Source::of(issuer);
+        let keys = self.sources.lock().by_source.get(&source).and_then(|state| state.keys.clone());
+        if keys.as_ref().is_some_and(|keys| keys.has(jwt.kid.as_deref(), jwt.algorithm)) {
+            return None;
+        }
+        Some(match (self.failure(&source), keys) {
+            (Some(failure), _) => format!("its keys cannot be fetched: {failure}"),
+            (None, Some(_)) => {
+                format!("it has no key {:?}", jwt.kid.as_deref().unwrap_or_default())
+            }
+            (None, None) => "its keys have not arrived, or are not a valid key set".into(),
+        })
+    }
+
     /// Returns what to do, and whether the caller must start a fetch.
     fn plan_fetch(
         &self,
@@ -221,7 +305,7 @@ impl Issuers {
     ) -> (Action, bool) {
         let now = Instant::now();
         let mut sources = self.sources.lock();
-        let failed = sources.by_source.get(source).is_some_and(|state| state.failed);
+        let failed = sources.by_source.get(source).is_some_and(|state| state.failure.is_some());
         let free = sources.is_free(tenant, failed);
         let Some(state) = sources.entry(tenant, source.clone(), now) else {
             return (Action::UseCached, false);
@@ -247,9 +331,10 @@ impl Issuers {
             let outcome = if fetched.is_ok() { "ok" } else { "failed" };
             metrics::KEY_FETCHES.with_label_values(&[outcome]).inc();
             if let Err(error) = &fetched {
-                tracing::warn!(?source, %error, "cannot fetch the keys of a JWT issuer");
+                tracing::warn!(source = source.url(), %error, "cannot fetch the keys of a JWT issuer");
             }
-            sources.lock().finish_fetch(tenant, &source, fetched.ok());
+            let fetched = fetched.map_err(|error| error.to_string());
+            sources.lock().finish_fetch(tenant, &source, fetched);
         });
     }
 }
@@ -288,7 +373,12 @@ impl Sources {
         Some(state)
     }
 
-    fn finish_fetch(&mut self, tenant: TenantId, source: &Source, fetched: Option<Fetched>) {
+    fn finish_fetch(
+        &mut self,
+        tenant: TenantId,
+        source: &Source,
+        fetched: Result<Fetched, String>,
+    ) {
         if let Some(place) = self.fetching.iter().position(|of| *of == tenant) {
             self.fetching.swap_remove(place);
         }
@@ -296,8 +386,8 @@ impl Sources {
             return;
         };
         state.fetching = false;
-        state.failed = fetched.is_none();
-        if let Some(fetched) = fetched {
+        state.failure = fetched.as_ref().err().cloned();
+        if let Ok(fetched) = fetched {
             state.keys = Some(Arc::new(fetched.keys));
             state.fetched = Some(Instant::now());
             state.fresh = fetched.fresh.unwrap_or(FRESH).clamp(FRESH_MIN, FRESH_MAX);
@@ -405,12 +495,12 @@ mod tests {
         assert_eq!(sources.fetching.len(), FETCHES_MAX / 2);
         assert!(begin(&mut sources, TenantId(8), false));
         for _ in 0..FETCHES_PER_TENANT_MAX {
-            sources.finish_fetch(TENANT, &dead, None);
+            sources.finish_fetch(TENANT, &dead, Err("dead".into()));
         }
         assert!(sources.is_free(TENANT, false));
         let now = Instant::now();
         assert!(sources.entry(TENANT, dead.clone(), now).is_some());
-        sources.finish_fetch(TENANT, &dead, None);
-        assert!(sources.by_source.values().all(|state| state.failed));
+        sources.finish_fetch(TENANT, &dead, Err("dead".into()));
+        assert!(sources.by_source.values().all(|state| state.failure.is_some()));
     }
 }

@@ -18,7 +18,7 @@ mod tests;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use meridian_domain::access::trust::{Algorithm, Issuer};
+use meridian_domain::access::trust::{Algorithm, Issuer, IssuerRules, unmet_claim};
 use serde_json::{Map, Value};
 
 use self::keys::{KID_BYTES_MAX, Keys};
@@ -66,7 +66,7 @@ pub struct Claims {
     pub until_s: u64,
 }
 
-/// Why a JWT was rejected. Only for the member's log, never for the client.
+/// Why a JWT was rejected. Only for the member's log and for administrators, never for the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JwtError {
     /// Not a JWT, or a header that is not supported.
@@ -91,6 +91,10 @@ pub enum JwtError {
     UnverifiedEmail,
     /// The groups are invalid.
     Groups,
+    /// The JWT is valid for longer than the policy allows.
+    Lifetime,
+    /// A claim does not have a value that the rules of the issuer require.
+    Required,
 }
 
 /// Whether a text has the form of a JWT.
@@ -144,6 +148,37 @@ impl<'a> Jwt<'a> {
     /// A claim with text. Not verified.
     pub fn text_claim(&self, name: &str) -> Option<&str> {
         self.claims.get(name)?.as_str()
+    }
+
+    /// The texts, numbers and booleans of a claim, which may be a list. Not verified.
+    pub fn values(&self, name: &str) -> Vec<String> {
+        let text = |value: &Value| match value {
+            Value::String(text) => Some(text.clone()),
+            Value::Number(_) | Value::Bool(_) => Some(value.to_string()),
+            _ => None,
+        };
+        match self.claim(name) {
+            Some(Value::Array(all)) => all.iter().take(GROUPS_MAX).filter_map(text).collect(),
+            one => one.and_then(text).into_iter().collect(),
+        }
+    }
+
+    /// The first claim that does not have a value that the rules require.
+    pub fn unmet_claim<'r>(&self, rules: &'r IssuerRules) -> Option<&'r str> {
+        unmet_claim(&rules.require, &|name| self.values(name))
+    }
+
+    /// The groups that the rules derive from the claims.
+    pub fn derived_groups(&self, rules: &IssuerRules) -> Vec<Box<str>> {
+        let values = |name: &str| self.values(name);
+        let groups = rules.group_rules.iter().filter_map(|rule| rule.group_of(&values));
+        groups.filter_map(|group| name_of(&group.into())).collect()
+    }
+
+    /// When Kubernetes expects the token of a pod to be replaced, in seconds since the Unix epoch. For old programs that read it only
+    /// once, `exp` is a year later.
+    pub fn replaced_by_s(&self) -> Option<u64> {
+        seconds(self.claim("kubernetes.io.warnafter")?)
     }
 
     /// Whether the JWT is intended for one of these audiences.
@@ -249,13 +284,18 @@ impl<'a> Jwt<'a> {
 
     /// Returns a claim by its name, or by a path with dots, because some issuers nest claims.
     fn claim(&self, name: &str) -> Option<&Value> {
-        if let Some(value) = self.claims.get(name) {
-            return Some(value);
-        }
-        let mut path = name.split('.');
-        let first = self.claims.get(path.next()?)?;
-        path.try_fold(first, |value, name| value.as_object()?.get(name))
+        member_at(&self.claims, name)
     }
+}
+
+/// Follows a path with dots. Names can contain dots themselves, as in `kubernetes.io.namespace`.
+fn member_at<'v>(object: &'v Map<String, Value>, path: &str) -> Option<&'v Value> {
+    object.get(path).or_else(|| {
+        object.iter().find_map(|(name, value)| {
+            let rest = path.strip_prefix(name.as_str())?.strip_prefix('.')?;
+            member_at(value.as_object()?, rest)
+        })
+    })
 }
 
 /// Some issuers send booleans as texts.
