@@ -18,7 +18,6 @@ async function main() {
   for (const [path, status] of [['secret/data/shop/db/password?version=9', 404], ['secret/data/other/db', 403]]) {
     await assert.rejects(vault.read(path), (error) => error.response.statusCode === status)
   }
-  console.log('all requests have the expected answers')
 }
 
 main().catch((error) => {

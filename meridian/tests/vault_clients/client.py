@@ -1,4 +1,4 @@
-"""Reads secrets with hvac, and everything that programs ask before and after."""
+"""Reads and writes secrets with hvac, and everything that programs ask before and after."""
 
 import os
 
@@ -32,11 +32,23 @@ for call, expected in [
     (lambda: read("other/db"), hvac.exceptions.Forbidden),
     (lambda: read("shop/db", 1), hvac.exceptions.InvalidRequest),
     (lambda: client.secrets.kv.v1.read_secret("shop/db"), hvac.exceptions.InvalidPath),
-    (lambda: kv.create_or_update_secret("shop/db", {"a": "b"}), hvac.exceptions.VaultError),
+    (lambda: kv.create_or_update_secret("shop/db", {"a": "b"}), hvac.exceptions.Forbidden),
 ]:
     try:
         call()
     except expected:
         continue
     raise AssertionError(f"no {expected.__name__}")
-print("all requests have the expected answers")
+
+assert client.list("secret/metadata/shop")["data"]["keys"] == ["db"]
+with open(os.environ["JWT_FILE"]) as file:
+    jwt = file.read()
+assert client.auth.jwt.jwt_login("shop", jwt)["auth"]["policies"] == ["job"]
+client.auth.kubernetes.login("shop", jwt)
+assert kv.create_or_update_secret("hvac/db", {"user": "app", "port": 5432}, cas=0)["data"]["version"] == 1
+kv.patch("hvac/db", {"user": "new"})
+assert read("hvac/db")["data"] == {"user": "new", "port": 5432}
+kv.delete_latest_version_of_secret("hvac/db")
+assert read("hvac/db")["metadata"]["deletion_time"]
+kv.delete_metadata_and_all_versions("hvac/db")
+client.logout(revoke_token=True)

@@ -215,7 +215,8 @@ impl Services {
     pub fn http(&self, state: http::HttpState, grpc: Grpc) -> Http {
         let pipeline = || Arc::clone(&self.pipeline);
         let callers = self.data_plane.http_callers(grpc.clone());
-        let apis = vault::router(vault::Vault::new(pipeline(), callers.clone()))
+        let vault = vault::Vault::new(pipeline(), callers.clone());
+        let apis = vault::router(vault.clone())
             .merge(experiments::tracking::router(&self.events, &callers))
             .merge(alertmanager::router(alertmanager::Receiver::new(pipeline(), callers)))
             .merge(acknowledgements::router(pipeline()));
@@ -223,7 +224,8 @@ impl Services {
         if self.pipeline.settings.console.enabled {
             others = others.merge(console::router(console::Console::new(pipeline())));
         }
-        self.data_plane.http(grpc, apis, others, &self.tasks)
+        let http = self.data_plane.http(grpc, apis, others, &self.tasks);
+        Http { router: vault::with_short_paths(http.router, vault), ..http }
     }
 
     /// The status of this member.

@@ -1,4 +1,4 @@
-// Command external-secrets reads secrets with the provider for Vault of External Secrets Operator,
+// Command external-secrets reads and pushes secrets with the provider for Vault of External Secrets Operator,
 // as the operator's controllers call it. The SecretStore and the first ExternalSecret are those of
 // the page that the argument names, docs/kubernetes.md.
 //
@@ -20,6 +20,7 @@ import (
 	"strings"
 
 	esv1 "github.com/external-secrets/external-secrets/apis/externalsecrets/v1"
+	"github.com/external-secrets/external-secrets/apis/externalsecrets/v1alpha1"
 	"github.com/external-secrets/external-secrets/providers/v1/vault"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -31,6 +32,12 @@ current-context: test
 contexts: [{name: test, context: {cluster: test}}]
 clusters: [{name: test, cluster: {server: %q}}]
 `
+
+// Without an API server, the JWT of the service account comes from a Secret.
+const (
+	withToken = `{tokenSecretRef: {name: meridian-token, key: token}}`
+	withJWT   = `{kubernetes: {mountPath: kubernetes, role: shop, secretRef: {name: meridian-token, key: token}}}`
+)
 
 type reference = esv1.ExternalSecretDataRemoteRef
 
@@ -87,7 +94,11 @@ func forgetVariables() {
 }
 
 // connect returns a client if the status of the store would be `Ready`.
-func connect(store *esv1.SecretStore, token string, authority []byte) (esv1.SecretsClient, error) {
+func connect(
+	store *esv1.SecretStore, auth, token string, authority []byte,
+) (esv1.SecretsClient, error) {
+	store.Spec.Provider.Vault.Auth = nil
+	must("the login", yaml.UnmarshalStrict([]byte(auth), &store.Spec.Provider.Vault.Auth))
 	cluster := kubernetes{secrets: map[string]map[string][]byte{
 		"meridian-token": {"token": []byte(token)},
 		"meridian-tls":   {"ca.crt": authority},
@@ -159,6 +170,23 @@ func checkFailures(ctx context.Context, secrets esv1.SecretsClient) {
 	expectRefusal("a secret without permission", err, http.StatusForbidden)
 }
 
+// checkPush writes twice: the operator only replaces secrets that have its custom metadata.
+func checkPush(ctx context.Context, secrets esv1.SecretsClient) {
+	remote := v1alpha1.PushSecretRemoteRef{RemoteKey: "pushed/db", Property: "password"}
+	data := v1alpha1.PushSecretData{Match: v1alpha1.PushSecretMatch{SecretKey: "key", RemoteRef: remote}}
+	pushed := reference{Key: "pushed/db", Property: "password"}
+	for _, password := range []string{"first", "second"} {
+		source := corev1.Secret{Data: map[string][]byte{"key": []byte(password)}}
+		must("PushSecret", secrets.PushSecret(ctx, &source, data))
+		value, err := secrets.GetSecret(ctx, pushed)
+		expect("a pushed secret", string(value), password, err)
+	}
+	must("deleting a pushed secret", secrets.DeleteSecret(ctx, remote))
+	if _, err := secrets.GetSecret(ctx, pushed); !errors.Is(err, esv1.NoSecretErr) {
+		log.Fatalf("a deleted secret: found %v", err)
+	}
+}
+
 func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: external-secrets PAGE SCRATCH_FOLDER")
@@ -173,13 +201,19 @@ func main() {
 
 	// The operator creates and closes a client for each refresh, which must not end the token.
 	for range 2 {
-		secrets, err := connect(&store, token, authority)
+		secrets, err := connect(&store, withToken, token, authority)
 		must("status of the store", err)
 		checkReads(ctx, secrets, *secret.Spec.DataFrom[0].Extract)
 		checkFailures(ctx, secrets)
 		must("closing the client", secrets.Close(ctx))
 	}
-	_, err = connect(&store, "invalid", authority)
+	_, err = connect(&store, withToken, "invalid", authority)
 	expectRefusal("status of a store with an invalid token", err, http.StatusForbidden)
-	fmt.Println("all requests have the expected answers")
+
+	jwt, err := os.ReadFile(os.Getenv("JWT_FILE"))
+	must("the JWT", err)
+	secrets, err := connect(&store, withJWT, string(jwt), authority)
+	must("status of a store that logs in", err)
+	checkPush(ctx, secrets)
+	must("closing the client", secrets.Close(ctx))
 }

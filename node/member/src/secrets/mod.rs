@@ -11,6 +11,8 @@
 //! | [`recipient`] | who gets an error instead of a mask |
 //! | [`flags`] | feature flags with secrets that the caller may not read |
 //! | [`change`] | secrets that are set by a change of configuration |
+//! | [`transfer`] | changes that promote, copy or rename |
+//! | [`object`] | several secrets that a client of Vault writes together |
 //! | [`detection`] | credentials in ordinary configuration |
 //! | [`keys`] | the keys of a tenant |
 //! | [`tokens`] | tokens that stand for values |
@@ -25,9 +27,11 @@ pub mod erasures;
 pub mod flags;
 pub mod history;
 pub mod keys;
+pub mod object;
 pub mod recipient;
 pub mod subjects;
 pub mod tokens;
+pub mod transfer;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The KV engine: the secrets below a path are the keys of one object.
+//! Reads of the KV engine: the secrets below a path are the keys of one object.
 //!
 //! ```text
 //!   shop/db/user, shop/db/password    -->  shop/db            {"user": .., "password": ..}    version: sum of both
@@ -12,15 +12,16 @@ use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use meridian_domain::config::name::Environment;
+use http::StatusCode;
+use meridian_domain::secret::Selector;
 use meridian_domain::secret::object::{
-    ListObjects, ObjectKey, ReadObject, SecretObject, is_missing,
+    ListObjects, ObjectKey, ObjectRecord, ObjectVersion, ReadObject, SecretObject, is_missing,
 };
 use meridian_domain::secret::read::ReadValue;
-use meridian_domain::secret::{SecretName, Selector};
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
-use super::{Answer, Vault, malformed};
+use super::answer::{Answer, time};
+use super::{Fields, Target, Vault};
 use crate::pipeline::Consistency;
 use crate::request::RequestContext;
 use crate::status::problem::{HttpError, Problem};
@@ -29,20 +30,50 @@ use crate::status::{EtcdError, RequestError};
 /// How often an object is read if its secrets keep changing.
 const READS_MAX: usize = 8;
 
-fn time(unix_ms: u64) -> String {
-    let at = std::time::UNIX_EPOCH + std::time::Duration::from_millis(unix_ms);
-    humantime::format_rfc3339_millis(at).to_string()
-}
-
-/// The version of an object: that of its secret, or the sum of several, which increases with each new version.
-fn version(object: &SecretObject) -> u64 {
-    object.keys.iter().map(|key| u64::from(key.secret.version.number)).sum()
-}
-
-/// The creation of the newest CURRENT version, in milliseconds since 1970-01-01T00:00:00Z.
-fn created_ms(object: &SecretObject) -> u64 {
+/// The version that was read. If it has no record, it began with the newest of its secrets.
+fn read_version(object: &SecretObject) -> ObjectVersion {
     let created = object.keys.iter().map(|key| key.secret.version.created_unix_ms);
-    created.max().unwrap_or_default()
+    let created_ms = created.max().unwrap_or_default();
+    // After a deletion, an environment can still inherit keys.
+    let recorded =
+        object.recorded().filter(|one| one.deleted_ms.is_none() || object.keys.is_empty());
+    recorded.cloned().unwrap_or_else(|| ObjectVersion {
+        number: object.version,
+        created_ms,
+        ..ObjectVersion::default()
+    })
+}
+
+/// All known versions of an object, oldest first.
+fn versions(object: &SecretObject) -> Vec<ObjectVersion> {
+    if object.is_whole() {
+        let all = object.keys.iter().flat_map(|key| key.versions.present());
+        let all = all.map(|version| ObjectVersion {
+            number: version.number.into(),
+            created_ms: version.created_unix_ms,
+            ..ObjectVersion::default()
+        });
+        return all.collect();
+    }
+    let recorded = object.record.iter().flat_map(|record| &record.versions);
+    let mut all: Vec<_> = recorded.filter(|one| one.number != object.version).cloned().collect();
+    all.extend((object.version > 0).then(|| read_version(object)));
+    all
+}
+
+fn custom_metadata(record: Option<&ObjectRecord>) -> Json {
+    json!(record.map(|record| &record.custom).filter(|custom| !custom.is_empty()))
+}
+
+/// What the answers to reads and writes say about a version.
+pub(super) fn version_json(version: &ObjectVersion, record: Option<&ObjectRecord>) -> Json {
+    json!({
+        "created_time": time(version.created_ms),
+        "custom_metadata": custom_metadata(record),
+        "deletion_time": version.deleted_ms.map(time).unwrap_or_default(),
+        "destroyed": false,
+        "version": version.number,
+    })
 }
 
 /// Data, with a warning if a part of it is missing.
@@ -52,7 +83,7 @@ fn answer(data: &Json, hidden: usize) -> Answer {
         1 => "1 key is missing, because the token may not reveal it".into(),
         hidden => format!("{hidden} keys are missing, because the token may not reveal them"),
     };
-    Answer::with_warning(data, &warning)
+    Answer::data(data).with_warning(&warning)
 }
 
 impl Vault {
@@ -60,27 +91,32 @@ impl Vault {
     pub(super) async fn read(
         &self,
         ctx: &RequestContext,
-        environment: Option<&Environment>,
-        path: &str,
+        target: &Target,
         version: u64,
     ) -> Result<Answer, Problem> {
+        let (object, values) = self.object_with_values(ctx, target, version).await?;
+        let version = read_version(&object);
+        let metadata = version_json(&version, object.record.as_ref());
+        if version.deleted_ms.is_some() {
+            let data = json!({"data": null, "metadata": metadata});
+            return Ok(Answer::data(&data).with_status(StatusCode::NOT_FOUND));
+        }
+        if values.is_empty() && object.recorded().is_none_or(|one| !one.keys.is_empty()) {
+            return Err(HttpError::NoSuchPath.into());
+        }
+        Ok(answer(&json!({"data": values, "metadata": metadata}), object.hidden))
+    }
+
+    pub(super) async fn object_with_values(
+        &self,
+        ctx: &RequestContext,
+        target: &Target,
+        version: u64,
+    ) -> Result<(SecretObject, Fields), Problem> {
         for _ in 0..READS_MAX {
-            let object = self.object(ctx, environment, path, version).await?;
-            if let Some(values) = self.values(ctx, environment, &object).await? {
-                if values.is_empty() {
-                    return Err(HttpError::NoSuchPath.into());
-                }
-                let data = json!({
-                    "data": values,
-                    "metadata": {
-                        "created_time": time(created_ms(&object)),
-                        "custom_metadata": null,
-                        "deletion_time": "",
-                        "destroyed": false,
-                        "version": self::version(&object),
-                    },
-                });
-                return Ok(answer(&data, object.hidden));
+            let object = self.object(ctx, target, version).await?;
+            if let Some(values) = self.values(ctx, target, &object).await? {
+                return Ok((object, values));
             }
         }
         let tenant = ctx.tenant.to_string();
@@ -91,47 +127,29 @@ impl Vault {
     async fn object(
         &self,
         ctx: &RequestContext,
-        environment: Option<&Environment>,
-        path: &str,
+        target: &Target,
         version: u64,
     ) -> Result<SecretObject, Problem> {
         let read = ReadObject {
-            path: path.into(),
-            environment: environment.cloned(),
+            path: target.path.as_str().into(),
+            environment: target.environment.clone(),
             version: (version > 0).then(|| u32::try_from(version).unwrap_or(u32::MAX)),
         };
-        let found = self.pipeline.read(ctx, &read, Consistency::Linearizable).await;
-        let object = found.map_err(|error| match &error {
-            // Not 404: the secrets exist, but somebody has renamed the environment or misspelt it.
-            RequestError::Rejection(why) if why.code() == "CONFIG_NOT_FOUND" => {
-                malformed("the namespace is no environment")
-            }
-            _ => error.into(),
-        })?;
-        let found = &object.content;
-        if found.keys.is_empty() {
-            return Err(HttpError::NoSuchPath.into());
-        }
-        if version > 0 && !found.is_whole() && version != self::version(found) {
-            return Err(malformed(
-                "this path has several secrets, and only their current version can be read",
-            ));
-        }
-        Ok(object.content)
+        Ok(self.pipeline.read(ctx, &read, Consistency::Linearizable).await?.content)
     }
 
     /// The values of exactly these versions; `None` if one of them has been replaced.
     async fn values(
         &self,
         ctx: &RequestContext,
-        environment: Option<&Environment>,
+        target: &Target,
         object: &SecretObject,
-    ) -> Result<Option<Map<String, Json>>, Problem> {
-        let mut values = Map::new();
-        for ObjectKey { key, secret, .. } in &object.keys {
+    ) -> Result<Option<Fields>, Problem> {
+        let mut values = Fields::new();
+        for ObjectKey { key, secret, is_json, .. } in &object.keys {
             let read = ReadValue {
                 // The environment of the reader, on which the permission depends.
-                name: secret.name.at(environment.cloned()),
+                name: secret.name.at(target.environment.clone()),
                 selector: Selector::Number(secret.version.number),
             };
             let (found, value) = match self.pipeline.read_secret(ctx, &read).await {
@@ -147,11 +165,13 @@ impl Vault {
             if found.version.id != secret.version.id {
                 return Ok(None);
             }
-            let value = match std::str::from_utf8(value.expose()) {
-                Ok(text) => text.to_owned(),
-                Err(_) => STANDARD.encode(value.expose()),
+            let typed = is_json.then(|| serde_json::from_slice::<Json>(value.expose()).ok());
+            let value = match (typed.flatten(), std::str::from_utf8(value.expose())) {
+                (Some(typed), _) => typed,
+                (None, Ok(text)) => text.into(),
+                (None, Err(_)) => STANDARD.encode(value.expose()).into(),
             };
-            values.insert(key.to_string(), value.into());
+            values.insert(key.to_string(), value);
         }
         Ok(Some(values))
     }
@@ -160,58 +180,49 @@ impl Vault {
     pub(super) async fn metadata(
         &self,
         ctx: &RequestContext,
-        environment: Option<&Environment>,
-        path: &str,
+        target: &Target,
     ) -> Result<Answer, Problem> {
-        let object = self.object(ctx, environment, path, 0).await?;
-        let current = version(&object);
-        let mut versions = vec![(current, created_ms(&object))];
-        if object.is_whole() {
-            let all = object.keys.iter().flat_map(|key| key.versions.present());
-            let all = all.map(|version| (version.number.into(), version.created_unix_ms));
-            versions = all.collect();
+        let object = self.object(ctx, target, 0).await?;
+        if object.keys.is_empty() && object.record.is_none() {
+            return Err(HttpError::NoSuchPath.into());
         }
-        let (first, last) = (versions.first(), versions.last());
-        let (first, last) = (first.copied().unwrap_or_default(), last.copied().unwrap_or_default());
-        let listed = versions.iter().map(|(number, created_ms)| {
-            let version = json!({
-                "created_time": time(*created_ms),
-                "deletion_time": "",
+        let (versions, record) = (versions(&object), object.record.as_ref());
+        let first = versions.first().cloned().unwrap_or_default();
+        let created_ms = record.map_or(first.created_ms, |record| record.created_ms);
+        let listed = versions.iter().map(|version| {
+            let state = json!({
+                "created_time": time(version.created_ms),
+                "deletion_time": version.deleted_ms.map(time).unwrap_or_default(),
                 "destroyed": false,
             });
-            (number.to_string(), version)
+            (version.number.to_string(), state)
         });
         let data = json!({
-            "cas_required": false,
-            "created_time": time(first.1),
-            "current_version": current,
-            "custom_metadata": null,
+            "cas_required": record.is_some_and(|record| record.is_cas_required),
+            "created_time": time(created_ms),
+            "current_version": object.version,
+            "custom_metadata": custom_metadata(record),
             "delete_version_after": "0s",
-            "max_versions": 0,
-            "oldest_version": first.0,
-            "updated_time": time(last.1),
-            "versions": listed.collect::<Map<String, Json>>(),
+            "max_versions": record.map_or(0, |record| record.versions_max),
+            "oldest_version": first.number,
+            "updated_time": time(versions.last().map_or(created_ms, |last| last.created_ms)),
+            "versions": listed.collect::<Fields>(),
         });
         Ok(answer(&data, object.hidden))
     }
 
-    /// The next parts of the paths below `path`, of secrets that the caller may list.
+    /// The next parts of the paths below the target, of objects that the caller may list.
     pub(super) async fn list(
         &self,
         ctx: &RequestContext,
-        environment: Option<&Environment>,
-        path: &str,
+        target: &Target,
     ) -> Result<Answer, Problem> {
-        let list = ListObjects { path: path.into(), environment: environment.cloned() };
-        let found = self.pipeline.read(ctx, &list, Consistency::Linearizable);
-        let prefix = match path {
-            "" => String::new(),
-            path => format!("{path}/"),
-        };
-        let names = found.await?.content;
-        let objects: BTreeSet<String> = names.iter().flat_map(objects).collect();
+        let Target { path, environment } = target;
+        let list = ListObjects { path: path.as_str().into(), environment: environment.clone() };
+        let objects = self.pipeline.read(ctx, &list, Consistency::Linearizable).await?.content;
         let mut keys = BTreeSet::new();
-        for rest in objects.iter().filter_map(|object| object.strip_prefix(&prefix)) {
+        for rest in objects.iter().filter_map(|object| object.strip_prefix(path.as_str())) {
+            let rest = rest.trim_start_matches('/');
             keys.insert(match rest.split_once('/') {
                 Some((next, _)) => format!("{next}/"),
                 None => rest.to_owned(),
@@ -221,38 +232,5 @@ impl Vault {
             return Err(HttpError::NoSuchPath.into());
         }
         Ok(Answer::data(&json!({"keys": keys})))
-    }
-}
-
-/// The paths of the objects with a secret. The last part of its name is a key of the object. A secret directly below the
-/// application is also an object of its own, because clients expect it below the application.
-fn objects(name: &SecretName) -> Vec<String> {
-    let whole = name.at(None).to_string();
-    let mut found = vec![];
-    if let Some((object, _)) = whole.rsplit_once('/') {
-        found.push(object.to_owned());
-    }
-    if !name.key.as_str().contains('/') {
-        found.push(whole);
-    }
-    found
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-
-    use super::*;
-
-    #[test]
-    fn the_paths_in_lists_can_be_read() {
-        for (name, expected) in [
-            ("shop/db", &["shop", "shop/db"][..]),
-            ("shop/db@prod", &["shop", "shop/db"]),
-            ("shop/db/user", &["shop/db"]),
-            ("shop/db/a/b", &["shop/db/a"]),
-        ] {
-            assert_eq!(objects(&name.parse().unwrap()), expected, "{name}");
-        }
     }
 }

@@ -1,24 +1,31 @@
-//! The read API of Vault's KV engine (version 2), below `/vault`. Programs that read secrets with a client of Vault only
-//! have to change its URL.
+//! The API of Vault's KV engine (version 2) with its JWT and Kubernetes logins. Programs that use a client of Vault only have to change
+//! its URL.
 //!
 //! ```text
-//!   GET  /vault/v1/secret/data/shop/db         the secrets shop/db/.. as the keys of one object     [`engine`]
-//!   GET  /vault/v1/secret/metadata/shop/db     its versions
-//!   LIST /vault/v1/secret/metadata/shop        the next parts of the names
-//!   GET  /vault/v1/auth/token/lookup-self      the token of the caller                              [`system`]
-//!   POST /vault/v1/auth/token/renew-self       the same; its end does not change
-//!   GET  /vault/v1/sys/mounts, /vault/v1/sys/internal/ui/mounts/..    how clients recognise the engine
-//!   GET  /vault/v1/sys/health, sys/seal-status, sys/leader, sys/init  without a token, for probes and `vault status`
+//!   GET  secret/data/shop/db          the secrets shop/db/.. as the keys of one object          [`engine`]
+//!   GET  secret/metadata/shop/db      its versions
+//!   LIST secret/metadata/shop         the next parts of the names
+//!   POST, PUT, PATCH, DELETE          the same paths: all keys in one write                     [`write`]
+//!   POST auth/MOUNT/login             verifies a JWT, and returns it as the token               [`auth`]
+//!        auth/token/..                lookup-self, renew-self, revoke-self, create
+//!   GET  sys/mounts, sys/internal/ui/mounts/..    how clients recognise the engine              [`mounts`]
+//!   GET  sys/health, sys/seal-status, sys/leader, sys/init    without a token, for probes       [`system`]
 //! ```
+//!
+//! The paths are below `/vault/v1`, and below `/vault` and `/v1` for clients that replace or drop the path of their URL.
 //!
 //! `X-Vault-Token` is a token of Meridian, and `X-Vault-Namespace` an environment. Each value needs the permission `reveal`
 //! and is recorded like any other read of a secret; a warning says how many keys are left out without the permission.
 //!
-//! Deliberately absent: writes, Vault's own ways to log in, and wrapped responses. `meridian/tests/vault_clients/run.py` reads
-//! secrets with published clients.
+//! Deliberately absent: Vault's policies and roles, other engines and logins, and wrapped responses.
+//! `meridian/tests/vault_clients/run.py` uses published clients, and compares the answers with those of Vault.
 
+mod answer;
+mod auth;
 mod engine;
+mod mounts;
 mod system;
+mod write;
 
 use std::sync::Arc;
 
@@ -27,38 +34,48 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::routing::any;
 use http::request::Parts;
-use http::{HeaderValue, Method, Response, StatusCode, header};
+use http::{Method, Response, StatusCode};
 use meridian_data_plane::service::caller::HttpCallers;
-use meridian_data_plane::service::rest::bind;
+use meridian_data_plane::service::rest::answer::rejection;
+use meridian_data_plane::service::rest::{bind, read_body};
 use meridian_domain::config::name::Environment;
-use serde_json::{Value as Json, json};
+use serde_json::{Map, Value as Json};
 
+use self::answer::{Answer, malformed};
+use self::mounts::{Mount, Mounts};
 use crate::pipeline::Pipeline;
 use crate::request::RequestContext;
 use crate::status::problem::{HttpError, Problem};
 
-/// The prefix of all paths.
-const PREFIX: &str = "/vault/v1/";
+/// What can stand before the paths of Vault, the longest first.
+const PREFIXES: [&str; 3] = ["/vault/v1/", "/vault/", "/v1/"];
 /// The header with the token.
 const TOKEN_HEADER: &str = "x-vault-token";
-/// The only engine. `secret` is the usual name.
-const MOUNT: &str = "secret/";
-const MOUNTS: &str = "sys/internal/ui/mounts/";
-const RENEW: &str = "auth/token/renew-self";
-/// The answer to writes and logins.
-const READ_ONLY: &str = "clients of Vault can only read secrets here: store them with `meridian secret put`, and use a token \
-    of `meridian access token issue` instead of a login";
 
 /// The state of the routes.
 #[derive(Clone)]
 pub struct Vault {
     pipeline: Arc<Pipeline>,
     callers: HttpCallers,
+    mounts: Arc<Mounts>,
 }
+
+/// An object in an environment.
+struct Target {
+    path: String,
+    environment: Option<Environment>,
+}
+
+/// The query of a request.
+struct Parameters(Vec<(String, String)>);
+
+/// The JSON body of a request.
+type Fields = Map<String, Json>;
 
 impl Vault {
     pub fn new(pipeline: Arc<Pipeline>, callers: HttpCallers) -> Self {
-        Self { pipeline, callers }
+        let mounts = Arc::new(Mounts::new(&pipeline.settings.access.vault_mounts));
+        Self { pipeline, callers, mounts }
     }
 }
 
@@ -66,109 +83,58 @@ pub fn router(vault: Vault) -> Router {
     Router::new().route("/vault/{*path}", any(serve)).with_state(vault)
 }
 
-/// A response that is not an error of the pipeline.
-struct Answer {
-    status: StatusCode,
-    body: Json,
-}
-
-impl Answer {
-    /// A body without anything around it.
-    fn plain(body: Json) -> Self {
-        Self { status: StatusCode::OK, body }
-    }
-
-    /// Data with the members that clients expect around it.
-    fn data(data: &Json) -> Self {
-        Self { status: StatusCode::OK, body: envelope(data, &Json::Null) }
-    }
-
-    /// Data of which a part is missing. Clients show the warning.
-    fn with_warning(data: &Json, warning: &str) -> Self {
-        Self { status: StatusCode::OK, body: envelope(data, &json!([warning])) }
-    }
-
-    /// A path that does not exist. Clients show the warning, while they take an empty answer for a missing secret.
-    fn no_path(warning: &str) -> Self {
-        Self { status: StatusCode::NOT_FOUND, body: envelope(&Json::Null, &json!([warning])) }
-    }
-}
-
-fn envelope(data: &Json, warnings: &Json) -> Json {
-    json!({
-        "request_id": "",
-        "lease_id": "",
-        "renewable": false,
-        "lease_duration": 0,
-        "data": data,
-        "wrap_info": null,
-        "warnings": warnings,
-        "auth": null,
+/// Serves the paths of Vault below `/v1` that no route of Meridian has. A request with a token of Vault is answered here whatever its
+/// mount is, because its client would take the usual status 404 for a missing secret.
+pub fn with_short_paths(router: Router, vault: Vault) -> Router {
+    router.fallback(move |request: Request| async move {
+        let is_for_vault = request.uri().path().strip_prefix("/v1/").is_some_and(|path| {
+            path.starts_with("auth/")
+                || path.starts_with("sys/")
+                || vault.mounts.find(path).is_some()
+                || request.headers().contains_key(TOKEN_HEADER)
+        });
+        if is_for_vault {
+            serve(State(vault), request).await
+        } else {
+            rejection(HttpError::NoSuchPath)
+        }
     })
 }
-
-/// The query of a request.
-struct Parameters(Vec<(String, String)>);
 
 impl Parameters {
     fn get(&self, name: &str) -> Option<&str> {
         let mut given = self.0.iter().filter(|(given, _)| given == name);
         given.next().map(|(_, value)| value.as_str())
     }
-}
 
-async fn serve(State(vault): State<Vault>, request: Request) -> Response<Body> {
-    let (head, _) = request.into_parts();
-    match vault.answer(&head).await {
-        Ok(answer) => response(answer.status, &answer.body),
-        Err(problem) => {
-            // Clients recognise a missing secret by an empty list.
-            let errors = match problem.status {
-                StatusCode::NOT_FOUND => vec![],
-                StatusCode::METHOD_NOT_ALLOWED => vec![READ_ONLY.to_owned()],
-                _ => vec![problem.message],
-            };
-            response(status_for_clients(problem.status), &json!({"errors": errors}))
+    /// Like Vault, this rejects values that it does not understand.
+    fn is_true(&self, name: &str) -> Result<bool, Problem> {
+        match self.get(name).map(str::to_ascii_lowercase).as_deref() {
+            None | Some("" | "0" | "f" | "false") => Ok(false),
+            Some("1" | "t" | "true") => Ok(true),
+            Some(_) => Err(malformed(&format!("{name} is neither true nor false"))),
         }
     }
 }
 
-/// Vault's status for an error. Its clients do not expect others.
-fn status_for_clients(status: StatusCode) -> StatusCode {
-    match status {
-        StatusCode::UNAUTHORIZED => StatusCode::FORBIDDEN,
-        // The keys of the cluster or of the tenant are not open: for clients, Vault is sealed.
-        StatusCode::CONFLICT => StatusCode::SERVICE_UNAVAILABLE,
-        other => other,
-    }
+async fn serve(State(vault): State<Vault>, request: Request) -> Response<Body> {
+    let (head, body) = request.into_parts();
+    let answer = vault.answer(&head, body).await;
+    answer.unwrap_or_else(|problem| Answer::of_problem(&problem, is_write(&head))).into_response()
 }
 
-fn response(status: StatusCode, body: &Json) -> Response<Body> {
-    let mut response = Response::new(Body::from(body.to_string()));
-    *response.status_mut() = status;
-    let headers = response.headers_mut();
-    for (name, value) in [
-        (header::CONTENT_TYPE, "application/json"),
-        (header::CACHE_CONTROL, "no-store"),
-        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    ] {
-        headers.insert(name, HeaderValue::from_static(value));
-    }
-    response
-}
-
-fn malformed(why: &str) -> Problem {
-    HttpError::Malformed(why.into()).into()
+fn is_write(head: &Parts) -> bool {
+    matches!(head.method, Method::POST | Method::PUT | Method::PATCH | Method::DELETE)
 }
 
 impl Vault {
-    async fn answer(&self, head: &Parts) -> Result<Answer, Problem> {
-        let path = head.uri.path().strip_prefix(PREFIX).unwrap_or_default();
+    async fn answer(&self, head: &Parts, body: Body) -> Result<Answer, Problem> {
+        let whole = head.uri.path();
+        let path =
+            PREFIXES.iter().find_map(|prefix| whole.strip_prefix(prefix)).unwrap_or_default();
+        let path = decoded(path)?;
         let parameters = Parameters(bind::parameters(&head.uri)?);
-        let lists =
-            head.method.as_str() == "LIST" || matches!(parameters.get("list"), Some("true" | "1"));
-        let renews = path == RENEW && matches!(head.method, Method::POST | Method::PUT);
-        if !lists && !renews && !matches!(head.method, Method::GET | Method::HEAD) {
+        if !is_write(head) && !matches!(head.method.as_str(), "GET" | "HEAD" | "LIST") {
             return Err(HttpError::MethodNotAllowed.into());
         }
         if wants_wrapping(head) {
@@ -176,38 +142,42 @@ impl Vault {
                 "responses cannot be wrapped in a one-time token: leave out X-Vault-Wrap-TTL (vault: -wrap-ttl)",
             ));
         }
-        match path {
-            "sys/health" => return self.health(&parameters),
-            "sys/seal-status" => return Ok(self.seal_status()),
-            "sys/leader" => return Ok(self.leader()),
-            "sys/init" => return Ok(Answer::plain(json!({"initialized": true}))),
-            _ => {}
+        if let Some(answer) = self.answer_probe(head, &path, &parameters)? {
+            return Ok(answer);
+        }
+        if auth::is_login(&path) {
+            return self.log_in(head, body).await;
         }
         let (ctx, login) = self.callers.context(head, TOKEN_HEADER).await?;
-        let answer = match path.strip_prefix(MOUNT) {
-            Some(path) => self.answer_secret(&ctx, head, path, &parameters, lists).await,
-            None => self.answer_system(&ctx, head, path).await,
+        let answer = if let Some(operation) = path.strip_prefix("auth/token/") {
+            self.answer_token(&ctx, head, operation, body).await
+        } else if let Some((mount, rest)) = self.mounts.find(&path) {
+            self.answer_engine(&ctx, (head, body), (mount, rest), &parameters).await
+        } else {
+            self.answer_system(&ctx, head, &path).await
         };
         self.callers.forget_rejected(&login, &answer);
         answer
     }
 
-    /// Answers a request for the engine.
-    async fn answer_secret(
+    async fn answer_engine(
         &self,
         ctx: &RequestContext,
-        head: &Parts,
-        path: &str,
+        (head, body): (&Parts, Body),
+        (mount, path): (&Mount, &str),
         parameters: &Parameters,
-        lists: bool,
     ) -> Result<Answer, Problem> {
         let (operation, path) = path.split_once('/').unwrap_or((path, ""));
-        let path = decoded(path)?;
-        let path = path.trim_matches('/');
-        let environment = environment(head)?;
-        Ok(match (operation, lists) {
-            ("metadata", true) => self.list(ctx, environment.as_ref(), path).await?,
-            ("metadata", false) => self.metadata(ctx, environment.as_ref(), path).await?,
+        let target = Target { path: mount.object_path(path), environment: environment(head)? };
+        if is_write(head) {
+            self.authenticate(ctx).await?;
+            let fields = fields(&read_body(body).await?)?;
+            return self.write(ctx, target, (&head.method, operation), fields).await;
+        }
+        let lists = head.method.as_str() == "LIST" || parameters.is_true("list")?;
+        match (operation, lists) {
+            ("metadata", true) => self.list(ctx, &target).await,
+            ("metadata", false) => self.metadata(ctx, &target).await,
             ("data", false) => {
                 let version = match parameters.get("version") {
                     None | Some("") => 0,
@@ -215,15 +185,46 @@ impl Vault {
                         number.parse().map_err(|_| malformed("the version is not a number"))?
                     }
                 };
-                self.read(ctx, environment.as_ref(), path, version).await?
+                self.read(ctx, &target, version).await
             }
             _ => {
                 self.authenticate(ctx).await?;
-                Answer::no_path(
-                    "the engine has version 2: read secret/data/PATH, and list secret/metadata/PATH",
-                )
+                // The answer of Vault to clients of version 1.
+                let warning =
+                    "the engine has version 2: read MOUNT/data/PATH, and list MOUNT/metadata/PATH";
+                Ok(Answer::data(&Json::Null)
+                    .with_warning(warning)
+                    .with_status(StatusCode::NOT_FOUND))
             }
-        })
+        }
+    }
+}
+
+/// Parses a body. The error does not quote it, because it contains secrets.
+fn fields(body: &[u8]) -> Result<Fields, Problem> {
+    if body.trim_ascii().is_empty() {
+        return Ok(Fields::new());
+    }
+    let found: Result<Option<Fields>, _> = serde_json::from_slice(body);
+    found.map(Option::unwrap_or_default).map_err(|_| malformed("the body is not a JSON object"))
+}
+
+/// A number in a body, which some clients send as a text.
+fn number(fields: &Fields, name: &str) -> Result<Option<u64>, Problem> {
+    let Some(value) = fields.get(name).filter(|value| !value.is_null()) else {
+        return Ok(None);
+    };
+    let found = value.as_u64().or_else(|| value.as_str()?.parse().ok());
+    found.map(Some).ok_or_else(|| malformed(&format!("{name} is not a number")))
+}
+
+/// A duration in a body, in seconds: a number, or a text such as `20m`. Zero if it is missing.
+fn seconds(fields: &Fields, name: &str) -> Result<u64, Problem> {
+    let text = fields.get(name).and_then(Json::as_str);
+    match text.map(|text| (text, humantime::parse_duration(text))) {
+        Some(("", _)) => Ok(0),
+        Some((_, Ok(duration))) => Ok(duration.as_secs()),
+        _ => Ok(number(fields, name)?.unwrap_or_default()),
     }
 }
 

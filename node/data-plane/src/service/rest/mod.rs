@@ -34,7 +34,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{RawPathParams, State};
-use axum::routing::{MethodFilter, any, get, on};
+use axum::routing::{MethodFilter, get, on};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
@@ -82,8 +82,6 @@ pub fn router(inside: RestState) -> Router {
     router
         .route("/v1/openapi.json", get(async || openapi::show()))
         .method_not_allowed_fallback(async || answer::rejection(HttpError::MethodNotAllowed))
-        .route("/v1", any(async || answer::rejection(HttpError::NoSuchPath)))
-        .route("/v1/{*path}", any(async || answer::rejection(HttpError::NoSuchPath)))
         .with_state(inside)
 }
 

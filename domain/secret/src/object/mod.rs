@@ -7,37 +7,41 @@
 //!
 //! All keys have the versions of one revision: a change that sets several secrets is visible completely or not at all. The answer
 //! has no values. They are read afterwards by the ids of these versions, which never change.
+//!
+//! An object that a client of Vault has [written](write) also has an [`ObjectRecord`], with versions of the whole object.
 
-use std::collections::BTreeMap;
+mod record;
+mod rejection;
+mod state;
+pub mod write;
+
+use std::collections::BTreeSet;
 
 use meridian_access::filter::{VisibleRange, filter};
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::{Call, Read, Required};
-use meridian_configuration::key::{self, Key};
 use meridian_configuration::layer::Place;
-use meridian_configuration::name::{Application, Environment, SecretName};
+use meridian_configuration::name::{Environment, SecretName};
 use meridian_configuration::paths::{any_key, path, secret_path};
-use meridian_configuration::reader::{RowReader, Rows as _};
-use meridian_configuration::resolve::Resolver;
-use meridian_configuration::secret::resolve::{AppliedSecret, find};
-use meridian_configuration::secret::{SecretRejection, rows};
+use meridian_configuration::reader::RowReader;
+use meridian_configuration::secret::SecretRejection;
+use meridian_configuration::secret::resolve::AppliedSecret;
 use meridian_configuration::visibility::Visibility;
 use meridian_core::key::{KeyRange, Space};
+use meridian_core::kv::Range;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_secret_value::{Label, Selector, VersionRejection, Versions};
 
+pub use self::record::{ObjectRecord, ObjectVersion};
+pub use self::rejection::ObjectRejection;
+use self::state::ObjectState;
 use crate::read::List;
 
 /// The key of a secret whose whole name is requested.
 pub const WHOLE: &str = "value";
-/// The maximum number of keys of an object.
-const KEYS_MAX: usize = 1_000;
-
-/// The secrets of an object, without environments, with their keys.
-type Names = BTreeMap<SecretName, Box<str>>;
 
 /// Reads the versions of the secrets below a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +49,7 @@ pub struct ReadObject {
     /// The name of a secret, or the beginning of the names of several: `shop/db`.
     pub path: Box<str>,
     pub environment: Option<Environment>,
-    /// The number of a version, if the path is the whole name of a secret. `None` is the CURRENT one.
+    /// The number of a version; `None` is the present one.
     pub version: Option<u32>,
 }
 
@@ -56,6 +60,8 @@ pub struct ObjectKey {
     pub secret: AppliedSecret,
     /// All versions of the secret.
     pub versions: Versions,
+    /// Whether the value is no text, so that the secret contains its JSON.
+    pub is_json: bool,
 }
 
 /// The keys that the caller may reveal.
@@ -64,16 +70,26 @@ pub struct SecretObject {
     pub keys: Vec<ObjectKey>,
     /// The number of keys that the caller may not reveal.
     pub hidden: usize,
+    /// The number of this version of the object.
+    pub version: u64,
+    /// The record of the object in this environment, if a client of Vault has written it.
+    pub record: Option<ObjectRecord>,
 }
 
 impl SecretObject {
     /// Whether the path of the object is the whole name of a secret, whose versions are then those of the object.
     pub fn is_whole(&self) -> bool {
-        matches!(self.keys.as_slice(), [only] if &*only.key == WHOLE)
+        self.record.as_ref().is_none_or(|record| record.versions.is_empty())
+            && matches!(self.keys.as_slice(), [only] if &*only.key == WHOLE)
+    }
+
+    /// What the record says about this version.
+    pub fn recorded(&self) -> Option<&ObjectVersion> {
+        self.record.as_ref()?.versions.iter().find(|one| one.number == self.version)
     }
 }
 
-/// Lists the secrets below a path that the caller may see, in all environments.
+/// Lists the paths of the objects below a path that the caller may see, in all environments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListObjects {
     /// The beginning of their names: `shop/db`. Empty: all secrets.
@@ -118,30 +134,38 @@ impl ReadObject {
         Err(Rejection::Forbidden { needs: Box::new(path(Verb::Reveal, at)) })
     }
 
-    /// All secrets of the object.
-    fn names(&self, reader: &RowReader<'_>) -> Result<Names, Rejection> {
-        let application = self.path.split('/').next().unwrap_or_default();
-        let Ok(application) = Application::new(application) else {
-            return Ok(Names::new());
+    /// The keys of another version than the present one. None if the version never existed, or was deleted.
+    fn earlier_keys(
+        &self,
+        state: &ObjectState<'_, '_>,
+        object: &SecretObject,
+        number: u32,
+    ) -> Result<Vec<ObjectKey>, Rejection> {
+        if let (true, [only]) = (object.is_whole(), object.keys.as_slice()) {
+            let found = state.key(only.key.clone(), &only.secret.name, Selector::Number(number))?;
+            return Ok(found.into_iter().collect());
+        }
+        let gone = || -> Rejection {
+            ObjectRejection::VersionGone { path: self.path.to_string(), version: number.into() }
+                .into()
         };
-        let mut found = Names::new();
-        for (row, _) in reader.scan(&key::secrets_of(&application))? {
-            let Key::Secret(name) = row else { continue };
-            let name = name.at(None);
-            let text = name.to_string();
-            let key = match text.strip_prefix(&*self.path) {
-                Some("") => Some(WHOLE),
-                Some(rest) => rest.strip_prefix('/').filter(|key| !key.contains('/')),
-                None => None,
+        let version = match object.recorded() {
+            Some(version) if version.deleted_ms.is_none() => version,
+            None if object.record.is_none() && !object.keys.is_empty() => return Err(gone()),
+            _ => return Ok(vec![]),
+        };
+        let mut keys = vec![];
+        for (key, recorded) in &version.keys {
+            let name = SecretName::parse(&format!("{}/{key}", self.path))?;
+            let found = state.key(key.clone(), &name, Selector::Number(recorded.number))?;
+            // An inherited secret, or a new one with the name of a destroyed one, can have a version with the same number.
+            let is_same = |found: &ObjectKey| {
+                found.secret.name.environment == self.environment
+                    && found.secret.version.created_unix_ms <= version.created_ms
             };
-            if let Some(key) = key {
-                found.insert(name, key.into());
-            }
+            keys.push(found.filter(is_same).ok_or_else(gone)?);
         }
-        if found.len() > KEYS_MAX {
-            return Err(SecretRejection::TooManyValues { limit: KEYS_MAX }.into());
-        }
-        Ok(found)
+        Ok(keys)
     }
 }
 
@@ -155,34 +179,26 @@ impl Read for ReadObject {
     fn answer(&self, call: Call<'_>) -> Result<SecretObject, Rejection> {
         self.check_permission(call.principal)?;
         let reader = RowReader::of(call.view);
-        let environments = Resolver::new(&reader).lineage(self.environment.as_ref())?;
+        let state = ObjectState::read(&reader, &self.path, self.environment.as_ref())?;
         let visibility = Visibility::of(call.principal);
-        let here = |name: &SecretName| name.at(self.environment.clone());
-        let may_reveal =
-            |name: &SecretName| visibility.allows_path(Verb::Reveal, secret_path(&here(name)));
-        let (names, hidden): (Names, Names) =
-            self.names(&reader)?.into_iter().partition(|(name, _)| may_reveal(name));
-        let current = Selector::Label(Label::Current);
-        let exists =
-            |name: &SecretName| matches!(find(&reader, &environments, name, current), Ok(Some(_)));
-        let hidden = hidden.keys().filter(|name| exists(&here(name))).count();
-        let mut object = SecretObject { keys: vec![], hidden };
-        let is_whole = names.len() == 1 && names.values().all(|key| &**key == WHOLE);
-        let selector = self.version.filter(|_| is_whole).map_or(current, Selector::Number);
-        for (name, key) in names {
-            let name = here(&name);
-            match find(&reader, &environments, &name, selector) {
-                Ok(Some(secret)) => {
-                    let (versions, _) = rows::versions(call.view, &secret.name)?;
-                    object.keys.push(ObjectKey { key, secret, versions });
-                }
-                // It belongs to another environment.
-                Ok(None) => {}
-                Err(rejection) if is_missing(&rejection) => {}
-                Err(rejection) => return Err(rejection),
-            }
+        let split = |keys: Vec<ObjectKey>| {
+            let (keys, hidden): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| {
+                let here = key.secret.name.at(self.environment.clone());
+                visibility.allows_path(Verb::Reveal, secret_path(&here))
+            });
+            (keys, hidden.len())
+        };
+        let (keys, hidden) = split(state.keys.clone());
+        let record = state.record().map(|(record, _)| record.clone());
+        let mut object = SecretObject { version: state.version(&keys), keys, hidden, record };
+        let is_forbidden = object.keys.is_empty() && hidden > 0;
+        if let Some(number) = self.version.filter(|one| u64::from(*one) != object.version)
+            && !is_forbidden
+        {
+            object.version = number.into();
+            (object.keys, object.hidden) = split(self.earlier_keys(&state, &object, number)?);
         }
-        if object.keys.is_empty() && hidden > 0 {
+        if object.keys.is_empty() && object.hidden > 0 {
             let needs = path(Verb::Reveal, self.permission_path());
             return Err(Rejection::Forbidden { needs: Box::new(needs) });
         }
@@ -191,21 +207,34 @@ impl Read for ReadObject {
 }
 
 impl Read for ListObjects {
-    type Answer = Vec<SecretName>;
+    type Answer = BTreeSet<String>;
 
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(Requirements::from_iter([any_key(Verb::List)]))
     }
 
-    fn answer(&self, call: Call<'_>) -> Result<Vec<SecretName>, Rejection> {
+    fn answer(&self, call: Call<'_>) -> Result<BTreeSet<String>, Rejection> {
         let prefix = match &*self.path {
             "" => String::new(),
             path => format!("{path}/"),
         };
-        let all = List::default().answer(call)?;
-        let names = all.into_iter().map(|secret| secret.name);
-        let found: Vec<SecretName> =
-            names.filter(|name| name.to_string().starts_with(&prefix)).collect();
+        let visibility = Visibility::of(call.principal);
+        let records = KeyRange::prefix(ObjectRecord::prefix(&self.path));
+        let records =
+            call.view.range(&Range { keys_only: true, ..Range::of(Space::SECRET, records) })?;
+        let (mut written, mut found) = (BTreeSet::new(), BTreeSet::new());
+        for (path, environment) in
+            records.kvs.iter().filter_map(|row| ObjectRecord::place(&row.key))
+        {
+            written.insert(path);
+            if visibility.allows_path(Verb::List, permission_path(path, environment.as_ref())) {
+                found.insert(path.to_owned());
+            }
+        }
+        for secret in List::default().answer(call)? {
+            found.extend(objects_with(&secret.name, &written));
+        }
+        found.retain(|path| path.starts_with(&prefix));
         if let (Principal::Caller(caller), true) = (call.principal, found.is_empty()) {
             // Others must not take a missing permission for an empty list.
             let at = permission_path(&prefix, self.environment.as_ref());
@@ -217,6 +246,21 @@ impl Read for ListObjects {
         }
         Ok(found)
     }
+}
+
+/// The paths of the objects with a secret. The last part of its name is a key of the object. A secret directly below the
+/// application is also an object of its own, because clients expect it below the application, unless one of them has written it as a
+/// key.
+fn objects_with(name: &SecretName, written: &BTreeSet<&str>) -> Vec<String> {
+    let whole = name.at(None).to_string();
+    let mut found = vec![];
+    if let Some((object, _)) = whole.rsplit_once('/') {
+        found.push(object.to_owned());
+    }
+    if !name.key.as_str().contains('/') && !written.contains(name.application.as_str()) {
+        found.push(whole);
+    }
+    found
 }
 
 /// Whether a secret has no value, in contrast to one that cannot be read.
@@ -236,5 +280,24 @@ pub fn is_missing(rejection: &Rejection) -> bool {
                 | VersionRejection::Deleted(_)
         ),
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_paths_in_lists_can_be_read() {
+        for (name, expected) in [
+            ("shop/db", &["shop", "shop/db"][..]),
+            ("shop/db@prod", &["shop", "shop/db"]),
+            ("shop/db/user", &["shop/db"]),
+            ("shop/db/a/b", &["shop/db/a"]),
+            ("written/key", &["written"]),
+        ] {
+            let found = objects_with(&name.parse().unwrap(), &BTreeSet::from(["written"]));
+            assert_eq!(found, expected, "{name}");
+        }
     }
 }

@@ -1,4 +1,6 @@
-//! The read API of Vault, as its clients use it.
+//! The API of Vault, as its clients use it.
+
+mod writes;
 
 use std::time::Duration;
 
@@ -16,7 +18,8 @@ async fn get(secured: &SecuredMember, token: &str, request: &str) -> (u16, Value
 }
 
 /// What clients ask before and after they read a secret: who, the path, a part of the answer.
-const QUESTIONS: [(&str, &str, &str, &str); 11] = [
+const QUESTIONS: [(&str, &str, &str, &str); 12] = [
+    ("root", "secret/metadata/shop?list=True", "/data/keys", r#"["db","db/"]"#),
     ("root", "secret/metadata/shop/db", "/data/current_version", "2"),
     ("root", "secret/metadata/shop/db/password", "/data/versions/1/destroyed", "false"),
     ("program", "secret/metadata/shop/db", "/data/current_version", "1"),
@@ -164,7 +167,11 @@ async fn clients_of_vault_read_the_secrets_that_they_may_reveal() {
         (program, "LIST /vault/v1/secret/metadata/shop", 403),
         (&*secured.root, "GET /vault/v1/secret/data/shop/unknown", 404),
         (&secured.root, "GET /vault/v1/secret/data/shop/db?version=1", 400),
-        (&secured.root, "POST /vault/v1/secret/data/shop/db", 405),
+        (&secured.root, "POST /vault/v1/secret/data/shop/db", 400),
+        (&secured.root, "GET /vault/v1/kv/data/shop/db", 400),
+        (&secured.root, "GET /v1/kv/data/shop/db", 400),
+        (&secured.root, "GET /vault/sys/internal/ui/mounts/kv/shop/db", 400),
+        (&secured.root, "GET /v1/secret/metadata/shop?list=maybe", 400),
         (&secured.root, "GET /vault/v1/secret/data/shop/db/password?version=2", 404),
         // A missing permission is not a missing secret, for which clients delete their copy.
         (program, "GET /vault/v1/secret/data/shop", 403),

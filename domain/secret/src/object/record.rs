@@ -1,0 +1,153 @@
+//! The record of an object that a client of Vault has written: its versions, the types of its values, and its metadata.
+//!
+//! ```text
+//!   space secret   j <path> 0 <environment>
+//! ```
+//!
+//! The secrets stay the only source of keys and values, and can be changed without the record. Such changes are added to its newest
+//! version number ([`ObjectRecord::version`]), so that a write with `cas` notices them.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use meridian_configuration::name::Environment;
+use meridian_configuration::rejection::ConfigRejection;
+use meridian_core::codec::StoredRow;
+use meridian_core::encoding;
+use meridian_core::rejection::Rejection;
+
+/// How many versions a record keeps at most; the default of Vault.
+const VERSIONS_MAX: u32 = 10;
+
+/// What is known of an object in one environment, besides its secrets.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ObjectRecord {
+    /// In milliseconds since 1970-01-01T00:00:00Z.
+    pub created_ms: u64,
+    /// Whether every write must name the version that it replaces.
+    pub is_cas_required: bool,
+    /// How many versions the client wants to be kept; zero: the default.
+    pub versions_max: u32,
+    /// Names and texts of the client, which are not secret.
+    pub custom: BTreeMap<Box<str>, Box<str>>,
+    /// Oldest first.
+    pub versions: Vec<ObjectVersion>,
+}
+
+/// A version of an object.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ObjectVersion {
+    pub number: u64,
+    /// In milliseconds since 1970-01-01T00:00:00Z.
+    pub created_ms: u64,
+    pub deleted_ms: Option<u64>,
+    /// The keys of the environment itself, without inherited ones.
+    pub keys: RecordedKeys,
+}
+
+/// The keys of a version, by name.
+pub type RecordedKeys = BTreeMap<Box<str>, RecordedKey>;
+
+/// A key in a version of an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RecordedKey {
+    /// The version of its secret.
+    pub number: u32,
+    /// Whether the value is no text, so that the secret contains its JSON.
+    pub is_json: bool,
+}
+
+encoding! {
+    struct ObjectRecord { created_ms, is_cas_required, versions_max, custom, versions }
+    struct ObjectVersion { number, created_ms, deleted_ms, keys }
+    struct RecordedKey { number, is_json }
+}
+
+impl StoredRow for ObjectRecord {}
+
+impl ObjectRecord {
+    /// The beginning of the keys of all records whose path begins with a text.
+    pub(super) fn prefix(path: &str) -> Bytes {
+        format!("j{path}").into()
+    }
+
+    /// The key of a row. Without an environment it is also the prefix for all environments.
+    pub(super) fn key(path: &str, environment: Option<&Environment>) -> Bytes {
+        format!("j{path}\0{}", environment.map_or("", Environment::as_str)).into()
+    }
+
+    /// The path and the environment in the key of a row.
+    pub(super) fn place(key: &[u8]) -> Option<(&str, Option<Environment>)> {
+        let (path, environment) =
+            std::str::from_utf8(key.strip_prefix(b"j")?).ok()?.split_once('\0')?;
+        Some((path, Environment::new(environment).ok()))
+    }
+
+    pub(super) fn of_row(value: &[u8]) -> Result<Self, Rejection> {
+        let unreadable = || ConfigRejection::Unreadable { what: "an object of secrets" }.into();
+        Self::decode(value).ok_or_else(unreadable)
+    }
+
+    /// The number of the object's present version, which has these keys. `None` if no version was recorded.
+    pub(super) fn version(&self, present: &RecordedKeys) -> Option<u64> {
+        let newest = self.versions.last()?;
+        let none = RecordedKeys::new();
+        let recorded = if newest.deleted_ms.is_some() { &none } else { &newest.keys };
+        let before = |key: &str| recorded.get(key).map_or(0, |key| key.number);
+        // A new value counts twice, so that deleting a secret and storing it again gives two versions.
+        let changed =
+            present.iter().map(|(key, now)| 2 * u64::from(now.number.abs_diff(before(key))));
+        let deleted = recorded.keys().filter(|key| !present.contains_key(*key)).count();
+        Some(newest.number + changed.sum::<u64>() + deleted as u64)
+    }
+
+    /// Whether a version of a key's secret was written as JSON.
+    pub(super) fn is_json(&self, key: &str, number: u32) -> bool {
+        let mut recorded = self.versions.iter().rev().filter_map(|version| version.keys.get(key));
+        recorded.find(|key| key.number == number).is_some_and(|key| key.is_json)
+    }
+
+    /// Adds a version, and forgets the oldest ones beyond the limit.
+    pub(super) fn add(&mut self, number: u64, keys: RecordedKeys, now_ms: u64) {
+        self.versions.push(ObjectVersion { number, created_ms: now_ms, deleted_ms: None, keys });
+        let kept =
+            if self.versions_max == 0 { VERSIONS_MAX } else { self.versions_max.min(VERSIONS_MAX) };
+        let surplus = self.versions.len().saturating_sub(kept as usize);
+        self.versions.drain(..surplus);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn keys(numbers: &[(&str, u32)]) -> RecordedKeys {
+        let key = |(name, number): &(&str, u32)| {
+            (Box::from(*name), RecordedKey { number: *number, is_json: false })
+        };
+        numbers.iter().map(key).collect()
+    }
+
+    #[test]
+    fn changes_of_single_secrets_change_the_version() {
+        let mut record = ObjectRecord::default();
+        assert_eq!(record.version(&keys(&[("a", 1)])), None);
+        record.add(7, keys(&[("a", 1), ("b", 4)]), 0);
+        let version = |numbers: &[(&str, u32)]| record.version(&keys(numbers));
+        assert_eq!(version(&[("a", 1), ("b", 4)]), Some(7));
+        assert_eq!(version(&[("b", 4)]), Some(8));
+        assert_eq!(version(&[("a", 2), ("b", 4)]), Some(9));
+        assert_eq!(version(&[("a", 2), ("b", 3)]), Some(11));
+    }
+
+    /// Never change these bytes: stored records could no longer be read.
+    #[test]
+    fn frozen_bytes() {
+        let custom = [("k".into(), "v".into())].into();
+        let mut record = ObjectRecord { created_ms: 5, custom, ..ObjectRecord::default() };
+        record.add(7, keys(&[("a", 2)]), 6);
+        let frozen = b"\x01\x05\0\0\x01\x01k\x01v\x01\x07\x06\0\x01\x01a\x02\0";
+        assert_eq!(record.encode(), &frozen[..]);
+        assert_eq!(ObjectRecord::decode(frozen), Some(record));
+    }
+}

@@ -1,0 +1,374 @@
+//! Writes of objects. All keys change in one transaction, which is put together from the writes of their secrets.
+//!
+//! Unlike the replacement of a single secret, such a write is no exception from approvals: programs such as Terraform make it routinely.
+
+use std::collections::BTreeMap;
+
+use meridian_access::description::{Describe, Description};
+use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
+use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Required};
+use meridian_configuration::name::{Application, Environment, SecretName};
+use meridian_configuration::paths::path;
+use meridian_configuration::reader::RowReader;
+use meridian_configuration::secret::{SecretRejection, rows};
+use meridian_core::codec::StoredRow as _;
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::level;
+use meridian_core::rejection::Rejection;
+use meridian_core::requirement::Requirements;
+use meridian_core::revision::Revision;
+use meridian_core::txn::Txn;
+use meridian_core::verb::Verb;
+use meridian_core::view::View;
+
+use super::record::{ObjectRecord, RecordedKey};
+use super::state::{KEYS_MAX, ObjectState};
+use super::{ObjectRejection, WHOLE, permission_path};
+use crate::write::{SealedWith, SecretOperation, SecretWrite};
+
+/// The maximum number of keys in one write.
+const WRITTEN_KEYS_MAX: usize = 256;
+/// The limits of Vault for custom metadata: entries, bytes of a name, bytes of a text.
+const CUSTOM_MAX: (usize, usize, usize) = (64, 128, 512);
+
+/// A write of an object in one environment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ObjectWrite {
+    pub path: Box<str>,
+    /// `None`: for all environments without values of their own.
+    pub environment: Option<Environment>,
+    pub operation: ObjectOperation,
+    /// The new values of [`ObjectOperation::Put`] and [`ObjectOperation::Patch`].
+    pub values: Vec<NewKey>,
+}
+
+/// What happens to an object. `cas` is the version that it must have; zero: it must never have had one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ObjectOperation {
+    /// Replace all keys.
+    Put { cas: Option<u64> },
+    /// Replace and remove some keys of an existing object.
+    Patch { cas: Option<u64>, removed: Vec<Box<str>> },
+    /// Delete all keys. Version numbers and metadata stay.
+    Delete,
+    /// Delete all keys and the record.
+    Forget,
+    /// Change the metadata.
+    Configure(MetadataEdit),
+}
+
+/// A change of the metadata of an object. What is `None` stays.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MetadataEdit {
+    pub is_cas_required: Option<bool>,
+    pub versions_max: Option<u32>,
+    /// Whether the entries that `custom` does not name are removed.
+    pub replaces_custom: bool,
+    /// `None` removes an entry.
+    pub custom: BTreeMap<Box<str>, Option<Box<str>>>,
+}
+
+/// A new value of a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewKey {
+    pub key: Box<str>,
+    /// The secret for which the value is sealed; see [`ObjectWrite::secret_names`].
+    pub name: SecretName,
+    pub value: SealedWith,
+    pub is_json: bool,
+}
+
+impl ObjectWrite {
+    /// The permission for the object as a whole. Each changed secret needs its own, too.
+    pub fn required_for_object(&self) -> Requirements {
+        let verb = if self.deletes() { Verb::Delete } else { Verb::Write };
+        Requirements::from_iter([path(
+            verb,
+            permission_path(&self.path, self.environment.as_ref()),
+        )])
+    }
+
+    /// The secrets that get the values of these keys.
+    pub fn secret_names(
+        &self,
+        view: &dyn View,
+        keys: &[&str],
+    ) -> Result<Vec<SecretName>, Rejection> {
+        let reader = RowReader::of(view);
+        self.names_in(&self.state(&reader)?, keys)
+    }
+
+    fn names_in(
+        &self,
+        state: &ObjectState<'_, '_>,
+        keys: &[&str],
+    ) -> Result<Vec<SecretName>, Rejection> {
+        if keys.len() > WRITTEN_KEYS_MAX {
+            return Err(SecretRejection::TooManyValues { limit: WRITTEN_KEYS_MAX }.into());
+        }
+        if keys.iter().any(|key| key.contains('/')) {
+            return Err(ObjectRejection::Invalid { what: "a key must not contain a slash" }.into());
+        }
+        // Also an object without keys needs a path below which there can be secrets.
+        if self.path.contains('/') {
+            SecretName::parse(&self.path)?;
+        } else {
+            Application::new(&self.path)?;
+        }
+        let is_whole = keys == [WHOLE] && state.is_one_secret()?;
+        let name = |key: &&str| {
+            let text =
+                if is_whole { self.path.to_string() } else { format!("{}/{key}", self.path) };
+            Ok(SecretName::parse(&text)?.at(self.environment.clone()))
+        };
+        keys.iter().map(name).collect()
+    }
+
+    fn state<'r, 'v>(
+        &'r self,
+        reader: &'r RowReader<'v>,
+    ) -> Result<ObjectState<'r, 'v>, Rejection> {
+        ObjectState::read(reader, &self.path, self.environment.as_ref())
+    }
+
+    fn deletes(&self) -> bool {
+        matches!(self.operation, ObjectOperation::Delete | ObjectOperation::Forget)
+    }
+
+    /// The secret that is written, if the path is its whole name. It has no record, because it has versions of its own.
+    fn whole_secret(&self) -> Option<&SecretName> {
+        let mut names = self.values.iter().map(|new| &new.name);
+        names.find(|name| name.at(None).to_string() == *self.path)
+    }
+
+    /// The writes of the secrets.
+    fn parts(&self, state: &ObjectState<'_, '_>) -> Result<Vec<SecretWrite>, Rejection> {
+        let is_removed = |key: &str| match &self.operation {
+            ObjectOperation::Put { .. } => self.values.iter().all(|new| *new.key != *key),
+            ObjectOperation::Patch { removed, .. } => removed.iter().any(|one| **one == *key),
+            ObjectOperation::Delete | ObjectOperation::Forget => true,
+            ObjectOperation::Configure(_) => false,
+        };
+        let mut removed: Vec<_> = state.own_keys().filter(|old| is_removed(&old.key)).collect();
+        if self.deletes() && state.is_one_secret()? {
+            removed.extend(
+                state.keys.iter().filter(|old| old.secret.name.environment == self.environment),
+            );
+        }
+        let puts = self.values.iter().map(|new| SecretWrite {
+            name: new.name.clone(),
+            operation: SecretOperation::Put { value: new.value.clone(), expected: None },
+        });
+        let deletions = removed.into_iter().map(|old| SecretWrite {
+            name: old.secret.name.clone(),
+            operation: SecretOperation::Delete,
+        });
+        Ok(puts.chain(deletions).collect())
+    }
+
+    fn check(&self, state: &ObjectState<'_, '_>) -> Result<(), Rejection> {
+        let keys: Vec<&str> = self.values.iter().map(|new| &*new.key).collect();
+        if !self.names_in(state, &keys)?.iter().eq(self.values.iter().map(|new| &new.name)) {
+            // The member seals the values again, for the other names.
+            return Err(SecretRejection::OtherKeys.into());
+        }
+        let record = state.record().map(|(record, _)| record);
+        let newest = record.and_then(|record| record.versions.last());
+        let is_empty_object =
+            newest.is_some_and(|one| one.keys.is_empty() && one.deleted_ms.is_none());
+        let cas = match &self.operation {
+            ObjectOperation::Put { cas } | ObjectOperation::Patch { cas, .. } => *cas,
+            ObjectOperation::Delete | ObjectOperation::Forget => {
+                let inherits = state.keys.iter().any(|key| !state.is_whole_name(key))
+                    || state.is_one_secret()?;
+                if record.is_none() && inherits && self.parts(state)?.is_empty() {
+                    return Err(ObjectRejection::Inherited { path: self.path.to_string() }.into());
+                }
+                return Ok(());
+            }
+            ObjectOperation::Configure(_) => return Ok(()),
+        };
+        let version = state.version(&state.keys);
+        let is_patch = matches!(self.operation, ObjectOperation::Patch { .. });
+        let missing = || Rejection::from(SecretRejection::NotFound { name: self.path.to_string() });
+        // The order of the checks is that of Vault.
+        match cas {
+            _ if is_patch && version == 0 => Err(missing()),
+            Some(expected) if expected != version => Err(ObjectRejection::Moved.into()),
+            None if record.is_some_and(|record| record.is_cas_required) => {
+                Err(ObjectRejection::CasRequired.into())
+            }
+            _ if is_patch && state.keys.is_empty() && !is_empty_object => Err(missing()),
+            _ => Ok(()),
+        }
+    }
+
+    /// The record after the write; `None` if there is none.
+    fn next_record(
+        &self,
+        call: Call<'_>,
+        state: &ObjectState<'_, '_>,
+    ) -> Result<Option<ObjectRecord>, Rejection> {
+        let stored = state.record().map(|(record, _)| record.clone());
+        let (version, mut keys) = (state.version(&state.keys), state.recorded_keys());
+        let is_without_keys = keys.is_empty() && stored.is_none();
+        if self.whole_secret().is_some() || (self.deletes() && is_without_keys) {
+            return Ok(stored);
+        }
+        let mut record = stored
+            .unwrap_or_else(|| ObjectRecord { created_ms: call.now_ms, ..ObjectRecord::default() });
+        let is_recorded = record.versions.last().is_some_and(|newest| newest.number == version);
+        if !is_recorded
+            && !keys.is_empty()
+            && !matches!(self.operation, ObjectOperation::Configure(_))
+        {
+            // The secrets were written in another way.
+            record.add(version, keys.clone(), call.now_ms);
+        }
+        match &self.operation {
+            ObjectOperation::Forget => return Ok(None),
+            ObjectOperation::Configure(edit) => return edit.applied_to(record).map(Some),
+            ObjectOperation::Delete => {
+                if let Some(newest) = record.versions.last_mut() {
+                    newest.deleted_ms = newest.deleted_ms.or(Some(call.now_ms));
+                }
+                return Ok(Some(record));
+            }
+            ObjectOperation::Put { .. } => keys.clear(),
+            ObjectOperation::Patch { removed, .. } => keys.retain(|key, _| !removed.contains(key)),
+        }
+        for new in &self.values {
+            let (versions, _) = rows::versions(call.view, &new.name)?;
+            let edit = versions.put(&new.value.version, call.now_ms);
+            let number =
+                edit.map_err(|why| rows::rejected(&new.name, why))?.written.unwrap_or_default();
+            keys.insert(new.key.clone(), RecordedKey { number, is_json: new.is_json });
+        }
+        if keys.len() > KEYS_MAX {
+            return Err(SecretRejection::TooManyValues { limit: KEYS_MAX }.into());
+        }
+        record.add(version + 1, keys, call.now_ms);
+        Ok(Some(record))
+    }
+}
+
+impl MetadataEdit {
+    fn applied_to(&self, mut record: ObjectRecord) -> Result<ObjectRecord, Rejection> {
+        record.is_cas_required = self.is_cas_required.unwrap_or(record.is_cas_required);
+        record.versions_max = self.versions_max.unwrap_or(record.versions_max);
+        record.custom.retain(|name, _| !self.replaces_custom && !self.custom.contains_key(name));
+        let entries =
+            self.custom.iter().filter_map(|(name, text)| Some((name.clone(), text.clone()?)));
+        record.custom.extend(entries);
+        let (count_max, name_max, text_max) = CUSTOM_MAX;
+        let mut sizes = record.custom.iter().map(|(name, text)| (name.len(), text.len()));
+        if record.custom.len() > count_max
+            || sizes.any(|(name, text)| name > name_max || text > text_max)
+        {
+            let what =
+                "custom metadata has at most 64 entries, with names of 128 and texts of 512 bytes";
+            return Err(ObjectRejection::Invalid { what }.into());
+        }
+        Ok(record)
+    }
+}
+
+impl Describe for ObjectWrite {
+    fn describe(&self) -> Description {
+        let what = match self.operation {
+            ObjectOperation::Put { .. } => "replace",
+            ObjectOperation::Patch { .. } => "change",
+            ObjectOperation::Delete | ObjectOperation::Forget => "delete",
+            ObjectOperation::Configure(_) => "set the metadata of",
+        };
+        Description::new(format!("{what} the secrets at {}", self.path))
+            .within(self.environment.as_ref())
+    }
+}
+
+impl FeatureWrite for ObjectWrite {
+    fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
+        let mut required = self.required_for_object();
+        let reader = RowReader::of(view);
+        // The plan fails with the same error, which only a permitted caller may see.
+        let parts = self.state(&reader).and_then(|state| self.parts(&state));
+        for part in parts.unwrap_or_default() {
+            required.extend(part.required_permissions(view, caller)?);
+        }
+        Ok(required)
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        match self.operation {
+            ObjectOperation::Configure(_) => Reach::Nothing,
+            _ => Reach::direct(self.describe().operation, None),
+        }
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+        call.view.cluster().require_level(level::SECRET_OBJECTS)?;
+        let reader = RowReader::of(call.view);
+        let state = self.state(&reader)?;
+        self.check(&state)?;
+        let key = ObjectRecord::key(&self.path, self.environment.as_ref());
+        let stored = state.record();
+        let mut compares = reader.guards()?;
+        compares.push(
+            Space::SECRET.unchanged(key.clone(), stored.map_or(0, |(_, revision)| *revision)),
+        );
+        let mut ops = vec![];
+        for part in self.parts(&state)? {
+            let txn = part.plan(call)?;
+            for compare in txn.compares {
+                if !compares.contains(&compare) {
+                    compares.push(compare);
+                }
+            }
+            ops.extend(txn.success);
+        }
+        let next = self.next_record(call, &state)?;
+        if next.as_ref() != stored.map(|(record, _)| record) {
+            ops.push(match next {
+                Some(record) => Space::SECRET.put(key, record.encode()),
+                None => Space::SECRET.delete(key),
+            });
+        }
+        Ok(if ops.is_empty() { Txn::default() } else { Txn::guarded(compares, ops) })
+    }
+
+    /// Only deletions read more than the rows of the object.
+    fn is_heavy(&self) -> bool {
+        !matches!(self.operation, ObjectOperation::Configure(_))
+    }
+}
+
+impl AnsweredWrite for ObjectWrite {
+    /// The number of the written version, and the record with it.
+    type Answer = (u64, ObjectRecord);
+
+    fn answer_at(&self, view: &dyn View, revision: Revision) -> Result<Self::Answer, Rejection> {
+        if self.deletes() {
+            return Ok((0, ObjectRecord::default()));
+        }
+        if let Some(name) = self.whole_secret() {
+            return Ok((
+                rows::current_after(view, name, revision)?.into(),
+                ObjectRecord::default(),
+            ));
+        }
+        let key = ObjectRecord::key(&self.path, self.environment.as_ref());
+        let mut row = Space::SECRET.row(view, key.clone())?;
+        if row.as_ref().is_none_or(|row| row.mod_revision > revision) {
+            row = match Space::SECRET.rows_at(view, KeyRange::single(key), revision) {
+                Err(Rejection::Compacted { .. }) => {
+                    return Err(Rejection::AlreadyApplied { revision });
+                }
+                earlier => earlier?.pop(),
+            };
+        }
+        let record =
+            row.map(|row| ObjectRecord::of_row(&row.value)).transpose()?.unwrap_or_default();
+        Ok((record.versions.last().map_or(0, |newest| newest.number), record))
+    }
+}

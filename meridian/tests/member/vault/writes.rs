@@ -1,0 +1,231 @@
+//! Logins and writes of Vault's clients.
+
+use meridian_node::authn::unix_ms;
+use serde_json::{Value, json};
+
+use crate::access::SecuredMember;
+use crate::access::configuration::{run, run_all};
+use crate::access::credentials::change;
+use crate::access::jwt::{Authority, trust};
+use crate::access::team::{expect, join};
+use crate::rest::send_request;
+
+/// A client with a token and further headers.
+struct Client<'c> {
+    secured: &'c SecuredMember,
+    token: &'c str,
+    headers: &'c [&'c str],
+}
+
+impl<'c> Client<'c> {
+    fn root(secured: &'c SecuredMember) -> Self {
+        Self { secured, token: &secured.root, headers: &[] }
+    }
+
+    async fn send(&self, request: &str, body: &str) -> (u16, Value) {
+        let token = format!("X-Vault-Token: {}", self.token);
+        let headers = [&[token.as_str()], self.headers].concat();
+        let response =
+            send_request(&self.secured.member.authority(), request, &headers, body).await;
+        (response.status, serde_json::from_str(&response.body).unwrap_or_default())
+    }
+
+    /// Sends requests, each with its body, the expected status and a part of the answer.
+    async fn expect(&self, steps: &[(&str, &str, u16, &str)]) {
+        for (request, body, expected, part) in steps {
+            let (status, answer) = self.send(request, body).await;
+            assert!(
+                status == *expected && answer.to_string().contains(part),
+                "{request} {body}: {status} {answer}"
+            );
+        }
+    }
+}
+
+async fn start() -> SecuredMember {
+    SecuredMember::with(&[("encryption", "true"), ("vault-mounts", "kv,team/kv=team")]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_object_is_written_as_a_whole_and_has_versions() {
+    let secured = start().await;
+    let client = Client::root(&secured);
+    let (put, get) = ("PUT /v1/secret/data/shop/db", "GET /vault/secret/data/shop/db");
+    let metadata = "GET /v1/kv/metadata/shop/db";
+    let steps = [
+        ("PATCH /v1/secret/data/shop/db", r#"{"data":{"a":"b"}}"#, 404, ""),
+        (
+            put,
+            r#"{"options":{"cas":0},"data":{"user":"app","port":5432,"tls":{"on":true}}}"#,
+            200,
+            r#""version":1"#,
+        ),
+        (
+            put,
+            r#"{"options":{"cas":0},"data":{"user":"x"}}"#,
+            400,
+            "did not match the current version",
+        ),
+        (get, "", 200, r#"{"port":5432,"tls":{"on":true},"user":"app"}"#),
+        ("PATCH /v1/secret/data/shop/db", r#"{"data":{"tls":{"ca":"c"}}}"#, 200, r#""version":2"#),
+        (get, "", 200, r#"{"port":5432,"tls":{"ca":"c","on":true},"user":"app"}"#),
+        ("GET /v1/secret/data/shop/db?version=1", "", 200, r#""tls":{"on":true}"#),
+        (put, r#"{"cas":0,"options":{"cas":2},"data":{"user":"new"}}"#, 200, r#""version":3"#),
+        (get, "", 200, r#""data":{"user":"new"}"#),
+        ("GET /v1/secret/data/shop/db?version=1", "", 400, "cannot be read any more"),
+        (put, r#"{"data":{"user":"x","a b":"y"}}"#, 400, "a b"),
+        (put, r#"{"data":{"a/b":"y"}}"#, 400, "slash"),
+        (put, r#"{"user":"x"}"#, 400, "no data"),
+        (
+            "POST /v1/secret/metadata/shop/db",
+            r#"{"cas_required":true,"custom_metadata":{"by":"me"}}"#,
+            204,
+            "",
+        ),
+        (put, r#"{"data":{"user":"x"}}"#, 400, "required for this call"),
+        (metadata, "", 200, r#""current_version":3,"custom_metadata":{"by":"me"}"#),
+        ("PUT /v1/team/kv/data/db", r#"{"data":{"key":"k"}}"#, 200, ""),
+        ("LIST /v1/secret/metadata", "", 200, r#"["shop/","team/"]"#),
+    ];
+    client.expect(&steps).await;
+    assert_eq!(
+        run(&secured, &secured.root, "secret get team/db/key").await,
+        (true, "k".to_owned())
+    );
+
+    // A write in another way is not overwritten unnoticed.
+    run_all(&secured, &["secret rotate shop/db/user"]).await;
+    let steps = [
+        (put, r#"{"options":{"cas":3},"data":{"user":"x"}}"#, 400, "did not match"),
+        (get, "", 200, r#""version":5"#),
+        ("DELETE /v1/secret/data/shop/db", "", 204, ""),
+        ("DELETE /v1/secret/data/shop/db", "", 204, ""),
+        (get, "", 404, r#""version":5"#),
+        (put, r#"{"options":{"cas":5},"data":{}}"#, 200, r#""version":6"#),
+        (get, "", 200, r#""data":{}"#),
+        ("DELETE /v1/secret/metadata/shop/db", "", 204, ""),
+        (metadata, "", 404, r#""errors":[]"#),
+        ("DELETE /v1/secret/data/shop/never", "", 204, ""),
+        ("LIST /v1/secret/metadata/shop", "", 404, ""),
+    ];
+    client.expect(&steps).await;
+    writers_and_readers_see_whole_objects(&client).await;
+}
+
+/// Writers add one to a pair of keys with `cas`, while they read it.
+async fn writers_and_readers_see_whole_objects(client: &Client<'_>) {
+    let (put, get) = ("PUT /v1/secret/data/shop/pair", "GET /v1/secret/data/shop/pair");
+    client.expect(&[(put, r#"{"data":{"a":0,"b":0}}"#, 200, "")]).await;
+    let count = async || {
+        let mut written = 0_u64;
+        for _ in 0..8 {
+            let (_, answer) = client.send(get, "").await;
+            let (data, version) = (&answer["data"]["data"], &answer["data"]["metadata"]["version"]);
+            assert_eq!(data["a"], data["b"], "{answer}");
+            let next = data["a"].as_u64().unwrap() + 1;
+            let body = json!({"options": {"cas": version}, "data": {"a": next, "b": next}});
+            written += u64::from(client.send(put, &body.to_string()).await.0 == 200);
+        }
+        written
+    };
+    let (first, second, third) = tokio::join!(count(), count(), count());
+    assert_eq!(client.send(get, "").await.1["data"]["data"]["a"], first + second + third);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_need_the_permissions_and_approvals_of_every_change() {
+    let secured = start().await;
+    let furnish = [
+        "env create prod",
+        "access grant add r reveal,write --config --path secret/environment/prod/shop",
+    ];
+    run_all(&secured, &furnish).await;
+    let (alice, approver) =
+        (secured.log_in("alice").await, join(&secured, "bob", &["meridian:approver"]).await);
+    let root = Client::root(&secured);
+    let writer = Client { token: &alice, headers: &["X-Vault-Namespace: prod"], ..root };
+    let (put, get) = ("PUT /v1/secret/data/shop/db", "GET /v1/secret/data/shop/db");
+    let steps = [
+        (put, r#"{"data":{"a":"1","b":"1"}}"#, 200, ""),
+        (put, r#"{"data":{"a":"2"}}"#, 403, "delete"),
+        ("DELETE /v1/secret/data/shop/db", "", 403, ""),
+        ("PUT /v1/secret/data/other/db", r#"{"data":{"a":"1"}}"#, 403, ""),
+        ("PUT /v1/secret/metadata/other/db", "{}", 403, ""),
+    ];
+    writer.expect(&steps).await;
+    let both = r#"{"data":{"a":"3","b":"3"}}"#;
+    Client { headers: &["X-Vault-Namespace: prdo"], ..root }
+        .expect(&[(put, both, 400, "environment")])
+        .await;
+
+    run_all(&secured, &["env change prod --approvals 1"]).await;
+    writer.expect(&[(put, both, 400, "meridian-propose")]).await;
+    // Without a namespace, the write would reach the environment, too.
+    root.expect(&[("PUT /v1/secret/data/shop/all", both, 400, "meridian-propose")]).await;
+    let proposer = Client { headers: &["X-Vault-Namespace: prod", "meridian-propose: db"], ..root };
+    proposer
+        .expect(&[(put, both, 202, "waits for approvals"), (get, "", 200, r#"{"a":"1","b":"1"}"#)])
+        .await;
+    expect(
+        &secured,
+        &[(&approver, "change approve db", "ok"), (&secured.root, "change apply db", "ok")],
+    )
+    .await;
+    writer
+        .expect(&[(get, "", 200, r#"{"a":"3","b":"3"}"#), (get, "", 200, r#""version":2"#)])
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_returns_a_verified_jwt_as_the_token() {
+    let (secured, authority) = (SecuredMember::start().await, Authority::start().await);
+    change(&secured.member, &secured.root, trust(vec![authority.issuer()])).await;
+    run_all(&secured, &["access bind add jwt:idp|pod r"]).await;
+    let now = unix_ms() / 1000;
+    let jwt = |audience: &str| {
+        authority.sign(&json!({"iss": "https://idp.example", "aud": audience, "sub": "pod", "iat": now, "exp": now + 600}))
+    };
+    let (valid, foreign) = (jwt("meridian"), jwt("other"));
+    let login = |jwt: &str| json!({"role": "shop", "jwt": jwt}).to_string();
+    // A token from an earlier login does not count.
+    let root = Client::root(&secured);
+    let (status, answer) = root.send("PUT /v1/auth/kubernetes/login", &login(&valid)).await;
+    let auth = &answer["auth"];
+    assert_eq!(
+        (status, &auth["client_token"], &auth["policies"]),
+        (200, &json!(valid), &json!(["r"]))
+    );
+    assert!(
+        (500..=660).contains(&auth["lease_duration"].as_u64().unwrap())
+            && auth["renewable"] == false
+    );
+    root.expect(&[("POST /vault/auth/eu/jwt/login", &login(&foreign), 403, "explain-token")]).await;
+    root.expect(&[("POST /v1/auth/approle/login", r#"{"role_id":"a"}"#, 400, "jwt")]).await;
+    let (create, lookup) = ("POST /v1/auth/token/create", "GET /v1/auth/token/lookup-self");
+    let revoke = "POST /v1/auth/token/revoke-self";
+    let steps = [
+        (lookup, "", 200, r#""type":"batch""#),
+        (create, r#"{"ttl":"1200s"}"#, 200, "the same token"),
+        (create, r#"{"policies":["less"]}"#, 400, "cannot have policies"),
+        (revoke, "", 204, ""),
+    ];
+    Client { token: &valid, ..root }.expect(&steps).await;
+
+    let (_, issued) =
+        run(&secured, &secured.root, "access token issue ci --role r --ttl 1d -o json").await;
+    let issued: Value = serde_json::from_str(&issued).unwrap();
+    let parent = Client { token: issued["secret"].as_str().unwrap(), ..root };
+    let (_, created) = parent.send(create, r#"{"ttl":"20m"}"#).await;
+    assert!(
+        (1_100..=1_200).contains(&created["auth"]["lease_duration"].as_u64().unwrap()),
+        "{created}"
+    );
+    let child = Client { token: created["auth"]["client_token"].as_str().unwrap(), ..root };
+    child
+        .expect(&[(create, r#"{"ttl":"9h"}"#, 200, "the same token"), (revoke, "", 204, "")])
+        .await;
+    parent
+        .expect(&[(lookup, "", 200, "service"), (revoke, "", 204, ""), (lookup, "", 403, "")])
+        .await;
+    child.expect(&[(lookup, "", 403, "")]).await;
+}

@@ -1,0 +1,106 @@
+"""Sends the same random requests to a member and to `vault server -dev`, and compares the answers.
+
+The differences in docs/vault.md are left out: bodies of errors, times, and earlier versions with a key that was deleted since.
+"""
+
+import http.client
+import json
+import os
+import random
+import ssl
+import subprocess
+import time
+import urllib.parse
+from pathlib import Path
+from typing import Any
+
+from member import START_SECONDS, free_ports, stop
+
+SEQUENCES, REQUESTS = int(os.environ.get("VAULT_SEQUENCES", "20")), 100
+PATHS = ["", "/a", "/a/b", "/a/b/c", "/ab", "/d/e"]
+KEYS = ["user", "value", "DB_PASSWORD", ".env", "x.y-z"]
+VALUES = ["", "text", "5432", "ä\n\"", 5432, -1.5, True, None, [1, "a"], {"n": 1}, {"m": {"k": None}, "n": "x"}]
+Request = tuple[str, str, Any]
+
+
+class Server:
+    def __init__(self, connection: http.client.HTTPConnection, base: str, token: str) -> None:
+        self.connection, self.base, self.token = connection, base, token
+
+    def send(self, method: str, path: str, body: Any) -> tuple[int, Any]:
+        kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        text = None if body is None else json.dumps(body)
+        self.connection.request(method, self.base + path, text, {"X-Vault-Token": self.token, "Content-Type": kind})
+        response = self.connection.getresponse()
+        return response.status, json.loads(response.read() or "{}")
+
+
+def comparable(value: Any) -> Any:
+    """Keeps of a time only whether it is set. Omits who wrote a version, and the oldest one, which Vault calls 0 until it removes one."""
+    if not isinstance(value, dict):
+        return value
+    kept = {name: one for name, one in value.items() if not name.endswith("_by") and name != "oldest_version"}
+    return {name: bool(one) if name.endswith("_time") else comparable(one) for name, one in kept.items()}
+
+
+def request(chance: random.Random, folder: str) -> Request:
+    path = folder + chance.choice(PATHS)
+    data = {key: chance.choice(VALUES) for key in chance.sample(KEYS, chance.randrange(4))}
+    options = {"cas": chance.randrange(4)} if chance.random() < 0.3 else {}
+    metadata = {"custom_metadata": {chance.choice("pq"): "text"}, "cas_required": chance.random() < 0.1}
+    weighted: list[tuple[int, Request]] = [
+        (25, ("PUT", f"data/{path}", {"data": data, "options": options})),
+        (10, ("PATCH", f"data/{path}", {"data": data or {"user": None}, "options": options})),
+        (25, ("GET", f"data/{path}", None)),
+        (8, ("GET", f"data/{path}?version={chance.randrange(5)}", None)),
+        (8, ("GET", f"metadata/{path}", None)),
+        (10, ("LIST", f"metadata/{chance.choice([folder, path])}", None)),
+        (6, ("DELETE", f"data/{path}", None)),
+        (3, ("DELETE", f"metadata/{path}", None)),
+        (3, ("POST", f"metadata/{path}", metadata)),
+    ]
+    return chance.choices([one for _, one in weighted], [weight for weight, _ in weighted])[0]
+
+
+def compare(member: Server, vault: Server) -> None:
+    gone = 0
+    for seed in range(SEQUENCES):
+        chance, sent = random.Random(seed), []
+        for _ in range(REQUESTS):
+            sent.append(request(chance, f"s{seed}"))
+            (status, found), (expected_status, expected) = member.send(*sent[-1]), vault.send(*sent[-1])
+            if (status, expected_status) == (400, 200) and "cannot be read any more" in str(found):
+                gone += 1
+                continue
+            if status == expected_status == 404 and sent[-1][0] == "PATCH":
+                continue
+            same_path = [one for one in sent if one[0] != "GET" and one[1].partition("/")[2] == sent[-1][1].partition("/")[2].partition("?")[0]]
+            assert (status, comparable(found.get("data"))) == (expected_status, comparable(expected.get("data"))), (
+                f"seed {seed}, {sent[-1]} after {same_path}:\nMeridian {status} {found}\nVault {expected_status} {expected}")
+    print(f"comparison: {SEQUENCES * REQUESTS} requests, of which {gone} read an earlier version that only Vault has")
+
+
+def run(program: Path, variables: dict[str, str]) -> None:
+    port = free_ports(1)[0]
+    command = [str(program), "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root", f"-dev-listen-address=127.0.0.1:{port}"]
+    own = {name: value for name, value in variables.items() if not name.startswith("VAULT_")}
+    process = subprocess.Popen(command, env=own, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    try:
+        vault = Server(http.client.HTTPConnection("127.0.0.1", port), "/v1/secret/", "root")
+        end = time.monotonic() + START_SECONDS
+        while not is_ready(vault):
+            assert process.poll() is None and time.monotonic() < end, "Vault does not start"
+            time.sleep(0.5)
+        tls = ssl.create_default_context(cafile=variables["VAULT_CACERT"])
+        connection = http.client.HTTPSConnection(urllib.parse.urlsplit(variables["VAULT_ADDR"]).netloc, context=tls)
+        compare(Server(connection, "/v1/secret/", Path(variables["JWT_FILE"]).read_text()), vault)
+    finally:
+        stop(process)
+
+
+def is_ready(vault: Server) -> bool:
+    try:
+        return vault.send("PUT", "data/ready", {"data": {}})[0] == 200
+    except OSError:
+        vault.connection.close()
+        return False

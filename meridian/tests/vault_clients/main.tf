@@ -1,0 +1,49 @@
+# Stores the password of a database, as a job that logs in with its JWT.
+terraform {
+  required_providers {
+    vault = { source = "registry.terraform.io/hashicorp/vault" }
+  }
+}
+
+variable "password" {
+  type = string
+}
+
+provider "vault" {
+  auth_login_jwt {
+    role = "shop"
+  }
+}
+
+resource "vault_kv_secret_v2" "database" {
+  mount     = "secret"
+  name      = "terraform/db"
+  data_json = jsonencode({ password = var.password, port = 5432 })
+}
+
+resource "vault_kv_secret_v2" "with_metadata" {
+  mount               = "secret"
+  name                = "terraform/api"
+  data_json           = jsonencode({ key = var.password })
+  delete_all_versions = true
+  custom_metadata {
+    max_versions = 5
+    data         = { team = "shop" }
+  }
+}
+
+resource "vault_generic_secret" "generic" {
+  path      = "secret/terraform/generic"
+  data_json = jsonencode({ key = var.password })
+}
+
+data "vault_kv_secret_v2" "database" {
+  mount      = "secret"
+  name       = vault_kv_secret_v2.database.name
+  depends_on = [vault_kv_secret_v2.database]
+}
+
+output "read" {
+  value     = data.vault_kv_secret_v2.database.data_json
+  sensitive = true
+}

@@ -1,0 +1,113 @@
+//! Responses and errors in the form that clients of Vault expect.
+
+use axum::body::Body;
+use http::{HeaderValue, Response, StatusCode, header};
+use serde_json::{Value as Json, json};
+
+use crate::status::problem::{HttpError, Problem};
+
+/// The way forward for a write that needs approvals.
+const PROPOSE: &str = "repeat the request with the header `meridian-propose: NAME` (vault: -header meridian-propose=NAME), or use \
+    `meridian change create NAME --secret SECRET=FILE`; others approve it, and `meridian change apply NAME` applies it";
+
+/// A response that is not an error of the pipeline.
+pub(super) struct Answer {
+    pub status: StatusCode,
+    /// Null: no body.
+    pub body: Json,
+}
+
+impl Answer {
+    /// A body without anything around it.
+    pub fn plain(body: Json) -> Self {
+        Self { status: StatusCode::OK, body }
+    }
+
+    pub fn empty() -> Self {
+        Self { status: StatusCode::NO_CONTENT, body: Json::Null }
+    }
+
+    /// Data with the members that clients expect around it.
+    pub fn data(data: &Json) -> Self {
+        Self::plain(json!({
+            "request_id": "",
+            "lease_id": "",
+            "renewable": false,
+            "lease_duration": 0,
+            "data": data,
+            "wrap_info": null,
+            "warnings": null,
+            "auth": null,
+        }))
+    }
+
+    /// Sets a member of the body.
+    pub fn with(mut self, name: &str, value: Json) -> Self {
+        if let Some(body) = self.body.as_object_mut() {
+            body.insert(name.into(), value);
+        }
+        self
+    }
+
+    /// Adds a text that clients show.
+    pub fn with_warning(self, warning: &str) -> Self {
+        self.with("warnings", json!([warning]))
+    }
+
+    pub fn with_status(self, status: StatusCode) -> Self {
+        Self { status, ..self }
+    }
+
+    /// An error, with one of the statuses that Vault has.
+    pub fn of_problem(problem: &Problem, is_write: bool) -> Self {
+        let lacks_keys =
+            problem.code.starts_with("KEYS_") || problem.code == "SECRET_TENANT_LOCKED";
+        let hint = match &*problem.code {
+            "CONFIG_NOT_FOUND" => Some("the namespace must be an environment"),
+            "APPROVAL_NEEDED" => Some(PROPOSE),
+            "METHOD_NOT_ALLOWED" => None,
+            _ => problem.hint.as_deref(),
+        };
+        let status = match problem.status {
+            StatusCode::UNAUTHORIZED => StatusCode::FORBIDDEN,
+            // Not 404: the secrets exist, but somebody has renamed the environment or misspelt it.
+            _ if problem.code == "CONFIG_NOT_FOUND" => StatusCode::BAD_REQUEST,
+            // Clients repeat a request after status 503.
+            StatusCode::CONFLICT if is_write && !lacks_keys => StatusCode::BAD_REQUEST,
+            // For clients, Vault is sealed.
+            StatusCode::CONFLICT => StatusCode::SERVICE_UNAVAILABLE,
+            other => other,
+        };
+        let errors = match hint {
+            // Clients recognise a missing secret by an empty list.
+            _ if status == StatusCode::NOT_FOUND => vec![],
+            Some(hint) => vec![format!("{}; {hint}", problem.message)],
+            None => vec![problem.message.clone()],
+        };
+        Self { status, body: json!({"errors": errors}) }
+    }
+
+    pub fn into_response(self) -> Response<Body> {
+        let body = if self.body.is_null() { Body::empty() } else { self.body.to_string().into() };
+        let mut response = Response::new(body);
+        *response.status_mut() = self.status;
+        let headers = response.headers_mut();
+        for (name, value) in [
+            (header::CONTENT_TYPE, "application/json"),
+            (header::CACHE_CONTROL, "no-store"),
+            (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        ] {
+            headers.insert(name, HeaderValue::from_static(value));
+        }
+        response
+    }
+}
+
+pub(super) fn malformed(why: &str) -> Problem {
+    HttpError::Malformed(why.into()).into()
+}
+
+pub(super) fn time(unix_ms: u64) -> String {
+    let at = std::time::UNIX_EPOCH + std::time::Duration::from_millis(unix_ms);
+    humantime::format_rfc3339_millis(at).to_string()
+}
