@@ -3,11 +3,25 @@
 use serde_json::Value;
 
 use super::draft::{Converted, Unsupported};
+use meridian_flags::context::TARGETING_KEY;
 use meridian_flags::definition::{AttributeTest, Condition, Relation, Scalar};
 use meridian_flags::problem::Location;
 
 pub(super) fn attribute(name: &str, test: AttributeTest) -> Condition {
     Condition::Attribute { name: name.to_owned(), tests: vec![test] }
+}
+
+/// Makes the tests of a condition succeed for a list if they do for one element. The targeting key is never a list.
+pub(super) fn on_elements(condition: Condition) -> Condition {
+    match condition {
+        Condition::Any(all) => Condition::Any(all.into_iter().map(on_elements).collect()),
+        Condition::Attribute { name, tests }
+            if name != TARGETING_KEY && !matches!(*tests, [AttributeTest::Exists(_)]) =>
+        {
+            Condition::Attribute { name, tests: vec![AttributeTest::Element(tests)] }
+        }
+        other => other,
+    }
 }
 
 pub(super) fn not(condition: Condition) -> Condition {

@@ -7,9 +7,7 @@ use serde_json::Value;
 
 use super::Import;
 use meridian_flags::FlagSet;
-use meridian_flags::definition::{
-    Condition, Definitions, FlagDefinition, Reference, SegmentDefinition,
-};
+use meridian_flags::definition::{Definitions, FlagDefinition, Reference, SegmentDefinition};
 use meridian_flags::effect::with_dependents;
 use meridian_flags::limits;
 use meridian_flags::problem::{Location, Problem, Problems, list};
@@ -47,8 +45,6 @@ pub(super) struct Draft {
     places: BTreeMap<String, String>,
     /// What is different here, with the flags and segments that it concerns.
     differences: BTreeMap<Difference, BTreeSet<Concerned>>,
-    /// Whether an attribute with a list matches in the source if one of its elements does.
-    pub matches_elements: bool,
     notes: Problems,
 }
 
@@ -56,7 +52,6 @@ pub(super) struct Draft {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Difference {
     RandomUnit,
-    NumbersAsText,
     Versions,
     DottedName,
     StickyBuckets,
@@ -74,9 +69,6 @@ impl Difference {
             Self::RandomUnit => {
                 "contexts that do not identify a user, or another unit that the rollout needs, are assigned at random there \
                  and always treated in the same way here"
-            }
-            Self::NumbersAsText => {
-                "comparisons of numbers need a number in the context; text such as \"18\" is also compared there"
             }
             Self::Versions => {
                 "versions in the context such as 2.1 and v2.1.0 mean 2.1.0 here, and are not accepted or ordered differently there"
@@ -98,7 +90,6 @@ impl Default for Draft {
             definitions: Definitions::default(),
             places: BTreeMap::new(),
             differences: BTreeMap::new(),
-            matches_elements: false,
             notes: Problems::of_import(),
         }
     }
@@ -190,7 +181,6 @@ impl Draft {
         }
         self.remove_unused_groups();
         self.note_differences();
-        self.note_lists();
         Import { definitions: self.definitions, notes: self.notes.locate(text) }
     }
 
@@ -216,20 +206,6 @@ impl Draft {
                 let message = format!("different: {}: {}", names.join(", "), difference.text());
                 self.note(&Location::ROOT, message);
             }
-        }
-    }
-
-    /// One note for all conditions on attributes, because most definitions have them, and few contexts have lists.
-    fn note_lists(&mut self) {
-        let Definitions { flags, segments, .. } = &self.definitions;
-        let rules = flags.values().flat_map(|flag| &flag.rules);
-        let conditions = rules.filter_map(|rule| rule.condition.as_ref());
-        let conditions =
-            conditions.chain(segments.values().filter_map(|one| one.condition.as_ref()));
-        if self.matches_elements && conditions.into_iter().any(Condition::has_attribute) {
-            let message = "different: an attribute with a list matches there if one of its elements does; here, only \
-                `contains` looks at elements";
-            self.note(&Location::ROOT, message);
         }
     }
 

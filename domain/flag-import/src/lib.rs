@@ -97,7 +97,6 @@ pub fn read(text: &str, options: &Options) -> Result<Import, Problem> {
     let document: Map<String, Value> = source::read(text, text, "")?;
     let source = options.source.unwrap_or_else(|| Source::of(&document));
     let mut draft = Draft::default();
-    draft.matches_elements = matches!(source, Source::LaunchDarkly | Source::GrowthBook);
     match source {
         Source::Flagd => return flagd::read(text, options.fractional),
         Source::Unleash => unleash::read(&document, &mut draft),

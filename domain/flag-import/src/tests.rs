@@ -308,10 +308,10 @@ fn launchdarkly_rules_segments_and_prerequisites_are_kept() {
         assert_eq!(value(&set, "hashKey", context), json!(expected), "{shown}");
     }
     let mut unknown = document;
-    unknown["flags"]["payment"]["rules"][0]["clauses"][0]["op"] = json!("before");
+    unknown["flags"]["payment"]["rules"][0]["clauses"][0]["op"] = json!("similarTo");
     let notes = notes(&unknown);
     assert!(
-        notes.contains("left out: flag `payment`: the operator `before` can not be converted"),
+        notes.contains("left out: flag `payment`: the operator `similarTo` can not be converted"),
         "{notes}"
     );
     assert!(notes.contains("left out: flag `hashKey`: there is no flag `payment`"), "{notes}");
@@ -643,14 +643,75 @@ fn features_of_growthbook_that_compare_versions_are_listed() {
     }
 }
 
+/// A flag of LaunchDarkly that is true if a clause holds.
+fn with_clause(clause: &Value) -> Value {
+    json!({"flags": {"f": {"on": true, "variations": [true, false], "fallthrough": {"variation": 1},
+        "rules": [{"variation": 0, "clauses": [clause]}]}}})
+}
+
 #[test]
-fn lists_in_contexts_are_a_noted_difference() {
-    let flag = |condition: Value| {
+fn conditions_hold_if_one_element_of_a_list_matches() {
+    let growthbook = |condition: Value| {
         let rule = json!({"condition": condition, "force": true});
-        json!({"features": {"f": {"defaultValue": false, "rules": [rule]}}})
+        json!({"features": {"f": {"defaultValue": false, "rules": [rule]}}, "savedGroups": {"g": ["blocked"]}})
     };
-    let difference =
-        "different: an attribute with a list matches there if one of its elements does";
-    assert!(notes(&flag(json!({"country": "de"}))).contains(difference));
-    assert!(!notes(&flag(json!({}))).contains(difference));
+    for document in [
+        with_clause(
+            &json!({"attribute": "groups", "op": "in", "values": ["blocked"], "negate": true}),
+        ),
+        with_clause(
+            &json!({"attribute": "groups", "op": "contains", "values": ["lock"], "negate": true}),
+        ),
+        growthbook(json!({"groups": {"$nin": ["blocked"]}})),
+        growthbook(json!({"groups": {"$notInGroup": "g"}})),
+    ] {
+        let set = compile(&document);
+        for (groups, expected) in [
+            (json!(["staff", "blocked"]), false),
+            (json!("blocked"), false),
+            (json!(["staff"]), true),
+            (json!([["blocked"]]), true),
+            (json!([]), true),
+        ] {
+            let context = json!({"targetingKey": "kim", "groups": groups});
+            assert_eq!(value(&set, "f", context), json!(expected), "{document}: {groups}");
+        }
+    }
+}
+
+#[test]
+fn times_of_launchdarkly_are_texts_or_milliseconds() {
+    for bound in [json!("2026-01-01T01:00:00.5+01:00"), json!(1_767_225_600_500_i64)] {
+        let clause = json!({"attribute": "since", "op": "after", "values": ["never", bound]});
+        let set = compile(&with_clause(&clause));
+        for (since, expected) in [
+            (json!("2026-01-01T00:00:00.501Z"), true),
+            (json!("2026-01-01T00:00:00.500Z"), false),
+            (json!(1_767_225_600_501_i64), true),
+            (json!([0, "2027-01-01T00:00:00Z"]), true),
+            (json!("2027-01-01"), false),
+        ] {
+            let context = json!({"targetingKey": "kim", "since": since});
+            assert_eq!(value(&set, "f", context), json!(expected), "{bound}: {since}");
+        }
+    }
+}
+
+#[test]
+fn numbers_of_unleash_can_be_texts() {
+    let constraint = json!({"contextName": "age", "operator": "NUM_GTE", "value": "12"});
+    let set = compile(&json!({"features": [{"name": "f", "enabled": true,
+        "strategies": [{"name": "default", "constraints": [constraint]}]}]}));
+    for (age, expected) in
+        [(json!("12"), true), (json!(12.5), true), (json!("9"), false), (json!("inf"), false)]
+    {
+        assert_eq!(value(&set, "f", json!({"age": age})), json!(expected), "{age}");
+    }
+}
+
+#[test]
+fn a_negative_variation_is_named() {
+    let mut document = with_clause(&json!({"attribute": "a", "op": "in", "values": [1]}));
+    document["flags"]["f"]["fallthrough"]["variation"] = json!(-1);
+    assert!(notes(&document).contains("there is no variation -1"));
 }

@@ -15,7 +15,8 @@ use crate::binding::BoundSchema;
 use crate::binding::narrowing::ComparisonCache;
 use crate::change::affected::{DocumentVariants, Variants};
 use crate::change::affected_documents::{AffectedDocuments, too_many_documents};
-use crate::change::diff::{Difference, diff};
+use crate::change::diff::Difference;
+use crate::change::files::diff_with_order;
 use crate::change::notes::{Collector, Notes};
 use crate::change::reached::{self, SecretEffect, Sides};
 use crate::layer::Target;
@@ -49,14 +50,17 @@ pub struct Effect {
 }
 
 impl Effect {
-    /// Whether the value would change.
+    /// Whether the value, or the order of its members, would change.
     pub fn is_changed(&self) -> bool {
-        self.before != self.after
+        match (&self.before, &self.after) {
+            (Some(before), Some(after)) => !before.is_identical(after),
+            (before, after) => before != after,
+        }
     }
 
     /// The leaves that would change.
     pub fn differences(&self) -> Vec<Difference> {
-        diff(self.before.as_deref(), self.after.as_deref())
+        diff_with_order(self.before.as_deref(), self.after.as_deref())
     }
 }
 
@@ -143,7 +147,7 @@ fn compare(
         after: &after,
         may_see,
         narrowing: ComparisonCache::new(),
-        flags: FlagCheck::default(),
+        flags: FlagCheck::at_level(draft.stored().view().cluster().level()),
         notes,
         found,
     };

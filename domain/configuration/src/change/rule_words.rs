@@ -61,6 +61,10 @@ fn known_condition(fields: &Object) -> Option<String> {
                 "startsWith" => "starts with",
                 "endsWith" => "ends with",
                 "version" => "is a version in",
+                "earlierThan" => "is earlier than",
+                "laterThan" => "is later than",
+                "some" => "or one of its elements passes",
+                "asNumber" => "as a number passes",
                 other => other,
             };
             format!("{} {relation} {}", name(attribute), json::write(value))

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use meridian_core::level;
 use meridian_flags::definition::{PARTS, WITHHELD};
 use meridian_flags::problem::Location;
 use meridian_flags::{DOCUMENT, Definitions, FlagSet, Problems};
@@ -21,9 +22,27 @@ use crate::value::Value;
 #[derive(Debug, Default)]
 pub struct FlagCheck {
     valid: Option<Arc<Value>>,
+    /// Whether some members would reject definitions with the newest tests.
+    has_older_members: bool,
 }
 
 impl FlagCheck {
+    /// The check for a cluster with this level.
+    pub fn at_level(level: u32) -> Self {
+        Self { valid: None, has_older_members: level < level::CONVERTING_FLAG_TESTS }
+    }
+
+    fn check_level(&self, definitions: &Definitions) -> Result<(), Problems> {
+        if !self.has_older_members || !definitions.has_recent_test() {
+            return Ok(());
+        }
+        let mut problems = Problems::default();
+        let message = "the tests `some`, `asNumber`, `earlierThan` and `laterThan` need version 0.2.0 on all members; finish the \
+            upgrade first";
+        problems.add(&Location::ROOT, message);
+        Err(problems)
+    }
+
     pub fn check(
         &mut self,
         document: (&Document, &str),
@@ -35,8 +54,10 @@ impl FlagCheck {
         if name.as_str() != DOCUMENT || self.valid.as_ref() == Some(&after.value) {
             return vec![];
         }
-        let checked = compile(&after.value)
-            .and_then(|definitions| definitions.check_numbers(|| compile(&before?.value).ok()));
+        let checked = compile(&after.value).and_then(|definitions| {
+            self.check_level(&definitions)?;
+            definitions.check_numbers(|| compile(&before?.value).ok())
+        });
         let Err(problems) = checked else {
             self.valid = Some(Arc::clone(&after.value));
             return vec![];
@@ -101,6 +122,18 @@ mod tests {
             layers: Arc::from([]),
             strategies: Arc::default(),
             revision: 1,
+        }
+    }
+
+    #[test]
+    fn tests_that_older_members_reject_need_their_level() {
+        let after =
+            effective(r#"{"segments":{"s":{"if":{"attribute":"g","some":{"equals":"a"}}}}}"#);
+        let (document, target) = (Document::new(DOCUMENT).unwrap(), Target::default());
+        for (level, count) in [(level::VERSION_0_1_1, 1), (level::NEWEST, 0)] {
+            let found =
+                FlagCheck::at_level(level).check((&document, "a/flags"), &target, None, &after);
+            assert_eq!(found.len(), count, "{level}");
         }
     }
 

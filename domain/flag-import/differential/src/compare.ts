@@ -39,7 +39,7 @@ interface Result {
 
 async function createCase(system: System, random: Random): Promise<Case> {
   const document = system.create(random);
-  const contexts = Array.from({ length: CONTEXTS }, () => createContext(random))
+  const contexts = Array.from({ length: CONTEXTS }, () => createContext(random, system.hasLists === true))
     // Every system needs something that identifies the context.
     .filter(({ user, organisation }) => user !== undefined || organisation !== undefined)
     .map((context) => (system.needsUser === true && context.user === undefined ? { ...context, attributes: {} } : context));

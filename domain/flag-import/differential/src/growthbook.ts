@@ -31,7 +31,7 @@ function condition(random: Random, groups: string[], depth: number): Condition {
     return { version: { [operator]: random.pick(VERSIONS) } };
   }
   if (kind === 2 && groups.length > 0) {
-    return { id: { [random.pick(["$inGroup", "$notInGroup"])]: random.pick(groups) } };
+    return { [random.pick(["id", "country"])]: { [random.pick(["$inGroup", "$notInGroup"])]: random.pick(groups) } };
   }
   if (kind === 3) {
     return random.pick([{ beta: random.chance(0.5) }, { "org.plan": test(random, ["free", "pro"]) }, { roles: { $elemMatch: { $eq: random.pick(ROLES) } } }]);
@@ -89,7 +89,7 @@ function rule(random: Random, values: readonly unknown[], groups: string[], earl
 
 function create(random: Random): Document {
   const savedGroups: Record<string, string[]> = {};
-  for (let at = random.whole(0, 2); at > 0; at -= 1) savedGroups[`group-${at}`] = random.some(USERS, 0.2);
+  for (let at = random.whole(0, 2); at > 0; at -= 1) savedGroups[`group-${at}`] = random.some([...USERS, "DE", "FR"], 0.2);
   const features: Record<string, object> = {};
   for (let at = random.whole(1, 6); at > 0; at -= 1) {
     const values = random.pick<readonly unknown[]>([[true, false], ["a", "b", "c"], [1, 2.5, 3]]);
@@ -119,4 +119,4 @@ async function evaluate(document: object, contexts: Context[]): Promise<Values> 
   return Promise.resolve(values);
 }
 
-export const growthbook: System = { name: "growthbook", create, evaluate };
+export const growthbook: System = { name: "growthbook", hasLists: true, create, evaluate };

@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { NUMBERS, TEXTS, USERS, VERSIONS, type Context } from "./context.js";
+import { NUMBERS, TEXTS, TIMES, USERS, VERSIONS, type Context } from "./context.js";
 import type { Random } from "./random.js";
 import type { System, Values } from "./system.js";
 
@@ -38,7 +38,7 @@ function clause(random: Random, segments: string[]): object {
     return { contextKind: "org", attribute, op: "in", values, negate };
   }
   const [attribute, texts] = random.pick([...Object.entries(TEXTS), ["key", USERS] as const]);
-  if (kind === 5 && random.chance(0.1)) return { attribute: "since", op: random.pick(["before", "after"]), values: ["2026-01-01T00:00:00Z"], negate };
+  if (kind === 6) return { attribute: "since", op: random.pick(["before", "after"]), values: random.some(TIMES, 0.15), negate };
   if (kind === 5) {
     const op = random.pick(["startsWith", "endsWith", "contains"]);
     const values = random.some(texts, 0.2).map((text) => text.slice(random.whole(0, 1), random.whole(2, text.length)));
@@ -157,4 +157,4 @@ async function evaluate(document: object, contexts: Context[]): Promise<Values> 
   }
 }
 
-export const launchdarkly: System = { name: "launchdarkly", needsUser: true, create, evaluate };
+export const launchdarkly: System = { name: "launchdarkly", needsUser: true, hasLists: true, create, evaluate };

@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value};
 
 use super::attribute_name;
-use crate::condition::{all, always, attribute, not, one_of, pattern, version};
+use crate::condition::{all, always, any, attribute, not, on_elements, one_of, pattern, version};
 use crate::draft::{Converted, Unsupported};
 use meridian_flags::context::TARGETING_KEY;
 use meridian_flags::definition::{AttributeTest, Condition, Relation, SegmentDefinition};
+use meridian_flags::limits;
 use meridian_flags::problem::Location;
 
 type Segments = BTreeMap<String, SegmentDefinition>;
@@ -136,8 +137,8 @@ impl SavedGroups<'_> {
         Ok(match operator {
             "$eq" => one_of(name, std::slice::from_ref(operand), place)?,
             "$ne" => not(one_of(name, std::slice::from_ref(operand), place)?),
-            "$in" => one_of(name, elements(operand, place)?, place)?,
-            "$nin" => not(one_of(name, elements(operand, place)?, place)?),
+            "$in" => on_elements(one_of(name, elements(operand, place)?, place)?),
+            "$nin" => not(on_elements(one_of(name, elements(operand, place)?, place)?)),
             "$lt" => number(Relation::Less)?,
             "$lte" => number(Relation::LessOrEqual)?,
             "$gt" => number(Relation::Greater)?,
@@ -187,15 +188,22 @@ impl SavedGroups<'_> {
         };
         let keys: Option<Vec<&str>> = values.iter().map(Value::as_str).collect();
         let Some(keys) = keys.filter(|keys| !keys.is_empty()) else {
-            return one_of(name, values, place);
+            return one_of(name, values, place).map(on_elements);
         };
         let is_key = name == TARGETING_KEY;
         let segment = if is_key { group.to_owned() } else { format!("{group} by {name}") };
-        segments.entry(segment.clone()).or_insert_with(|| SegmentDefinition {
-            by: (!is_key).then(|| name.to_owned()),
-            include: keys.into_iter().collect(),
-            ..SegmentDefinition::default()
-        });
+        if !segments.contains_key(&segment) {
+            let mut definition = SegmentDefinition::default();
+            if is_key {
+                definition.include = keys.into_iter().collect();
+            } else {
+                // Other attributes can be lists, into which `include` does not look.
+                let parts = values.chunks(limits::LIST_VALUES_MAX);
+                let parts = parts.map(|part| one_of(name, part, place));
+                definition.condition = Some(on_elements(any(parts.collect::<Converted<_>>()?)));
+            }
+            segments.insert(segment.clone(), definition);
+        }
         Ok(Condition::Segment(segment))
     }
 }

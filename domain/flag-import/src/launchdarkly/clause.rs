@@ -3,10 +3,10 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::condition::{always, any, attribute, never, not, one_of, pattern, version};
+use crate::condition::{always, any, attribute, never, not, on_elements, one_of, pattern, version};
 use crate::draft::{Converted, Difference, Unsupported};
 use meridian_flags::context::TARGETING_KEY;
-use meridian_flags::definition::{AttributeTest, Condition, Relation, Scalar};
+use meridian_flags::definition::{AttributeTest, Condition, Instant, Relation, Scalar};
 use meridian_flags::problem::Location;
 
 #[derive(Deserialize)]
@@ -80,7 +80,10 @@ impl Clause {
         if self.attribute == "anonymous" {
             return self.on_anonymous(kind, &name, place);
         }
-        let condition = self.test(&name, place)?;
+        let mut condition = self.test(&name, place)?;
+        if self.attribute != "key" {
+            condition = on_elements(condition);
+        }
         // A missing attribute never matches.
         Ok(if self.negate {
             let exists = attribute(&name, AttributeTest::Exists(true));
@@ -125,6 +128,8 @@ impl Clause {
             "lessThanOrEqual" => self.numbers(name, Relation::LessOrEqual, place),
             "greaterThan" => self.numbers(name, Relation::Greater, place),
             "greaterThanOrEqual" => self.numbers(name, Relation::GreaterOrEqual, place),
+            "before" => self.times(name, AttributeTest::EarlierThan, place),
+            "after" => self.times(name, AttributeTest::LaterThan, place),
             "semVerEqual" => on_version(Relation::Equal),
             "semVerLessThan" => on_version(Relation::Less),
             "semVerGreaterThan" => on_version(Relation::Greater),
@@ -138,6 +143,29 @@ impl Clause {
     fn texts(&self, place: &Location<'_>) -> Converted<Vec<&str>> {
         let texts: Option<Vec<&str>> = self.values.iter().map(Value::as_str).collect();
         texts.ok_or_else(|| Unsupported::at(place, format!("`{}` needs text", self.op)))
+    }
+
+    /// Values that are neither a number nor a time with an offset match nothing there.
+    fn times(
+        &self,
+        name: &str,
+        test: fn(Instant) -> AttributeTest,
+        place: &Location<'_>,
+    ) -> Converted<Condition> {
+        let mut times = vec![];
+        for value in &self.values {
+            match value {
+                Value::String(text) => times.extend(Instant::parse(text)),
+                Value::Number(number) => {
+                    let whole = number.as_f64().filter(|number| number.fract() == 0.0);
+                    let time = whole.and_then(|whole| Instant::from_unix_ms(whole as i64));
+                    let reason = || format!("{number} is not a time in whole milliseconds");
+                    times.push(time.ok_or_else(|| Unsupported::at(place, reason()))?);
+                }
+                _ => {}
+            }
+        }
+        Ok(any(times.into_iter().map(|time| attribute(name, test(time))).collect()))
     }
 
     fn numbers(

@@ -38,7 +38,7 @@ struct Flag {
     variations: Vec<Value>,
     fallthrough: Served,
     #[serde(default)]
-    off_variation: Option<usize>,
+    off_variation: Option<i64>,
     #[serde(default)]
     targets: Vec<Target>,
     #[serde(default)]
@@ -89,13 +89,13 @@ struct Target {
     context_kind: String,
     #[serde(default)]
     values: Vec<String>,
-    variation: usize,
+    variation: i64,
 }
 
 #[derive(Deserialize)]
 struct Prerequisite {
     key: String,
-    variation: usize,
+    variation: i64,
 }
 
 #[derive(Deserialize)]
@@ -112,7 +112,7 @@ struct Rule {
 #[derive(Deserialize)]
 struct Served {
     #[serde(default)]
-    variation: Option<usize>,
+    variation: Option<i64>,
     #[serde(default)]
     rollout: Option<Rollout>,
 }
@@ -133,7 +133,7 @@ struct Rollout {
 
 #[derive(Deserialize)]
 struct Weighted {
-    variation: usize,
+    variation: i64,
     weight: u32,
 }
 
@@ -354,8 +354,12 @@ impl Names {
         Self(names.collect())
     }
 
-    fn at(&self, variation: usize, place: &Location<'_>) -> Converted<String> {
-        let name = self.0.get(variation).cloned();
+    fn get(&self, variation: i64) -> Option<&String> {
+        self.0.get(usize::try_from(variation).ok()?)
+    }
+
+    fn at(&self, variation: i64, place: &Location<'_>) -> Converted<String> {
+        let name = self.get(variation).cloned();
         name.ok_or_else(|| Unsupported::at(place, format!("there is no variation {variation}")))
     }
 }
@@ -375,7 +379,7 @@ fn required_variant(
     let flag: Flag = parse(value, place)?;
     let names = Names::of(&flag.variations, &mut Variants::default());
     let variant = names.at(*variation, place)?;
-    let off = flag.off_variation.and_then(|off| names.0.get(off));
+    let off = flag.off_variation.and_then(|off| names.get(off));
     if off == Some(&variant) {
         if !flag.on {
             let reason = format!(

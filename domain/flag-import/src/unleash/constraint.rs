@@ -6,7 +6,7 @@ use serde_json::{Number, Value};
 use super::attribute_name;
 use crate::condition::{any, attribute, not, one_of, pattern, version};
 use crate::draft::{Converted, Difference, Unsupported};
-use meridian_flags::definition::{AttributeTest, Condition, Relation, Timestamp};
+use meridian_flags::definition::{AttributeTest, Condition, Relation, Scalar, Timestamp};
 use meridian_flags::problem::Location;
 
 #[derive(Deserialize)]
@@ -55,7 +55,6 @@ impl Constraint {
     /// What the condition accepts there and not here.
     pub fn difference(&self) -> Option<Difference> {
         match self.operator.as_str() {
-            operator if operator.starts_with("NUM_") => Some(Difference::NumbersAsText),
             operator if operator.starts_with("SEMVER_") => Some(Difference::Versions),
             _ if attribute_name(&self.context_name).contains('.') => Some(Difference::DottedName),
             _ => None,
@@ -119,15 +118,12 @@ impl Constraint {
         let number: Number = serde_json::from_str(text.trim())
             .map_err(|_| Unsupported::at(place, format!("`{text}` is not a number")))?;
         // Equality has its own test, so that both are written in the same way.
-        Ok(attribute(
-            name,
-            match relation {
-                Relation::Equal => {
-                    AttributeTest::Equals(meridian_flags::definition::Scalar::Number(number))
-                }
-                relation => AttributeTest::Number(relation, number),
-            },
-        ))
+        let test = match relation {
+            Relation::Equal => AttributeTest::Equals(Scalar::Number(number)),
+            relation => AttributeTest::Number(relation, number),
+        };
+        // The contexts of Unleash consist of texts.
+        Ok(attribute(name, AttributeTest::AsNumber(vec![test])))
     }
 
     fn time(&self, place: &Location<'_>) -> Converted<Timestamp> {

@@ -3,7 +3,7 @@
 use super::Compiler;
 use super::references::Node;
 use crate::context::Attribute;
-use crate::definition::{AttributeTest, Condition, Scalar};
+use crate::definition::{AttributeTest, Condition, Relation, Scalar};
 use crate::limits;
 use crate::logic::Expression;
 use crate::problem::{Location, list};
@@ -184,6 +184,16 @@ impl Compiler<'_> {
                 Test::Number(attribute, *relation, bound.as_f64()?)
             }
             AttributeTest::Version(range) => Test::Version(attribute, range.clone()),
+            AttributeTest::EarlierThan(time) => Test::Time(attribute, Relation::Less, *time),
+            AttributeTest::LaterThan(time) => Test::Time(attribute, Relation::Greater, *time),
+            AttributeTest::Element(tests) => {
+                let inner = self.attribute(name, tests, &place.member("some"))?;
+                Test::Element(attribute, Box::new(inner))
+            }
+            AttributeTest::AsNumber(tests) => {
+                let inner = self.attribute(name, tests, &place.member("asNumber"))?;
+                Test::AsNumber(attribute, Box::new(inner))
+            }
         });
         Some(())
     }
@@ -206,7 +216,10 @@ impl Compiler<'_> {
             _ => None,
         });
         match numbers.collect::<Option<Vec<f64>>>() {
-            Some(numbers) if !numbers.is_empty() => Some(ValueList::Numbers(numbers.into())),
+            Some(mut numbers) if !numbers.is_empty() => {
+                numbers.sort_unstable_by(f64::total_cmp);
+                Some(ValueList::Numbers(numbers.into()))
+            }
             _ => {
                 let message = "the list needs values of one type: either all text or all numbers";
                 self.problems.add(place, message);

@@ -4,6 +4,9 @@
 //! {"attribute": "country", "in": ["DE", "FR"]}
 //! {"attribute": "age", ">=": 18, "<": 65}
 //! {"attribute": "app.version", "version": ">=2.1 <3"}
+//! {"attribute": "groups", "some": {"in": ["staff", "beta"]}}
+//! {"attribute": "age", "asNumber": {">=": 18}}
+//! {"attribute": "created", "laterThan": "2026-01-01T00:00:00Z"}
 //! {"all": [{"segment": "staff"}, {"not": {"flag": "freeze", "variants": ["on"]}}]}
 //! ```
 //!
@@ -16,7 +19,7 @@ use serde::Deserialize;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::{Number, Value};
 
-use super::{Scalar, Timestamp, present};
+use super::{Instant, Scalar, Timestamp, present};
 use crate::version::Version;
 
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -59,6 +62,37 @@ pub enum AttributeTest {
     EndsWith(String),
     Number(Relation, Number),
     Version(VersionRange),
+    /// The attribute is a time: text in the format of RFC 3339, or milliseconds since 1970.
+    EarlierThan(Instant),
+    LaterThan(Instant),
+    /// The tests succeed for the value, or for one element if it is a list.
+    Element(Vec<AttributeTest>),
+    /// The tests succeed for a number, which can also be written as text.
+    AsNumber(Vec<AttributeTest>),
+}
+
+impl AttributeTest {
+    /// Whether versions up to 0.1.1 reject definitions with this test.
+    fn is_recent(&self) -> bool {
+        matches!(
+            self,
+            Self::EarlierThan(_) | Self::LaterThan(_) | Self::Element(_) | Self::AsNumber(_)
+        )
+    }
+}
+
+impl Condition {
+    /// Whether it has one of the tests `some`, `asNumber`, `earlierThan` and `laterThan`.
+    pub fn has_recent_test(&self) -> bool {
+        match self {
+            Self::Attribute { tests, .. } => tests.iter().any(AttributeTest::is_recent),
+            Self::All(conditions) | Self::Any(conditions) => {
+                conditions.iter().any(Self::has_recent_test)
+            }
+            Self::Not(condition) => condition.has_recent_test(),
+            _ => false,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -158,7 +192,7 @@ impl Serialize for VersionRange {
 }
 
 /// The members of a condition in JSON.
-#[derive(Default, Deserialize)]
+#[derive(Default, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 struct Form {
     all: Option<Vec<Condition>>,
@@ -181,6 +215,10 @@ struct Form {
     #[serde(rename = ">")]
     greater: Option<Number>,
     version: Option<VersionRange>,
+    earlier_than: Option<Instant>,
+    later_than: Option<Instant>,
+    some: Option<Box<Form>>,
+    as_number: Option<Box<Form>>,
     segment: Option<String>,
     flag: Option<String>,
     variants: Option<Vec<String>>,
@@ -193,7 +231,27 @@ struct Form {
 }
 
 impl Form {
-    fn take_tests(&mut self) -> Vec<AttributeTest> {
+    /// The tests in `some` or `asNumber`.
+    fn inner_tests(mut self, name: &str) -> Result<Vec<AttributeTest>, String> {
+        let tests = self.take_plain_tests();
+        if tests.is_empty() || self != Self::default() {
+            return Err(format!("`{name}` needs tests of one value, and nothing else: {TESTS}"));
+        }
+        Ok(tests)
+    }
+
+    fn take_tests(&mut self) -> Result<Vec<AttributeTest>, String> {
+        let mut tests = self.take_plain_tests();
+        if let Some(inner) = self.some.take() {
+            tests.push(AttributeTest::Element(inner.inner_tests("some")?));
+        }
+        if let Some(inner) = self.as_number.take() {
+            tests.push(AttributeTest::AsNumber(inner.inner_tests("asNumber")?));
+        }
+        Ok(tests)
+    }
+
+    fn take_plain_tests(&mut self) -> Vec<AttributeTest> {
         let number = |relation, bound: Option<Number>| {
             bound.map(|bound| AttributeTest::Number(relation, bound))
         };
@@ -209,6 +267,8 @@ impl Form {
             number(Relation::LessOrEqual, self.less_or_equal.take()),
             number(Relation::Less, self.less.take()),
             self.version.take().map(AttributeTest::Version),
+            self.later_than.take().map(AttributeTest::LaterThan),
+            self.earlier_than.take().map(AttributeTest::EarlierThan),
         ]
         .into_iter()
         .flatten()
@@ -216,7 +276,8 @@ impl Form {
     }
 }
 
-const TESTS: &str = "`exists`, `equals`, `in`, `contains`, `startsWith`, `endsWith`, `<`, `<=`, `>=`, `>` or `version`";
+const TESTS: &str = "`exists`, `equals`, `in`, `contains`, `startsWith`, `endsWith`, `<`, `<=`, `>=`, `>`, \
+    `version`, `earlierThan` or `laterThan`";
 
 /// Combines two members of which neither makes sense alone.
 fn together<A, B>(
@@ -237,7 +298,7 @@ impl TryFrom<Form> for Condition {
     type Error = String;
 
     fn try_from(mut form: Form) -> Result<Self, String> {
-        let tests = form.take_tests();
+        let tests = form.take_tests()?;
         let on_attribute = match (form.attribute, tests.is_empty()) {
             (Some(name), false) => Some(Self::Attribute { name, tests }),
             (None, true) => None,
@@ -280,6 +341,36 @@ impl TryFrom<Form> for Condition {
     }
 }
 
+/// Tests as the members of an object.
+struct Tests<'t>(&'t [AttributeTest]);
+
+impl Tests<'_> {
+    fn add_to<M: SerializeMap>(&self, map: &mut M) -> Result<(), M::Error> {
+        self.0.iter().try_for_each(|test| match test {
+            AttributeTest::Exists(exists) => map.serialize_entry("exists", exists),
+            AttributeTest::Equals(value) => map.serialize_entry("equals", value),
+            AttributeTest::In(values) => map.serialize_entry("in", values),
+            AttributeTest::Contains(text) => map.serialize_entry("contains", text),
+            AttributeTest::StartsWith(text) => map.serialize_entry("startsWith", text),
+            AttributeTest::EndsWith(text) => map.serialize_entry("endsWith", text),
+            AttributeTest::Number(relation, bound) => map.serialize_entry(relation.symbol(), bound),
+            AttributeTest::Version(range) => map.serialize_entry("version", range),
+            AttributeTest::EarlierThan(time) => map.serialize_entry("earlierThan", time),
+            AttributeTest::LaterThan(time) => map.serialize_entry("laterThan", time),
+            AttributeTest::Element(tests) => map.serialize_entry("some", &Tests(tests)),
+            AttributeTest::AsNumber(tests) => map.serialize_entry("asNumber", &Tests(tests)),
+        })
+    }
+}
+
+impl Serialize for Tests<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(None)?;
+        self.add_to(&mut map)?;
+        map.end()
+    }
+}
+
 impl Serialize for Condition {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
@@ -289,22 +380,7 @@ impl Serialize for Condition {
             Self::Not(condition) => map.serialize_entry("not", condition)?,
             Self::Attribute { name, tests } => {
                 map.serialize_entry("attribute", name)?;
-                for test in tests {
-                    match test {
-                        AttributeTest::Exists(exists) => map.serialize_entry("exists", exists)?,
-                        AttributeTest::Equals(value) => map.serialize_entry("equals", value)?,
-                        AttributeTest::In(values) => map.serialize_entry("in", values)?,
-                        AttributeTest::Contains(text) => map.serialize_entry("contains", text)?,
-                        AttributeTest::StartsWith(text) => {
-                            map.serialize_entry("startsWith", text)?;
-                        }
-                        AttributeTest::EndsWith(text) => map.serialize_entry("endsWith", text)?,
-                        AttributeTest::Number(relation, bound) => {
-                            map.serialize_entry(relation.symbol(), bound)?;
-                        }
-                        AttributeTest::Version(range) => map.serialize_entry("version", range)?,
-                    }
-                }
+                Tests(tests).add_to(&mut map)?;
             }
             Self::Segment(name) => map.serialize_entry("segment", name)?,
             Self::Flag { flag, variants } => {

@@ -49,7 +49,7 @@ pub use self::scalar::Scalar;
 pub use self::segment::SegmentDefinition;
 pub(crate) use self::split::only_part;
 pub use self::split::{Part, ReweighError, reweigh};
-pub use self::time::{Day, Timestamp};
+pub use self::time::{Day, Instant, Timestamp};
 
 use crate::hashed_keys::StoredKeys;
 use crate::limits;
@@ -125,6 +125,14 @@ impl Definitions {
 }
 
 impl Definitions {
+    /// Whether versions up to 0.1.1 reject the definitions because of a test in a condition.
+    pub fn has_recent_test(&self) -> bool {
+        let rules = self.flags.values().flat_map(|flag| &flag.rules);
+        let of_segments = self.segments.values().map(|segment| &segment.condition);
+        let conditions = rules.map(|rule| &rule.condition).chain(of_segments);
+        conditions.flatten().any(Condition::has_recent_test)
+    }
+
     /// The stored keys of all segments, with the attributes whose values they are.
     pub fn stored_keys(&self) -> impl Iterator<Item = (&str, &StoredKeys)> {
         let segments = self.segments.values();

@@ -72,20 +72,28 @@ fn visit(
         Condition::All(conditions) => visit_each(conditions, &place.member("all"), found),
         Condition::Any(conditions) => visit_each(conditions, &place.member("any"), found),
         Condition::Not(condition) => visit(condition, &place.member("not"), found),
-        Condition::Attribute { tests, .. } => {
-            for test in tests {
-                match test {
-                    AttributeTest::Equals(value) => check(value, &place.member("equals"), found),
-                    AttributeTest::In(values) => {
-                        for (at, value) in values.iter().enumerate() {
-                            check(value, &place.member("in").element(at), found);
-                        }
-                    }
-                    _ => {}
+        Condition::Attribute { tests, .. } => visit_tests(tests, place, found),
+        _ => {}
+    }
+}
+
+fn visit_tests(
+    tests: &[AttributeTest],
+    place: &Location<'_>,
+    found: &mut impl FnMut(&Number, &Location<'_>),
+) {
+    for test in tests {
+        match test {
+            AttributeTest::Equals(value) => check(value, &place.member("equals"), found),
+            AttributeTest::In(values) => {
+                for (at, value) in values.iter().enumerate() {
+                    check(value, &place.member("in").element(at), found);
                 }
             }
+            AttributeTest::Element(tests) => visit_tests(tests, &place.member("some"), found),
+            AttributeTest::AsNumber(tests) => visit_tests(tests, &place.member("asNumber"), found),
+            _ => {}
         }
-        _ => {}
     }
 }
 

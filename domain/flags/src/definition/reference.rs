@@ -33,18 +33,6 @@ impl SegmentDefinition {
 }
 
 impl Condition {
-    /// Whether it tests an attribute of the context.
-    pub fn has_attribute(&self) -> bool {
-        match self {
-            Self::Attribute { .. } => true,
-            Self::All(conditions) | Self::Any(conditions) => {
-                conditions.iter().any(Self::has_attribute)
-            }
-            Self::Not(condition) => condition.has_attribute(),
-            _ => false,
-        }
-    }
-
     fn add_references<'d>(&'d self, found: &mut Vec<Reference<'d>>) {
         match self {
             Self::All(conditions) | Self::Any(conditions) => {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use chrono::{DateTime, NaiveDate};
+use chrono::{DateTime, Datelike as _, NaiveDate, SecondsFormat, Utc};
 use serde::{Deserialize, Serialize};
 
 /// A point in time, for example `2026-12-01T08:00:00Z`. Fractions of a second are dropped: flagd's clients know only
@@ -19,13 +19,8 @@ impl FromStr for Timestamp {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        DateTime::parse_from_rfc3339(text).map(|time| Self { unix_s: time.timestamp() }).map_err(
-            |_| {
-                format!(
-                    "`{text}` is not a time; write it as 2026-12-01T08:00:00Z or with an offset"
-                )
-            },
-        )
+        let time = DateTime::parse_from_rfc3339(text).map_err(|_| not_a_time(text))?;
+        Ok(Self { unix_s: time.timestamp() })
     }
 }
 
@@ -50,6 +45,53 @@ impl From<Timestamp> for String {
     fn from(time: Timestamp) -> Self {
         time.to_string()
     }
+}
+
+/// A point in time with milliseconds, with which attributes are compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Instant(DateTime<Utc>);
+
+impl Instant {
+    /// None outside the years 0 to 9999, which RFC 3339 can write.
+    pub fn from_unix_ms(unix_ms: i64) -> Option<Self> {
+        let time = DateTime::from_timestamp_millis(unix_ms);
+        time.filter(|time| (0..=9999).contains(&time.year())).map(Self)
+    }
+
+    /// Reads the format of RFC 3339, and drops fractions of a millisecond.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::from_unix_ms(DateTime::parse_from_rfc3339(text).ok()?.timestamp_millis())
+    }
+
+    /// Milliseconds since 1970-01-01T00:00:00Z.
+    pub(crate) fn unix_ms(self) -> f64 {
+        self.0.timestamp_millis() as f64
+    }
+}
+
+impl fmt::Display for Instant {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.to_rfc3339_opts(SecondsFormat::AutoSi, true))
+    }
+}
+
+impl TryFrom<String> for Instant {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Self::parse(&text).ok_or_else(|| not_a_time(&text))
+    }
+}
+
+impl From<Instant> for String {
+    fn from(time: Instant) -> Self {
+        time.to_string()
+    }
+}
+
+fn not_a_time(text: &str) -> String {
+    format!("`{text}` is not a time; write it as 2026-12-01T08:00:00Z or with an offset")
 }
 
 /// A day in UTC, for example `2026-12-01`.

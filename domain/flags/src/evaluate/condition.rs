@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::{EvaluationError, Evaluator, ignore};
+use crate::definition::Instant;
 use crate::key::Key;
 use crate::set::{Flag, FlagTest, Segment, Test, ValueList};
 use crate::version::Version;
@@ -33,30 +34,17 @@ impl<'s> Evaluator<'s, '_> {
                 let value = self.find(attribute)?;
                 value.is_some_and(|value| is_in(value, values))
             }
-            Test::Contains(attribute, part) => match self.find(attribute)? {
-                Some(Value::String(text)) => text.contains(&**part),
-                Some(Value::Array(elements)) => {
-                    let mut texts = elements.iter().filter_map(Value::as_str);
-                    texts.any(|element| *element == **part)
-                }
-                _ => false,
-            },
-            Test::StartsWith(attribute, start) => {
-                let text = self.find(attribute)?.and_then(Value::as_str);
-                text.is_some_and(|text| text.starts_with(&**start))
+            Test::Number(attribute, ..) => {
+                attribute.find(self.context).is_some_and(|value| passes(value, test))
             }
-            Test::EndsWith(attribute, end) => {
-                let text = self.find(attribute)?.and_then(Value::as_str);
-                text.is_some_and(|text| text.ends_with(&**end))
-            }
-            Test::Number(attribute, relation, bound) => {
-                let number = attribute.find(self.context).and_then(Value::as_f64);
-                let ordering = number.and_then(|number| number.partial_cmp(bound));
-                ordering.is_some_and(|ordering| relation.holds(ordering))
-            }
-            Test::Version(attribute, range) => {
-                let text = self.find(attribute)?.and_then(Value::as_str);
-                text.and_then(Version::parse).is_some_and(|version| range.contains(&version))
+            Test::Contains(attribute, _)
+            | Test::StartsWith(attribute, _)
+            | Test::EndsWith(attribute, _)
+            | Test::Version(attribute, _)
+            | Test::Time(attribute, ..)
+            | Test::Element(attribute, _)
+            | Test::AsNumber(attribute, _) => {
+                self.find(attribute)?.is_some_and(|value| passes(value, test))
             }
             Test::Segment(at) => match self.set.segments.get(*at) {
                 Some(segment) => self.is_in_segment(segment, flag)?,
@@ -115,6 +103,46 @@ impl<'s> Evaluator<'s, '_> {
     }
 }
 
+/// Whether the value of an attribute, or one of its elements, passes a test.
+fn passes(value: &Value, test: &Test) -> bool {
+    match (test, value) {
+        (Test::All(tests), _) => tests.iter().all(|test| passes(value, test)),
+        (Test::Not(test), _) => !passes(value, test),
+        (Test::Exists(_), _) => !value.is_null(),
+        (Test::In(_, values), _) => is_in(value, values),
+        (Test::Contains(_, part), Value::String(text)) => text.contains(&**part),
+        (Test::Contains(_, part), Value::Array(elements)) => {
+            elements.iter().filter_map(Value::as_str).any(|element| *element == **part)
+        }
+        (Test::StartsWith(_, start), Value::String(text)) => text.starts_with(&**start),
+        (Test::EndsWith(_, end), Value::String(text)) => text.ends_with(&**end),
+        (Test::Number(_, relation, bound), _) => {
+            let ordering = value.as_f64().and_then(|number| number.partial_cmp(bound));
+            ordering.is_some_and(|ordering| relation.holds(ordering))
+        }
+        (Test::Version(_, range), Value::String(text)) => {
+            Version::parse(text).is_some_and(|version| range.contains(&version))
+        }
+        (Test::Time(_, relation, bound), _) => {
+            let unix_ms =
+                value.as_f64().or_else(|| Instant::parse(value.as_str()?).map(Instant::unix_ms));
+            let ordering = unix_ms.and_then(|unix_ms| unix_ms.partial_cmp(&bound.unix_ms()));
+            ordering.is_some_and(|ordering| relation.holds(ordering))
+        }
+        (Test::Element(_, test), Value::Array(elements)) => {
+            elements.iter().any(|element| !element.is_array() && passes(element, test))
+        }
+        (Test::Element(_, test), _) | (Test::AsNumber(_, test), Value::Number(_)) => {
+            passes(value, test)
+        }
+        (Test::AsNumber(_, test), Value::String(text)) => {
+            let number = text.trim().parse().ok().and_then(serde_json::Number::from_f64);
+            number.is_some_and(|number| passes(&Value::Number(number), test))
+        }
+        _ => false,
+    }
+}
+
 fn is_in(value: &Value, values: &ValueList) -> bool {
     match (values, value) {
         (ValueList::Text(expected), Value::String(text)) => **expected == **text,
@@ -122,7 +150,9 @@ fn is_in(value: &Value, values: &ValueList) -> bool {
             texts.binary_search_by(|held| (**held).cmp(text)).is_ok()
         }
         (ValueList::Numbers(numbers), Value::Number(number)) => {
-            number.as_f64().is_some_and(|number| numbers.contains(&number))
+            number.as_f64().is_some_and(|number| {
+                numbers.get(numbers.partition_point(|held| *held < number)) == Some(&number)
+            })
         }
         (ValueList::Bool(expected), Value::Bool(value)) => expected == value,
         _ => false,

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Applied, Evaluation, EvaluationError, Evaluator, Reason, Step};
 use crate::context::{Attribute, Context, TARGETING_KEY};
-use crate::definition::{Percent, Timestamp};
+use crate::definition::{Percent, Relation, Timestamp};
 use crate::key::{Key, WHOLE_MAX};
 use crate::logic::{Budget, LogicError};
 use crate::problem::list;
@@ -235,6 +235,13 @@ impl<'s> Evaluator<'s, '_> {
             | Test::Version(attribute, _) => self.type_failure(attribute, "text"),
             Test::Contains(attribute, _) => self.type_failure(attribute, "text or a list"),
             Test::Number(attribute, ..) => self.type_failure(attribute, "a number"),
+            Test::Time(attribute, ..) | Test::AsNumber(attribute, _) => {
+                self.type_failure(attribute, "text or a number")
+            }
+            Test::Element(attribute, test) => match attribute.find(self.context) {
+                Some(Value::Array(_)) => String::new(),
+                _ => self.attribute_failure(test),
+            },
             _ => String::new(),
         }
     }
@@ -289,6 +296,12 @@ impl<'s> Evaluator<'s, '_> {
                 format!("`{}` {} {bound}", attribute.path(), relation.symbol())
             }
             Test::Version(attribute, range) => format!("`{}` is {range}", attribute.path()),
+            Test::Time(attribute, relation, time) => {
+                let word = if *relation == Relation::Less { "earlier" } else { "later" };
+                format!("`{}` is {word} than {time}", attribute.path())
+            }
+            Test::Element(_, test) => format!("{} (or one of its elements)", self.describe(test)),
+            Test::AsNumber(_, test) => format!("{} (as a number)", self.describe(test)),
             Test::Segment(at) => {
                 let segment = self.set.segments.get(*at);
                 format!(

@@ -154,9 +154,11 @@ mod tests {
             "killed": killed,
             "logic": flag(&json!({"name": "a", "logic": {"if": [{"<": [{"var": "age"}, 18]}, "on", "off"]}})),
             "older": older,
+            "some": flag(&json!({"name": "a", "if": {"attribute": "g", "some": {"equals": "a"}}, "serve": "on"})),
+            "time": flag(&json!({"name": "a", "if": {"attribute": "t", "laterThan": "2026-01-01T00:00:00Z"}, "serve": "on"})),
         }});
         let found = converted(&definitions);
-        assert_eq!(found["remote"], json!(["logic", "older"]));
+        assert_eq!(found["remote"], json!(["logic", "older", "some", "time"]));
         let local: Vec<&String> = found["flagd"]["flags"].as_object().unwrap().keys().collect();
         assert_eq!(local, ["killed"]);
     }

@@ -2,7 +2,7 @@
 
 use super::{FlagTest, VariantIndex};
 use crate::context::Attribute;
-use crate::definition::{Relation, VersionRange};
+use crate::definition::{Instant, Relation, VersionRange};
 use crate::logic::Expression;
 
 #[derive(Debug)]
@@ -17,6 +17,11 @@ pub(crate) enum Test {
     EndsWith(Attribute, Box<str>),
     Number(Attribute, Relation, f64),
     Version(Attribute, VersionRange),
+    Time(Attribute, Relation, Instant),
+    /// The inner test is one of the same attribute, and gets each element.
+    Element(Attribute, Box<Test>),
+    /// The inner test is one of the same attribute, and gets its number.
+    AsNumber(Attribute, Box<Test>),
     Segment(usize),
     Flag(FlagTest),
     Slot(usize, VariantIndex),
@@ -31,6 +36,7 @@ pub(crate) enum ValueList {
     Text(Box<str>),
     /// Ordered.
     Texts(Box<[Box<str>]>),
+    /// Ordered.
     Numbers(Box<[f64]>),
     Bool(bool),
 }

@@ -71,9 +71,10 @@ pub(super) fn is_one_of(path: &str, texts: &[&str]) -> Value {
     }
 }
 
-pub(super) fn attribute(path: &str, test: &AttributeTest) -> Value {
+/// None if the engines cannot evaluate the test.
+pub(super) fn attribute(path: &str, test: &AttributeTest) -> Option<Value> {
     let value = variable(path);
-    match test {
+    Some(match test {
         AttributeTest::Exists(true) => json!({"!==": [value, null]}),
         AttributeTest::Exists(false) => json!({"===": [value, null]}),
         AttributeTest::Equals(Scalar::Text(text)) => is_one_of(path, &[text.as_str()]),
@@ -89,8 +90,7 @@ pub(super) fn attribute(path: &str, test: &AttributeTest) -> Value {
             }
         }
         AttributeTest::Contains(text) => {
-            let has_elements = json!({"!==": [variable(&format!("{path}.0")), null]});
-            let is_searchable = json!({"or": [is_text(&value), has_elements]});
+            let is_searchable = json!({"or": [is_text(&value), has_elements(path)]});
             all(vec![is_searchable, json!({"in": [text, value]})])
         }
         AttributeTest::StartsWith(text) => json!({"starts_with": [value, text]}),
@@ -104,7 +104,31 @@ pub(super) fn attribute(path: &str, test: &AttributeTest) -> Value {
             }
             all(conditions)
         }
-    }
+        AttributeTest::Element(tests) => return element(path, tests),
+        AttributeTest::EarlierThan(_)
+        | AttributeTest::LaterThan(_)
+        | AttributeTest::AsNumber(_) => {
+            return None;
+        }
+    })
+}
+
+fn has_elements(path: &str) -> Value {
+    json!({"!==": [variable(&format!("{path}.0")), null]})
+}
+
+/// The engines can search a list for a text. They differ in everything else that concerns elements.
+fn element(path: &str, tests: &[AttributeTest]) -> Option<Value> {
+    let values = match tests {
+        [AttributeTest::In(values)] => values.as_slice(),
+        [AttributeTest::Equals(value)] => std::slice::from_ref(value),
+        _ => return None,
+    };
+    let texts: Vec<&str> = values.iter().map(Scalar::as_text).collect::<Option<_>>()?;
+    let value = variable(path);
+    let each = texts.iter().map(|text| json!({"in": [text, value]}));
+    let in_list = all(vec![not(is_text(&value)), has_elements(path), call("or", each.collect())]);
+    Some(json!({"or": [is_one_of(path, &texts), in_list]}))
 }
 
 fn is_number_of(value: &Value, numbers: &[&Number]) -> Value {

@@ -122,6 +122,11 @@ enum Refusal {
     StoredKeys,
     #[error("left out: the engines of the clients differ for JSON logic that was written by hand")]
     Logic,
+    #[error(
+        "left out: the engines of the clients cannot evaluate `asNumber`, `earlierThan` and `laterThan`, and `some` only with texts \
+         in `equals` or `in`"
+    )]
+    Test,
     #[error("left out: the definitions have problems; compile them first")]
     Invalid,
 }

@@ -41,8 +41,13 @@ impl<'d> Writer<'d> {
             Condition::All(conditions) => call("and", self.conditions(conditions, inside)?),
             Condition::Any(conditions) => call("or", self.conditions(conditions, inside)?),
             Condition::Not(condition) => not(self.condition(condition, inside)?),
+            // The expression for `some` does not recognize a list that begins with `null`.
+            Condition::Attribute { .. } if self.is_exact && condition.has_recent_test() => {
+                return Err(Refusal::Test);
+            }
             Condition::Attribute { name, tests } => {
-                let written = all(tests.iter().map(|test| attribute(name, test)).collect());
+                let each: Option<_> = tests.iter().map(|test| attribute(name, test)).collect();
+                let written = all(each.ok_or(Refusal::Test)?);
                 self.spend(written.to_string().len())?;
                 written
             }
@@ -154,6 +159,6 @@ impl<'d> Writer<'d> {
             by,
             &AttributeTest::In(numbers.into_iter().map(Scalar::Number).collect()),
         );
-        Ok(call("or", vec![is_listed, number]))
+        Ok(call("or", vec![is_listed, number.ok_or(Refusal::Test)?]))
     }
 }
