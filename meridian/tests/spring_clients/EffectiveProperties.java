@@ -1,5 +1,6 @@
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.Scanner;
 import java.util.TreeMap;
@@ -35,11 +36,21 @@ public class EffectiveProperties {
     /** The values of all names that a config server or a local file sets. */
     private static Map<String, String> properties(ConfigurableEnvironment environment) {
         var found = new TreeMap<String, String>();
+        var sourceOfList = new HashMap<String, String>();
         for (var source : environment.getPropertySources()) {
             boolean isFile = source.getName().startsWith("configserver:") || source.getName().startsWith("Config resource");
             if (isFile && source instanceof EnumerablePropertySource<?> names) {
                 for (String name : names.getPropertyNames()) {
-                    found.put(name, environment.getProperty(name));
+                    // Spring binds a list from the first source that has it, and ignores the elements of longer ones below.
+                    String list = name.replaceFirst("\\[\\d{1,2}].*", "[]");
+                    if (!list.equals(name) && !sourceOfList.computeIfAbsent(list, any -> source.getName()).equals(source.getName())) {
+                        continue;
+                    }
+                    // Spring's server writes the name 404 of YAML as [404]. Programs must find the value with both spellings.
+                    String dotted = name.replaceAll("\\[(\\d{3})]", ".$1");
+                    for (String spelling : new String[] {name, dotted, dotted.replaceAll("\\.(\\d{3})$", "[$1]")}) {
+                        found.put(spelling, environment.getProperty(spelling));
+                    }
                 }
             }
         }

@@ -3,8 +3,8 @@
     python3 meridian/tests/spring_clients/run.py target/release/meridian
 
 It installs Spring from Maven Central, and imports the folder `repository`, which the other server reads, into a member. Then it starts
-services with local files against both. Numbers may have another notation: Spring's server writes 1.1 for 1.10. The exit code is 1 if
-a property is different.
+services with local files against both, and fetches the files that are no properties from both. Numbers may have another notation:
+Spring's server writes 1.1 for 1.10. The exit code is 1 if something is different that the import has not named.
 """
 
 import argparse
@@ -16,11 +16,15 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.error
+import urllib.request
 
 HERE = pathlib.Path(__file__).resolve().parent
 INSTALL_SECONDS, PROGRAM_SECONDS, START_SECONDS = 900, 600, 180
-# The name of a service and its active profiles. `gateway` has no files of its own.
-SERVICES = [(name, profiles) for name in ("checkout", "inventory", "gateway") for profiles in ("", "prod", "eu", "eu,prod", "none")]
+# `gateway` has no files of its own.
+APPLICATIONS = ["checkout", "inventory", "gateway"]
+PROFILES = ["", "prod", "eu", "eu,prod", "prod,eu", "none"]
+FILES = ["logback.xml", "rules.json"]
 # Spring's server returns the condition of a document as a value.
 IGNORED = {"spring.config.activate.on-profile", "spring.config.import"}
 
@@ -58,11 +62,11 @@ def wait_for(port, process):
             time.sleep(0.1)
 
 
-def start_reference(java, environment, log):
+def start_reference(java, environment, repository, log):
     (port,) = free_ports(1)
     process = subprocess.Popen([
         *java, "ConfigServer", "--spring.profiles.active=native", "--server.address=127.0.0.1", f"--server.port={port}",
-        f"--spring.cloud.config.server.native.search-locations=file:{HERE / 'repository'}",
+        f"--spring.cloud.config.server.native.search-locations=file:{repository}",
     ], env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
     return process, port
 
@@ -77,20 +81,45 @@ def start_member(program, environment, scratch, log):
     return process, port
 
 
-def properties(java, environment, url):
+def properties(java, environment, url, services):
     """The properties of each service with the config server at this URL."""
-    lines = "".join(f"{name} {profiles}\n" for name, profiles in SERVICES)
+    lines = "".join(f"{name} {profiles}\n" for name, profiles in services)
     # The import in the local file names the URL. Without the property, other parts of the client would use a default port.
     command = [
         *java, "EffectiveProperties", f"--spring.cloud.config.uri={url}", f"--spring.config.location=file:{HERE / 'local'}/",
         # The libraries of the server, which are installed in the same folder, disable the client.
         "--spring.cloud.config.enabled=true", "--logging.level.root=warn",
     ]
-    done = subprocess.run(command, env=environment, input=lines.encode(), stdout=subprocess.PIPE, timeout=PROGRAM_SECONDS)
+    done = subprocess.run(command, env=environment, input=lines.encode(), stdout=subprocess.PIPE, check=False, timeout=PROGRAM_SECONDS)
     if done.returncode != 0:
         sys.exit(f"a service did not start with {url}:\n{done.stdout.decode()[-4000:]}")
     found = [json.loads(line) for line in done.stdout.splitlines() if line.startswith(b"{")]
-    return dict(zip(SERVICES, found, strict=True))
+    return dict(zip(services, found, strict=True))
+
+
+def files(url, service, names):
+    """The files that a service fetches by URL; None for missing ones."""
+    found = {}
+    for name in names:
+        try:
+            with urllib.request.urlopen(f"{url}/{service[0]}/{service[1] or 'default'}/main/{name}", timeout=START_SECONDS) as answer:
+                found[f"file {name}"] = answer.read().decode()
+        except urllib.error.HTTPError:
+            found[f"file {name}"] = None
+    return found
+
+
+def received(java, environment, url, given):
+    """The properties and files of each service."""
+    services = [(name, profiles) for name in given.applications for profiles in given.profiles]
+    return {service: found | files(url, service, given.files) for service, found in properties(java, environment, url, services).items()}
+
+
+def is_named(report, service, name):
+    """Whether the import says that this service gets another value."""
+    notes = report["not_converted"] + report.get("different", [])
+    named = [own for note in notes if note.get("profiles") in (None, service[1]) for own in note.get("properties", [])]
+    return any(name == own or name.startswith((f"{own}.", f"{own}[")) for own in named)
 
 
 def is_equal(one, other):
@@ -107,13 +136,17 @@ def differences(found, expected):
         for name in sorted((wanted.keys() | found[service].keys()) - IGNORED):
             own, other = found[service].get(name), wanted.get(name)
             if not is_equal(own, other):
-                yield f"{service[0]} with the profiles {service[1]!r}: {name} is {own!r}, expected {other!r}"
+                yield service, name, f"{service[0]} with the profiles {service[1]!r}: {name} is {own!r}, expected {other!r}"
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", type=pathlib.Path, help="the program meridian")
     parser.add_argument("--folder", type=pathlib.Path, help="install Spring here and keep it")
+    parser.add_argument("--repository", type=pathlib.Path, default=HERE / "repository", help="the files of the config server")
+    parser.add_argument("--applications", nargs="+", default=APPLICATIONS)
+    parser.add_argument("--profiles", nargs="+", default=PROFILES, help="the active profiles of each start, separated by commas")
+    parser.add_argument("--files", nargs="*", default=FILES, help="files that the services fetch by URL")
     given = parser.parse_args()
     names = ("SPRING_", "MERIDIAN_", "ETCD_")
     environment = {name: value for name, value in os.environ.items() if not name.startswith(names)}
@@ -125,27 +158,30 @@ def main():
         except (OSError, subprocess.SubprocessError) as error:
             raise SystemExit(f"Spring cannot be installed: {error}") from error
         try:
-            reference, reference_port = start_reference(java, environment, log)
+            reference, reference_port = start_reference(java, environment, given.repository.resolve(), log)
             processes.append(reference)
             program = given.program.resolve()
             member, port = start_member(program, environment, scratch, log)
             processes.append(member)
             wait_for(port, member)
             target = ["--endpoints", f"http://127.0.0.1:{port}", "--timeout", f"{START_SECONDS}s"]
-            command = [program, *target, "import", "spring", HERE / "repository", "--apply"]
-            subprocess.run(command, env=environment, check=True, stdout=log)
+            command = [program, *target, "import", "spring", given.repository, "-o", "json"]
+            report = json.loads(subprocess.run(command, env=environment, check=True, stdout=subprocess.PIPE).stdout)
+            subprocess.run([*command, "--apply"], env=environment, check=True, stdout=log, stderr=log)
             wait_for(reference_port, reference)
-            expected = properties(java, environment, f"http://127.0.0.1:{reference_port}")
-            found = properties(java, environment, f"http://127.0.0.1:{port}/spring")
+            expected = received(java, environment, f"http://127.0.0.1:{reference_port}", given)
+            found = received(java, environment, f"http://127.0.0.1:{port}/spring", given)
         finally:
             for process in processes:
                 process.terminate()
                 process.wait(60)
     different = list(differences(found, expected))
-    for line in different:
+    unnamed = [line for service, name, line in different if not is_named(report, service, name)]
+    for line in unnamed:
         print(line)
-    print(f"{sum(map(len, expected.values()))} properties of {len(expected)} services, {len(different)} differences")
-    sys.exit(1 if different else 0)
+    total = sum(map(len, expected.values()))
+    print(f"{total} values of {len(expected)} services, {len(different)} differences, {len(unnamed)} not named by the import")
+    sys.exit(1 if unnamed else 0)
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@
 use std::borrow::Cow;
 use std::path::Path;
 
-use meridian_domain::config::format::{Format, ParseError, properties, yaml};
+use meridian_domain::config::format::{Format, ParseError, parse_scalar, properties, yaml};
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::config::value::Value;
 use meridian_domain::shell;
@@ -26,35 +26,53 @@ const ON_PLATFORM: &str = "spring.config.activate.on-cloud-platform";
 /// A document of a file.
 #[derive(Debug)]
 pub(crate) struct Part {
-    /// The document applies if any of these profiles is active; always if the list is empty.
-    pub(crate) profiles: Vec<String>,
+    /// The document applies if any of these profiles is active; always if the list is empty. The error says why it cannot be
+    /// converted.
+    pub(crate) profiles: Result<Vec<String>, String>,
     /// The values, without the properties that limit the document to profiles.
     pub(crate) entries: Vec<Entry>,
+    pub(crate) text: String,
+    /// The line of the file in which the text begins.
+    pub(crate) first_line: usize,
 }
 
-/// Splits a file into the texts of its documents. Separators are at the beginning of a line, where no value can contain
-/// them.
-fn split<'t>(text: &'t str, format: &str) -> Vec<&'t str> {
-    let is_separator = |line: &str| match format {
-        "properties" => matches!(line.trim_end(), "#---" | "!---"),
-        _ => {
-            let rest = line.strip_prefix("---").or_else(|| line.strip_prefix("..."));
-            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([' ', '\t', '\r', '\n']))
-        }
-    };
+/// Splits a file into the texts of its documents, each with its first line. Separators are at the beginning of a line, where no
+/// value can contain them.
+fn split<'t>(text: &'t str, format: &str) -> Vec<(usize, &'t str)> {
+    let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let mut found = vec![];
-    let (mut start, mut at) = (0, 0);
-    for line in text.split_inclusive('\n') {
-        if is_separator(line) {
-            found.push(text.get(start..at).unwrap_or_default());
+    let (mut first_line, mut start, mut at) = (1, 0, 0);
+    for (index, line) in lines.iter().enumerate() {
+        let is_properties = format == "properties";
+        let separates =
+            if is_properties { separates_properties(&lines, index) } else { separates_yaml(line) };
+        if separates {
+            found.push((first_line, text.get(start..at).unwrap_or_default()));
             // Text after the separator on the same line belongs to the next document.
-            start = at + if format == "properties" { line.len() } else { 3 };
+            (first_line, start) = (index + 1, at + if is_properties { 4 } else { 3 });
         }
         at += line.len();
     }
-    found.push(text.get(start..).unwrap_or_default());
-    found.retain(|text| !is_blank(text));
+    found.push((first_line, text.get(start..).unwrap_or_default()));
+    found.retain(|(_, text)| !is_blank(text));
     found
+}
+
+fn separates_yaml(line: &str) -> bool {
+    let rest = line.strip_prefix("---").or_else(|| line.strip_prefix("..."));
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([' ', '\t', '\r', '\n']))
+}
+
+/// For Spring, a separator beside a comment is a part of that comment.
+fn separates_properties(lines: &[&str], index: usize) -> bool {
+    let mark = match lines.get(index).map(|line| line.trim_end()) {
+        Some("#---") => '#',
+        Some("!---") => '!',
+        _ => return false,
+    };
+    let before = index.checked_sub(1).and_then(|before| lines.get(before));
+    let after = lines.get(index + 1);
+    ![before, after].into_iter().flatten().any(|line| line.trim_start().starts_with(mark))
 }
 
 fn is_blank(text: &str) -> bool {
@@ -67,19 +85,40 @@ fn decode<'b>(body: &'b [u8], format: &str) -> Result<Cow<'b, str>, ParseError> 
     format.decode(body)
 }
 
-/// Parses the documents of a file. A document that cannot be converted is returned as the reason.
-pub(crate) fn read(body: &[u8], format: &str) -> Result<Vec<Result<Part, String>>, Failure> {
+/// Parses the documents of a file.
+pub(crate) fn read(body: &[u8], format: &str) -> Result<Vec<Part>, Failure> {
     let text = decode(body, format).map_err(|fault| Failure::general(fault.to_string()))?;
     let mut found = vec![];
-    for text in split(&text, format) {
+    for (first_line, text) in split(&text, format) {
         let value = parse_for_spring(text, format)?;
-        if value.as_object().is_none() {
-            found.push(Err("it is not an object".into()));
-            continue;
+        let mut entries = flatten_all(&value);
+        if format == "properties" {
+            entries = entries.into_iter().flat_map(elements).collect();
         }
-        found.push(part(&value));
+        let profiles = if value.as_object().is_some() {
+            profiles(&entries)
+        } else {
+            Err("it is not an object".into())
+        };
+        entries.retain(|entry| !is_condition(entry));
+        found.push(Part { profiles, entries, text: text.to_owned(), first_line });
     }
     Ok(found)
+}
+
+/// Expands `list[]=a,b` to the elements of a list.
+fn elements(entry: Entry) -> Vec<Entry> {
+    let Some(list) = entry.name.strip_suffix("[]") else { return vec![entry] };
+    let values: Vec<Value> = match &entry.value {
+        Value::Text(text) => {
+            let each = text.strip_suffix(',').unwrap_or(text).split(',');
+            each.map(|element| parse_scalar(element.trim_start())).collect()
+        }
+        other => vec![other.clone()],
+    };
+    let each = values.into_iter().enumerate();
+    each.map(|(index, value)| Entry { name: format!("{list}[{index}]"), value, revision: 0 })
+        .collect()
 }
 
 /// Parses a document as Spring does.
@@ -98,26 +137,23 @@ pub(crate) fn parse_for_spring(text: &str, format: &str) -> Result<Value, Failur
     })
 }
 
-fn part(value: &Value) -> Result<Part, String> {
-    let mut profiles = vec![];
-    let mut entries = flatten_all(value);
-    for entry in &entries {
-        let name = entry.name.split('[').next().unwrap_or_default();
-        if entry.name == ON_PLATFORM {
-            return Err("it applies to a cloud platform only".into());
-        }
-        if ON_PROFILE.contains(&name) {
-            let Value::Text(text) = &entry.value else {
-                return Err(format!("{name} is not text"));
-            };
-            profiles.extend(parse_profiles(text)?);
-        }
+fn is_condition(entry: &Entry) -> bool {
+    ON_PROFILE.contains(&entry.name.split('[').next().unwrap_or_default())
+}
+
+/// The profiles to which a document is limited.
+fn profiles(entries: &[Entry]) -> Result<Vec<String>, String> {
+    if entries.iter().any(|entry| entry.name == ON_PLATFORM) {
+        return Err("it applies to a cloud platform only".into());
     }
-    entries.retain(|entry| {
-        let name = entry.name.split('[').next().unwrap_or_default();
-        !ON_PROFILE.contains(&name)
-    });
-    Ok(Part { profiles, entries })
+    let mut profiles = vec![];
+    for entry in entries.iter().filter(|entry| is_condition(entry)) {
+        let Value::Text(text) = &entry.value else {
+            return Err(format!("{} is not text", entry.name));
+        };
+        profiles.extend(parse_profiles(text)?);
+    }
+    Ok(profiles)
 }
 
 /// Parses a list of alternative profiles. Expressions with `!` or `&` have no equivalent environment. Without them,
@@ -142,9 +178,9 @@ pub(crate) fn reject_profiles(file: &Path, body: &[u8], format: &str) -> Result<
     if documents.len() < 2 {
         return Ok(());
     }
-    let is_for_profile = |text: &&str| {
+    let is_for_profile = |(_, text): &(usize, &str)| {
         parse_document(text.as_bytes(), format)
-            .is_ok_and(|value| part(&value).is_ok_and(|part| !part.profiles.is_empty()))
+            .is_ok_and(|value| profiles(&flatten_all(&value)).is_ok_and(|names| !names.is_empty()))
     };
     if !documents.iter().any(is_for_profile) {
         return Ok(());
@@ -167,10 +203,10 @@ mod tests {
 
     fn shown(text: &str, format: &str) -> Vec<String> {
         let found = read(text.as_bytes(), format).unwrap().into_iter();
-        let each = found.map(|part| match part {
-            Ok(part) => {
+        let each = found.map(|part| match part.profiles {
+            Ok(profiles) => {
                 let names: Vec<&str> = part.entries.iter().map(|e| e.name.as_str()).collect();
-                format!("{}: {}", part.profiles.join("+"), names.join(" "))
+                format!("{}: {}", profiles.join("+"), names.join(" "))
             }
             Err(reason) => reason,
         });
@@ -191,16 +227,22 @@ mod tests {
         let bytes: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
         let parts = read(&bytes, "yaml").unwrap();
         assert_eq!(parts.len(), 2);
-        assert_eq!(parts[1].as_ref().unwrap().profiles, ["prod"]);
+        assert_eq!(parts[1].profiles.clone().unwrap(), ["prod"]);
         let parts = read(b"city=K\xf6ln\n", "properties").unwrap();
-        let entries = &parts[0].as_ref().unwrap().entries;
+        let entries = &parts[0].entries;
         assert_eq!(entries[0].value, Value::text("Köln"));
+    }
+
+    #[test]
+    fn properties_have_the_lists_and_separators_of_spring() {
+        let text = "a[]=x, y,\n# comment\n#---\nb=1\n#---\nc=1\n";
+        assert_eq!(shown(text, "properties"), [": a[0] a[1] b", ": c"]);
     }
 
     #[test]
     fn booleans_are_those_of_spring() {
         let parts = read(b"enabled: no\n", "yaml").unwrap();
-        let entries = &parts[0].as_ref().unwrap().entries;
+        let entries = &parts[0].entries;
         assert_eq!(entries[0].value, Value::Bool(false));
     }
 

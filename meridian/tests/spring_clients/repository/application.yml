@@ -31,3 +31,10 @@ hosts: [p]
 k1: all, on-profile
 k2: all, on-profile
 k3: all, on-profile
+---
+spring.config.activate.on-profile: default
+security.enabled: false
+k1: all, on a laptop
+---
+spring.config.activate.on-profile: "!prod"
+not-in-prod: 1

@@ -8,3 +8,7 @@ region: eu
 spring.config.activate.on-profile: prod
 k2: checkout, on-profile
 k3: checkout, on-profile
+both: prod
+---
+spring.config.activate.on-profile: eu
+both: eu

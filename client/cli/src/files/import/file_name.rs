@@ -82,7 +82,7 @@ impl Hints {
     }
 
     /// Splits a name before a known profile; before the longest if several match.
-    fn known<'s>(&self, stem: &'s str) -> Option<(&'s str, &'s str)> {
+    pub(super) fn known<'s>(&self, stem: &'s str) -> Option<(&'s str, &'s str)> {
         splits(stem).find(|(_, profile)| self.profiles.contains(*profile))
     }
 }

@@ -18,7 +18,7 @@ use meridian_domain::config::value::{Number, Value};
 use serde::Deserialize;
 
 use super::file_name::ApplicationProfile;
-use super::{Converted, DOCUMENT, NotConverted};
+use super::{Converted, DOCUMENT, Remark};
 use crate::config::profiles::parse_for_spring;
 use crate::config::{parse_document, read_content};
 use crate::failure::Failure;
@@ -73,19 +73,21 @@ pub(super) fn common_prefix(pairs: &[Pair]) -> &'static str {
 pub(super) fn convert(prefix: &str, pairs: &[Pair], to: Option<&LayerKey>) -> Converted {
     let mut found = Converted::default();
     let mut layers: BTreeMap<LayerKey, Layer> = BTreeMap::new();
+    // The names of each layer, in the order of the files that are values of keys.
+    let mut orders: BTreeMap<LayerKey, Vec<String>> = BTreeMap::new();
     let has_folder = is_folder(prefix, pairs.iter().map(|(key, _)| &**key));
     for (key, value) in pairs {
         let key_text = String::from_utf8_lossy(key).into_owned();
         let rest = std::str::from_utf8(key).ok().and_then(|key| key.strip_prefix(prefix));
         let (Some(rest), Ok(value)) = (rest, std::str::from_utf8(value)) else {
             if key.starts_with(prefix.as_bytes()) {
-                found.skipped.push(NotConverted::new(key_text, "it is not UTF-8"));
+                found.skipped.push(Remark::new(key_text, "it is not UTF-8"));
             }
             continue;
         };
         if has_folder && !rest.starts_with('/') && !rest.is_empty() {
             let reason = format!("it is not below {prefix}/");
-            found.skipped.push(NotConverted::new(key_text, reason));
+            found.skipped.push(Remark::new(key_text, reason));
             continue;
         }
         let rest = rest.trim_start_matches('/');
@@ -100,12 +102,15 @@ pub(super) fn convert(prefix: &str, pairs: &[Pair], to: Option<&LayerKey>) -> Co
         let (layer_key, name) = match target {
             Ok(target) => target,
             Err(reason) => {
-                found.skipped.push(NotConverted::new(key_text, reason));
+                found.skipped.push(Remark::new(key_text, reason));
                 continue;
             }
         };
         match values(name, value) {
-            Ok(values) => {
+            Ok(entries) => {
+                let names = entries.iter().map(|(name, _)| name.clone());
+                orders.entry(layer_key.clone()).or_default().extend(names);
+                let values: Properties = entries.into_iter().collect();
                 let conflicts =
                     add(layers.entry(layer_key.clone()).or_default(), &key_text, &values);
                 if conflicts.is_empty() || conflicts.len() < values.len() {
@@ -113,12 +118,14 @@ pub(super) fn convert(prefix: &str, pairs: &[Pair], to: Option<&LayerKey>) -> Co
                 }
                 found.skipped.extend(conflicts);
             }
-            Err(reason) => found.skipped.push(NotConverted::new(key_text, reason)),
+            Err(reason) => found.skipped.push(Remark::new(key_text, reason)),
         }
     }
     let layers = layers.into_iter().map(|(layer_key, layer)| {
         let values = layer.into_iter().map(|(name, (value, _))| (name, value));
-        (layer_key, flat::document(&values.collect()))
+        let names = orders.get(&layer_key).into_iter().flatten().map(String::as_str);
+        let document = flat::in_order_of(&flat::document(&values.collect()), names);
+        (layer_key, document)
     });
     found.documents = layers.collect();
     found
@@ -132,7 +139,7 @@ pub(crate) fn is_folder<'k>(prefix: &str, mut keys: impl Iterator<Item = &'k [u8
 }
 
 /// Adds the values of a key to its layer. Returns those that another key has already set to something else.
-fn add(layer: &mut Layer, key: &str, values: &Properties) -> Vec<NotConverted> {
+fn add(layer: &mut Layer, key: &str, values: &Properties) -> Vec<Remark> {
     let source: Rc<str> = key.into();
     let mut conflicts = vec![];
     for (name, value) in values {
@@ -144,7 +151,7 @@ fn add(layer: &mut Layer, key: &str, values: &Properties) -> Vec<NotConverted> {
                 let (other, first) = occupied.get();
                 if other != value {
                     let reason = format!("{first} sets {name:?} to another value");
-                    conflicts.push(NotConverted::new(key, reason));
+                    conflicts.push(Remark::new(key, reason));
                 }
             }
         }
@@ -179,7 +186,7 @@ fn layer(key: &str) -> Result<(LayerKey, &str), String> {
 }
 
 /// The values of a key: a single one, or those of the document in it.
-fn values(key: &str, text: &str) -> Result<Properties, String> {
+fn values(key: &str, text: &str) -> Result<Vec<(String, Value)>, String> {
     let steps: Vec<&str> = key.split('/').filter(|step| !step.is_empty()).collect();
     let (last, parents) = steps.split_last().ok_or("it has no name below the prefix")?;
     let (stem, format) = match last.rsplit_once('.') {
@@ -198,15 +205,12 @@ fn values(key: &str, text: &str) -> Result<Properties, String> {
     };
     let names = parents.iter().chain((!stem.is_empty()).then_some(&stem));
     let name = names.copied().collect::<Vec<&str>>().join(".");
-    let mut found = Properties::new();
     let Some(document) = document else {
-        found.insert(name, scalar(text));
-        return Ok(found);
+        return Ok(vec![(name, scalar(text))]);
     };
     let entries =
         if name.is_empty() { flatten_all(&document) } else { flatten_below(&name, &document) };
-    found.extend(entries.into_iter().map(|entry| (entry.name, entry.value)));
-    Ok(found)
+    Ok(entries.into_iter().map(|entry| (entry.name, entry.value)).collect())
 }
 
 /// The format of a file without an extension. `name=value` in the first line is not an object of YAML.

@@ -56,6 +56,7 @@ The name of a file selects its document and layer:
   application-prod.yml     */application at environment/prod
   checkout.yml             checkout/application at defaults
   checkout-prod.yml        checkout/application at environment/prod
+  logback-prod.xml         the text */logback.xml at environment/prod
 Documents with spring.config.activate.on-profile go to the environment of that name.
 Nothing is written without --apply.";
 
@@ -141,19 +142,29 @@ struct Converted {
     /// The target layer of each file or key.
     sources: Vec<(String, LayerKey)>,
     /// Files, keys and values that were not converted.
-    skipped: Vec<NotConverted>,
+    skipped: Vec<Remark>,
+    /// Values that were converted, and that programs may get in another way than before.
+    different: Vec<Remark>,
 }
 
-/// A file, key or value that was not converted, with the reason.
+/// What is not converted, or different, in a file, key or value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct NotConverted {
+struct Remark {
     source: String,
     reason: String,
+    /// The properties that it concerns, with those below them; empty if they are not known.
+    properties: Vec<String>,
+    /// The active profiles with which it matters; `None` for all.
+    profiles: Option<String>,
 }
 
-impl NotConverted {
+impl Remark {
     fn new(what: impl Into<String>, reason: impl std::fmt::Display) -> Self {
-        Self { source: what.into(), reason: reason.to_string() }
+        Self { source: what.into(), reason: reason.to_string(), properties: vec![], profiles: None }
+    }
+
+    fn json(&self) -> serde_json::Value {
+        json!({"from": self.source, "reason": self.reason, "properties": self.properties, "profiles": self.profiles})
     }
 }
 
@@ -263,8 +274,10 @@ impl ImportOptions {
         if !matches!(mode, ChangeMode::DryRun) {
             if out.is_json() {
                 // Standard output contains only the JSON object that every change prints.
-                for skipped in &converted.skipped {
-                    eprintln!("meridian: not converted: {}: {}", skipped.source, skipped.reason);
+                for (title, remarks) in converted.remarks() {
+                    for remark in remarks {
+                        eprintln!("meridian: {title}: {}: {}", remark.source, remark.reason);
+                    }
                 }
             } else {
                 converted.show(out, None)?;
@@ -308,6 +321,10 @@ impl ImportOptions {
 }
 
 impl Converted {
+    fn remarks(&self) -> [(&'static str, &[Remark]); 2] {
+        [("not converted", self.skipped.as_slice()), ("different", self.different.as_slice())]
+    }
+
     /// The documents, with the applications and environments to which they belong.
     fn tree(&self) -> Tree {
         let mut tree = Tree::default();
@@ -321,7 +338,7 @@ impl Converted {
                 let state = Environment::default();
                 tree.environments.insert(name.to_owned(), state);
             }
-            tree.documents.insert(layer_key.clone(), json::write(content));
+            tree.documents.insert(layer_key.clone(), json::write_in_order(content));
             tree.flat_names.insert(layer_key.clone());
         }
         tree
@@ -337,12 +354,10 @@ impl Converted {
             let from = self.sources.iter().map(|(from, (application, document, place))| {
                 json!({"from": from, "application": application, "document": document, "place": place})
             });
-            let skipped = self.skipped.iter();
-            let skipped =
-                skipped.map(|skipped| json!({"from": skipped.source, "reason": skipped.reason}));
             json!({
                 "converted": from.collect::<Vec<_>>(),
-                "not_converted": skipped.collect::<Vec<_>>(),
+                "not_converted": self.skipped.iter().map(Remark::json).collect::<Vec<_>>(),
+                "different": self.different.iter().map(Remark::json).collect::<Vec<_>>(),
                 "plan": planned.map(plan_json),
             })
         };
@@ -358,11 +373,15 @@ impl Converted {
                 out.line("")?;
                 plan(out, planned)?;
             }
-            if !self.skipped.is_empty() {
-                out.line("\nnot converted:")?;
-            }
-            for skipped in &self.skipped {
-                out.line(out.colour(&format!("  {}: {}", skipped.source, skipped.reason), false))?;
+            for (title, remarks) in self.remarks() {
+                if !remarks.is_empty() {
+                    out.line(format!("\n{title}:"))?;
+                }
+                for remark in remarks {
+                    out.line(
+                        out.colour(&format!("  {}: {}", remark.source, remark.reason), false),
+                    )?;
+                }
             }
             Ok(())
         })

@@ -61,6 +61,8 @@ const VALUE_BYTES: usize = 32;
 const NOW: [&str; 2] = ["main", "master"];
 /// The profile of the first request, before a client knows its active profiles.
 const DEFAULT: &str = "default";
+/// The property with which a client ignores a source unless a profile is active.
+const ON_PROFILE: &str = "spring.config.activate.on-profile";
 
 /// Why the sources could not be read.
 pub enum SourcesError {
@@ -84,6 +86,8 @@ pub struct Source {
     pub layer: Layer,
     /// The values by name.
     pub entries: Vec<Entry>,
+    /// The environment that it belongs to; `None` if every profile has it.
+    environment: Option<Environment>,
 }
 
 /// The configuration of an application.
@@ -99,6 +103,25 @@ pub struct Sources {
     pub bytes: usize,
     /// Whether any of the applications exists.
     pub known: bool,
+}
+
+impl Sources {
+    /// Limits the sources of the environment `default` to services without another profile. Every client requests this profile
+    /// first, and keeps the answer, except for the sources with this condition.
+    pub fn limit_default_profile(&mut self) {
+        for source in &mut self.all {
+            if source.environment.as_ref().is_some_and(|name| name.as_str() == DEFAULT)
+                && !source.entries.iter().any(|entry| entry.name == ON_PROFILE)
+            {
+                let revision = self.revision.unwrap_or_default();
+                source.entries.push(Entry {
+                    name: ON_PROFILE.into(),
+                    value: Value::text(DEFAULT),
+                    revision,
+                });
+            }
+        }
+    }
 }
 
 /// Reads the property sources of a request.
@@ -388,6 +411,7 @@ fn collect(all: &[ApplicationDocuments<'_>], names: &NameTree<'_>) -> Sources {
                             name: names.of(&part.layer, environment),
                             layer: part.layer.clone(),
                             entries: vec![],
+                            environment: environment.cloned(),
                         });
                         found.all.len() - 1
                     });
@@ -399,14 +423,19 @@ fn collect(all: &[ApplicationDocuments<'_>], names: &NameTree<'_>) -> Sources {
         }
     }
     found.all.reverse();
+    let mut documents: Vec<&ResolvedDocument> = vec![];
     for read in all.iter().rev() {
         found.known |= read.exists;
-        for resolved in &read.documents {
-            found.revision = found.revision.max(Some(resolved.revision));
-            let value = Arc::clone(&resolved.value);
-            found.documents.push((resolved.document.clone(), value));
-        }
+        documents.extend(&read.documents);
     }
+    found.revision = documents.iter().map(|resolved| resolved.revision).max();
+    // The file for an earlier profile wins over the one for all profiles.
+    documents.sort_by_key(|resolved| {
+        resolved.parts.iter().all(|part| part.layer.place == Place::Defaults)
+    });
+    let each = documents.into_iter();
+    found.documents =
+        each.map(|resolved| (resolved.document.clone(), Arc::clone(&resolved.value))).collect();
     found
 }
 

@@ -115,7 +115,8 @@ impl Spring {
             SpringRequest::Health => shown(JSON, json!({"status": "UP"}).to_string()),
             SpringRequest::Environment(wanted) => {
                 let origins = accepts(&head.headers, WITH_ORIGINS);
-                let read = self.read(head, &wanted).await?;
+                let mut read = self.read(head, &wanted).await?;
+                read.1.limit_default_profile();
                 let kind = if origins { WITH_ORIGINS } else { JSON };
                 let write = |sources: &Sources| body::environment(&wanted, sources, origins);
                 shown(kind, self.write(&read, write).await?)

@@ -1,34 +1,31 @@
 //! Converts a repository of Spring Cloud Config.
 //!
-//! ```text
-//!   Spring, lowest priority first               Meridian, lowest priority first
-//!   application.yml                             defaults of all applications
-//!   checkout.yml                                defaults of checkout
-//!   application.yml, on-profile: prod           prod of all applications
-//!   checkout.yml, on-profile: prod              prod of checkout
-//!   application-prod.yml
-//!   checkout-prod.yml
-//! ```
-//!
-//! This is the order of services that use `spring.config.import`. They request the defaults first, and give priority to
-//! what the response for their profiles has in addition. In the response itself, all documents of `checkout.yml` are above
-//! those of `application.yml`.
-//!
-//! The priorities differ: a value of `application-prod.yml` can win in Spring and lose in Meridian. In this case the value
-//! is also written to the layer of the application, so that every application has the same values as before.
+//! A service gets the same values as from Spring's server, or the import names the difference with its place.
+//! `meridian/tests/spring_clients/run.py` checks this with Spring's client.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod differences;
+mod priorities;
+mod texts;
+
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use meridian_domain::config::format::flat::{self, Entry};
 use meridian_domain::config::name;
 use meridian_domain::config::value::Value;
 
 use super::file_name::{ApplicationProfile, Hints};
-use super::{Converted, DOCUMENT, NotConverted};
-use crate::config::profiles::{self, Part};
+use super::{Converted, DOCUMENT, Remark};
+use crate::config::profiles;
 use crate::failure::Failure;
-use meridian_domain::config::format::flat::{self, Entry, Properties};
+use crate::input;
 
+/// The profile of a service without an active one. Every service requests it first.
+const DEFAULT: &str = "default";
+/// The format of files that are no properties.
+const TEXT: &str = "text";
+/// The maximum size of a file with properties, in bytes.
+const FILE_BYTES_MAX: u64 = 64 << 20;
 /// Prefix of values that Spring's server decrypts.
 const ENCRYPTED: &str = "{cipher}";
 /// Maximum depth of directories.
@@ -46,10 +43,25 @@ struct File {
 
 /// A document of a file.
 struct Document {
+    /// The file and the position in it, for messages.
+    name: String,
     owner: ApplicationProfile,
     /// The document applies if any of these profiles is active; always if the list is empty.
     profiles: Vec<String>,
     entries: Vec<Entry>,
+}
+
+impl Document {
+    /// Whether it is written to this layer, provided that it applies to the profile.
+    fn belongs_to(&self, application: &str, profile: Option<&str>) -> bool {
+        let is_of_profile = self.owner.profile.is_some() || !self.profiles.is_empty();
+        self.owner.application == application && is_of_profile == profile.is_some()
+    }
+
+    /// Whether it is a file or a document for this profile.
+    fn is_for(&self, profile: &str) -> bool {
+        self.owner.profile.iter().chain(&self.profiles).any(|own| own == profile)
+    }
 }
 
 /// Converts a directory or one file. If `to` is set, everything goes to this application and document.
@@ -61,7 +73,8 @@ pub(super) fn convert(
     std::fs::metadata(path)
         .map_err(|error| Failure::io(&format!("cannot read {}", path.display()), &error))?;
     let mut found = Converted::default();
-    let files = files(path, &mut found.skipped)?;
+    let (others, files): (Vec<File>, Vec<File>) =
+        files(path, &mut found.skipped)?.into_iter().partition(|file| file.format == TEXT);
     let stems: Vec<String> = files.iter().map(|file| file.stem.clone()).collect();
     hints.learn(&stems);
     let (to, document) = match to {
@@ -78,17 +91,15 @@ pub(super) fn convert(
             None => application_and_profile(file, &hints, &stems),
         };
         if let Err(reason) = check(&owner) {
-            found.skipped.push(NotConverted::new(&file.name, reason));
+            found.skipped.push(Remark::new(&file.name, reason));
             continue;
         }
         read(file, &owner, &document, &mut all, &mut found)?;
     }
-    let layers = layers(&all).into_iter().map(|(owner, content)| {
-        let place = place(owner.profile.as_deref());
-        let layer_key = (owner.application, document.clone(), place);
-        (layer_key, flat::document(&content))
-    });
-    found.documents = layers.collect();
+    add_layers(&all, &document, &mut found);
+    let applications: BTreeSet<&str> =
+        all.iter().map(|document| document.owner.application.as_str()).collect();
+    add_texts(&others, &hints, (&applications, to.as_deref()), &mut found);
     if found.documents.is_empty() && found.skipped.is_empty() {
         return Err(Failure::not_found(format!(
             "{} has no .yml, .yaml or .properties file with values",
@@ -98,18 +109,54 @@ pub(super) fn convert(
     Ok(found)
 }
 
-/// Lists the files below a directory in the order in which Spring reads them. Files that are not configuration are
-/// added to `skipped`.
-fn files(path: &Path, skipped: &mut Vec<NotConverted>) -> Result<Vec<File>, Failure> {
+fn add_layers(all: &[Document], document: &str, found: &mut Converted) {
+    let layers = priorities::layers(all);
+    found.different.extend(priorities::of_two_profiles(all, &layers));
+    for (ApplicationProfile { application, profile }, content) in layers {
+        let profile = profile.as_deref();
+        // Its own documents give a layer its order. Values that it takes from others follow.
+        let own = all.iter().filter(|document| {
+            document.belongs_to(&application, profile)
+                && profile.is_none_or(|name| document.is_for(name))
+        });
+        let names =
+            own.chain(all).flat_map(|document| &document.entries).map(|entry| entry.name.as_str());
+        let content = flat::in_order_of(&flat::document(&content), names);
+        found.documents.insert((application, document.to_owned(), place(profile)), content);
+    }
+}
+
+/// Converts the files that are no properties. With `to`, they belong to this application.
+fn add_texts(
+    files: &[File],
+    hints: &Hints,
+    (applications, to): (&BTreeSet<&str>, Option<&str>),
+    found: &mut Converted,
+) {
+    for file in files {
+        match texts::convert(file, hints, applications) {
+            Ok(((application, document, place), text)) => {
+                let layer_key = (to.map_or(application, str::to_owned), document, place);
+                if found.documents.contains_key(&layer_key) {
+                    found.skipped.push(Remark::new(&file.name, "another file has the same name"));
+                    continue;
+                }
+                found.sources.push((file.name.clone(), layer_key.clone()));
+                found.documents.insert(layer_key, text);
+            }
+            Err(reason) => found.skipped.push(Remark::new(&file.name, reason)),
+        }
+    }
+}
+
+/// Lists the files below a directory in the order in which Spring reads them.
+fn files(path: &Path, skipped: &mut Vec<Remark>) -> Result<Vec<File>, Failure> {
     let mut found = vec![];
     let mut open = vec![(path.to_owned(), String::new())];
     while let Some((path, folder)) = open.pop() {
         let io = |error| Failure::io(&format!("cannot read {}", path.display()), &error);
         if !path.is_dir() {
-            match file(&path, &folder) {
-                Ok(file) => found.push(file),
-                Err(one) => skipped.push(one),
-            }
+            found.push(file(&path, &folder));
             continue;
         }
         for entry in std::fs::read_dir(&path).map_err(io)? {
@@ -125,7 +172,7 @@ fn files(path: &Path, skipped: &mut Vec<NotConverted>) -> Result<Vec<File>, Fail
             }
             let below = format!("{folder}{name}/");
             if below.matches('/').count() > DEPTH_MAX {
-                skipped.push(NotConverted::new(below, "the directory is nested too deeply"));
+                skipped.push(Remark::new(below, "the directory is nested too deeply"));
                 continue;
             }
             open.push((path, below));
@@ -140,25 +187,22 @@ fn files(path: &Path, skipped: &mut Vec<NotConverted>) -> Result<Vec<File>, Fail
     Ok(found)
 }
 
-fn file(path: &Path, folder: &str) -> Result<File, NotConverted> {
+fn file(path: &Path, folder: &str) -> File {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let relative_name = format!("{folder}{name}");
     let (stem, extension) = name.rsplit_once('.').unwrap_or((&*name, ""));
     let format = match extension.to_ascii_lowercase().as_str() {
         "yml" | "yaml" => "yaml",
         "properties" => "properties",
-        _ => {
-            let reason = "it is neither YAML nor properties; `meridian config set APPLICATION/NAME --format text --file FILE` stores it as text";
-            return Err(NotConverted::new(relative_name, reason));
-        }
+        _ => TEXT,
     };
-    Ok(File {
+    File {
         path: path.to_owned(),
         stem: stem.to_owned(),
         folder: folder.to_owned(),
         name: relative_name,
         format,
-    })
+    }
 }
 
 /// The application and profile of a file, from its name and its directory: Spring's `search-paths` can contain
@@ -203,12 +247,11 @@ fn read(
     all: &mut Vec<Document>,
     found: &mut Converted,
 ) -> Result<(), Failure> {
-    let body = std::fs::read(&file.path)
-        .map_err(|error| Failure::io(&format!("cannot read {}", file.name), &error))?;
+    let body = input::read(&file.path, FILE_BYTES_MAX)?;
     let parts = match profiles::read(&body, file.format) {
         Ok(parts) => parts,
         Err(failure) => {
-            found.skipped.push(NotConverted::new(&file.name, failure.message()));
+            found.skipped.push(Remark::new(&file.name, failure.message()));
             return Ok(());
         }
     };
@@ -219,22 +262,29 @@ fn read(
         } else {
             file.name.clone()
         };
-        let part = part.and_then(|part| for_environments(owner, part));
-        let (profiles, entries) = match part {
-            Ok(part) => (part.profiles, part.entries),
-            Err(reason) => {
-                found.skipped.push(NotConverted::new(name, reason));
-                continue;
-            }
-        };
-        let (encrypted, entries): (Vec<Entry>, Vec<Entry>) = entries.into_iter().partition(
-            |entry| matches!(&entry.value, Value::Text(text) if text.starts_with(ENCRYPTED)),
-        );
-        let reason = "it is encrypted with the key of Spring's server; decrypt the value and set it in Meridian";
-        let encrypted = encrypted.into_iter();
-        let encrypted =
-            encrypted.map(|entry| NotConverted::new(format!("{name}: {}", entry.name), reason));
-        found.skipped.extend(encrypted);
+        let properties = || part.entries.iter().map(|entry| entry.name.clone()).collect();
+        let profiles =
+            match part.profiles.clone().and_then(|profiles| for_environments(owner, profiles)) {
+                Ok(profiles) => profiles,
+                Err(reason) => {
+                    found
+                        .skipped
+                        .push(Remark { properties: properties(), ..Remark::new(name, reason) });
+                    continue;
+                }
+            };
+        // Spring reads ISO-8859-1 as Meridian does.
+        if file.format != "properties" || std::str::from_utf8(&body).is_ok() {
+            found.different.extend(differences::of_document(&file.name, file.format, &part));
+        }
+        if owner.profile.as_deref() == Some(DEFAULT)
+            && part.profiles.as_ref().is_ok_and(Vec::is_empty)
+        {
+            let reason = "Spring's clients keep these values with every profile, because they request `default` first; here, only \
+                services without a profile get them";
+            found.different.push(Remark { properties: properties(), ..Remark::new(&name, reason) });
+        }
+        let entries = without_encrypted(&name, part.entries, &mut found.skipped);
         let places = if profiles.is_empty() {
             vec![place(owner.profile.as_deref())]
         } else {
@@ -244,126 +294,40 @@ fn read(
             let layer_key = (owner.application.clone(), document.to_owned(), place);
             found.sources.push((name.clone(), layer_key));
         }
-        all.push(Document { owner: owner.clone(), profiles, entries });
+        all.push(Document { name, owner: owner.clone(), profiles, entries });
     }
     Ok(())
 }
 
+fn without_encrypted(source: &str, entries: Vec<Entry>, skipped: &mut Vec<Remark>) -> Vec<Entry> {
+    let (encrypted, entries): (Vec<Entry>, Vec<Entry>) = entries.into_iter().partition(
+        |entry| matches!(&entry.value, Value::Text(text) if text.starts_with(ENCRYPTED)),
+    );
+    let reason =
+        "it is encrypted with the key of Spring's server; decrypt the value and set it in Meridian";
+    skipped.extend(encrypted.into_iter().map(|Entry { name, .. }| {
+        let remark = Remark::new(format!("{source}: {name}"), reason);
+        Remark { properties: vec![name], ..remark }
+    }));
+    entries
+}
+
 /// Combines the profile of a file with the profiles of a document in it.
-fn for_environments(owner: &ApplicationProfile, part: Part) -> Result<Part, String> {
-    for name in &part.profiles {
+fn for_environments(
+    owner: &ApplicationProfile,
+    profiles: Vec<String>,
+) -> Result<Vec<String>, String> {
+    for name in &profiles {
         name::Environment::new(name).map_err(|error| error.to_string())?;
     }
     match &owner.profile {
-        Some(own) if part.profiles.contains(own) => Ok(Part { profiles: vec![], ..part }),
-        Some(own) if !part.profiles.is_empty() => Err(format!(
+        Some(own) if profiles.contains(own) => Ok(vec![]),
+        Some(own) if !profiles.is_empty() => Err(format!(
             "it applies if {own} and {} are active together, which has no equivalent environment",
-            part.profiles.join(" or ")
+            profiles.join(" or ")
         )),
-        _ => Ok(part),
+        _ => Ok(profiles),
     }
-}
-
-/// The content of each layer, so that each application has the same values as in Spring.
-fn layers(all: &[Document]) -> BTreeMap<ApplicationProfile, Properties> {
-    let mut applications: BTreeSet<&str> = BTreeSet::from([""]);
-    applications.extend(all.iter().map(|document| document.owner.application.as_str()));
-    let named = all.iter().flat_map(|document| {
-        let own = document.owner.profile.iter();
-        own.chain(&document.profiles)
-    });
-    let profiles: BTreeSet<&String> = named.collect();
-    let profiles = std::iter::once(None).chain(profiles.into_iter().map(Some));
-    let mut found: BTreeMap<ApplicationProfile, Properties> = BTreeMap::new();
-    for profile in profiles {
-        for application in &applications {
-            let profile = profile.map(String::as_str);
-            let owner = |application: &str, profile: Option<&str>| ApplicationProfile {
-                application: application.to_owned(),
-                profile: profile.map(str::to_owned),
-            };
-            // The lower layers, highest priority first.
-            let mut below = vec![owner("", profile), owner(application, None), owner("", None)];
-            below.dedup();
-            below.retain(|layer| *layer != owner(application, profile));
-            let below = below.iter().filter_map(|layer| found.get(layer));
-            let below: Vec<Vec<Entry>> = below.map(entries_of).collect();
-            if let Some(layer) = layer(all, application, profile, below) {
-                found.insert(owner(application, profile), layer);
-            }
-        }
-    }
-    found
-}
-
-/// The content of the layer of an application for a profile; none if the layer is not needed.
-fn layer(
-    all: &[Document],
-    application: &str,
-    profile: Option<&str>,
-    below: Vec<Vec<Entry>>,
-) -> Option<Properties> {
-    let is_applicable = |document: &&Document| {
-        let own = document.owner.profile.as_deref();
-        let is_active = |name: &String| Some(name.as_str()) == profile;
-        (own.is_none() || own == profile)
-            && (document.profiles.is_empty() || document.profiles.iter().any(is_active))
-    };
-    // Spring's order: documents for a profile follow those without, files for a profile follow all others, and files of
-    // the application follow those of all applications.
-    let group_of = |document: &Document| match &document.owner.profile {
-        Some(_) => 2,
-        None => u8::from(!document.profiles.is_empty()),
-    };
-    let mut order: Vec<&Document> = vec![];
-    for group in 0..=2 {
-        for owner in [Some(""), Some(application).filter(|name| !name.is_empty())] {
-            let documents = all.iter().filter(is_applicable).filter(|document| {
-                group_of(document) == group && Some(document.owner.application.as_str()) == owner
-            });
-            order.extend(documents);
-        }
-    }
-    let is_own = |document: &&&Document| {
-        let is_of_profile = document.owner.profile.is_some() || !document.profiles.is_empty();
-        document.owner.application == application && is_of_profile == profile.is_some()
-    };
-    let mut own = merged(order.iter().filter(is_own).map(|d| d.entries.clone()));
-    let has_own = order.iter().any(|document| is_own(&document));
-    let expected = merged(order.iter().map(|document| document.entries.clone()));
-    let mut layers = below;
-    layers.reverse();
-    layers.push(entries_of(&own));
-    let effective = merged(layers.into_iter());
-    for (name, value) in &expected {
-        if effective.get(name) == Some(value) {
-            continue;
-        }
-        // A list is always replaced completely.
-        let list_name = flat::list_of(name).unwrap_or(name);
-        let is_same_property = |name: &String| flat::list_of(name).unwrap_or(name) == list_name;
-        own.retain(|name, _| !is_same_property(name));
-        let properties = expected.iter().filter(|(name, _)| is_same_property(name));
-        own.extend(properties.map(|(name, value)| (name.clone(), value.clone())));
-    }
-    (has_own || !own.is_empty()).then_some(own)
-}
-
-fn entries_of(content: &Properties) -> Vec<Entry> {
-    let each = content.iter().map(|(name, value)| Entry {
-        name: name.clone(),
-        value: value.clone(),
-        revision: 0,
-    });
-    each.collect()
-}
-
-/// Merges sources, lowest priority first.
-fn merged(sources: impl Iterator<Item = Vec<Entry>>) -> Properties {
-    let mut sources: Vec<Vec<Entry>> = sources.collect();
-    sources.reverse();
-    flat::remove_overridden(sources.iter_mut());
-    flat::merge(sources.iter().map(Vec::as_slice))
 }
 
 #[cfg(test)]
@@ -387,7 +351,8 @@ mod tests {
         let documents = documents.map(|((application, document, place), content)| {
             format!("{application}/{document}@{place} {}", json::write(content))
         });
-        let left = found.skipped.iter().map(|left| format!("{}: {}", left.source, left.reason));
+        let left = found.skipped.iter().chain(&found.different);
+        let left = left.map(|left| format!("{}: {}", left.source, left.reason));
         (documents.collect(), left.collect())
     }
 
@@ -403,6 +368,8 @@ mod tests {
             ("checkout-prod.properties", "list[0]=z\ndb.password={cipher}00ff\n"),
             ("billing/application.yml", "of: billing\n"),
             ("logback.xml", "<x/>"),
+            ("billing/logback-prod.xml", "<y/>"),
+            ("README.md", "text"),
             ("broken.yml", "a: [\n"),
             (".git/config.yml", "a: 1"),
         ];
@@ -412,7 +379,9 @@ mod tests {
             [
                 r#"/application@defaults {"list":["a","b"],"server":{"port":8080}}"#,
                 r#"/application@environment/prod {"server":{"port":80}}"#,
+                r#"/logback.xml@defaults "<x/>""#,
                 r#"billing/application@defaults {"of":"billing"}"#,
+                r#"billing/logback.xml@environment/prod "<y/>""#,
                 r#"checkout/application@defaults {"max":1}"#,
                 r#"checkout/application@environment/prod {"list":["z"],"max":2}"#,
             ]
@@ -420,9 +389,9 @@ mod tests {
         let names: Vec<&str> = left.iter().filter_map(|left| left.split(": ").next()).collect();
         assert_eq!(
             names,
-            ["logback.xml", "broken.yml", "checkout.yml, document 3", "checkout-prod.properties"]
+            ["broken.yml", "checkout.yml, document 3", "checkout-prod.properties", "README.md"]
         );
-        assert!(left[3].contains("db.password") && !left[3].contains("00ff"));
+        assert!(left[2].contains("db.password") && !left[2].contains("00ff"));
     }
 
     #[test]
@@ -448,6 +417,31 @@ mod tests {
                 r#"checkout/application@environment/prod {"k2":"e","k3":"f"}"#,
             ]
         );
+    }
+
+    #[test]
+    fn differences_are_named_with_their_places() {
+        let on = "spring.config.activate.on-profile";
+        let shop = format!(
+            "a: 1\n---\n{on}: eu\nk: eu\n---\n{on}: prod\nk: prod\nmap:\n  404: x\n  off: y\n"
+        );
+        let files = [
+            ("shop.yml", &*shop),
+            ("shop.properties", "# ä\ncity=Köln\n"),
+            ("shop-default.yml", "b: 1\n"),
+        ];
+        let (_, left) = converted(&files, None);
+        let places: Vec<&str> = left.iter().filter_map(|left| left.split(": ").next()).collect();
+        assert_eq!(
+            places,
+            [
+                "shop.yml, line 10",
+                "shop.properties, line 2",
+                "shop-default.yml",
+                "shop.yml, document 3"
+            ]
+        );
+        assert!(left[3].contains("prod,eu together, Spring takes k from here"), "{left:?}");
     }
 
     #[test]

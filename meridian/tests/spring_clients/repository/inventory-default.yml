@@ -1,0 +1,1 @@
+of-default-file: 1

@@ -1,0 +1,3 @@
+<configuration>
+  <root level="WARN" host="${db.host}"/>
+</configuration>

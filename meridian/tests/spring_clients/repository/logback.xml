@@ -1,0 +1,3 @@
+<configuration>
+  <root level="INFO" host="${db.host}"/>
+</configuration>
