@@ -51,6 +51,7 @@ fn edit(edit: &Edit) -> String {
             .keys()
             .next()
             .map_or_else(|| "change a setting".into(), |key| format!("change {key}")),
+        Edit::RemoveSecret { name, .. } => format!("delete the secret {name}"),
         Edit::SetSecret(edit) => format!("set the secret {}", edit.name),
         Edit::Schema(SchemaEdit::Put { name, .. }) => format!("set the schema {name}"),
         Edit::Schema(SchemaEdit::Remove { name }) => format!("remove the schema {name}"),

@@ -3,6 +3,8 @@
 //! A name has 1 to 63 characters of `a-z A-Z 0-9 - _ .` and begins with a letter or digit, like Kubernetes' labels.
 //! It can therefore be used in URLs, file names and keys without escaping. Names are case-sensitive.
 //!
+//! The parts of a secret's name can also begin with a dot or an underscore, like keys of Kubernetes: `.dockerconfigjson`.
+//!
 //! A secret belongs to an application, and to all environments or to one:
 //!
 //! ```text
@@ -13,14 +15,19 @@
 use std::str::FromStr;
 use std::sync::Arc;
 
-use meridian_core::{limits, text_encoding};
+use meridian_core::{level, limits, text_encoding};
 
 use crate::rejection::ConfigRejection;
 
 fn is_name(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_alphanumeric()) && is_part_of_secret(text)
+}
+
+/// Never `.` or `..`, which have a meaning in paths.
+fn is_part_of_secret(text: &str) -> bool {
     let bytes = text.as_bytes();
-    let has_valid_start = bytes.first().is_some_and(u8::is_ascii_alphanumeric);
-    has_valid_start
+    !text.starts_with('-')
+        && bytes.iter().any(|b| *b != b'.')
         && bytes.len() <= limits::CONFIG_NAME_BYTES_MAX
         && bytes.iter().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
 }
@@ -123,10 +130,15 @@ pub struct SecretKey(Arc<str>);
 
 impl SecretKey {
     pub fn new(name: &str) -> Result<Self, ConfigRejection> {
-        if name.len() <= SECRET_KEY_BYTES_MAX && name.split('/').all(is_name) {
+        if name.len() <= SECRET_KEY_BYTES_MAX && name.split('/').all(is_part_of_secret) {
             return Ok(Self(name.into()));
         }
         Err(invalid_secret(name))
+    }
+
+    /// The level from which all members can read rows with this name.
+    pub fn level(&self) -> u32 {
+        if self.0.split('/').all(is_name) { level::SECRETS } else { level::DOTTED_SECRET_NAMES }
     }
 
     pub fn as_str(&self) -> &str {
@@ -226,13 +238,23 @@ mod tests {
 
     #[test]
     fn names_of_secrets_are_parsed_as_they_are_written() {
-        for text in ["shop/db", "shop/db/password@prod", "a/b@c"] {
+        for text in ["shop/db", "shop/db/password@prod", "a/b@c", "a/.htpasswd", "a/b/_c"] {
             assert_eq!(text.parse::<SecretName>().unwrap().to_string(), text);
         }
         let long = format!("shop/{}", "x/".repeat(64));
-        for text in
-            ["", "db", "/db", "shop/", "shop//db", "shop/../x", "shop/db@", "shop/a b", &long]
-        {
+        for text in [
+            "",
+            "db",
+            "/db",
+            "shop/",
+            "shop//db",
+            "shop/../x",
+            "shop/.",
+            ".a/b",
+            "shop/db@",
+            "shop/a b",
+            &long,
+        ] {
             assert!(text.parse::<SecretName>().is_err(), "{text}");
         }
         assert!(SecretName::parse("shop/db@prod").is_err());

@@ -188,6 +188,12 @@ rejections! {
         #[error("meridian: tenant {tenant:?} has protected or frozen environments, and has not agreed to an exchange with {other:?}")]
         ExchangeNotAgreed { tenant: String, other: String } => Precondition "TENANT_SWAP_NOT_AGREED",
             "`meridian tenant allow-swap NAME OTHER --propose` asks its approvers; the agreement is valid for an hour";
+        #[error("meridian: {why}")]
+        NotTransferable { why: String, remedy: &'static str } => Precondition "CONFIG_NOT_TRANSFERABLE", "{remedy}";
+        /// The caller may not reveal a secret, and its copy would be a way around that.
+        #[error("meridian: copying the secret {name} to {target} needs the permission reveal on it, because {why}")]
+        CopyExposes { name: String, target: String, why: &'static str } => Denied "SECRET_COPY_DENIED",
+            "ask somebody who may reveal it, or store a new value with `meridian secret put`";
         /// The transaction of a write does not fit what the write has declared.
         #[error("meridian: this write would change configuration or secrets without passing the approvals, so it was not executed")]
         UndeclaredEffect => Precondition "UNDECLARED_EFFECT", "this is a fault of Meridian: report it, with the request that you sent";

@@ -17,7 +17,6 @@ use meridian_configuration::secret::SecretRejection;
 use meridian_configuration::visibility::Visibility;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::Range;
-use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::txn::{Op, Txn};
@@ -134,7 +133,7 @@ impl FeatureWrite for SetMask {
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
-        call.view.cluster().require_level(level::SECRETS)?;
+        call.view.cluster().require_level(self.name.key.level())?;
         let key = self.of.key(&self.name);
         let op = if self.mask == Mask::default() {
             Op::delete(Space::SECRET, KeyRange::single(key))

@@ -16,7 +16,6 @@ use meridian_configuration::secret::{SecretRejection, rows};
 use meridian_core::hex::hex;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::Range;
-use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
@@ -98,7 +97,7 @@ impl FeatureWrite for StoreTokens {
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
-        view.cluster().require_level(level::SECRETS)?;
+        view.cluster().require_level(self.name.key.level())?;
         let keys = rows::tenant_keys(view)?.map_or(0, |(_, revision)| revision);
         if keys != self.keys {
             return Err(SecretRejection::OtherKeys.into());

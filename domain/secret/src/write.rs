@@ -36,8 +36,6 @@ use meridian_secret_value::{Edit, Label, SealedVersion, Selector, SubjectId, Ver
 
 use crate::destroyed_keys::keys_reach;
 
-/// The maximum number of documents that the rejection of a deletion names.
-const DOCUMENTS_NAMED_MAX: usize = 10;
 /// The maximum number of secrets of a data subject. All of them are erased in one transaction.
 pub const SECRETS_OF_SUBJECT_MAX: usize = 1_000;
 
@@ -307,29 +305,6 @@ impl SecretWrite {
             _ => Ok(()),
         }
     }
-
-    /// Rejects a deletion if a document would lose its value. The value of a parent environment or for all environments
-    /// replaces the deleted one.
-    fn check_unused(&self, reader: &RowReader<'_>) -> Result<(), Rejection> {
-        if self.name.environment.is_some() {
-            let inherited: Option<Versions> = reader.state(&Key::Secret(self.name.at(None)))?;
-            if inherited.is_some_and(|versions| versions.labelled(Label::Current).is_some()) {
-                return Ok(());
-            }
-        }
-        let layers = usage::layers(reader, &self.name)?;
-        if layers.is_empty() {
-            return Ok(());
-        }
-        let named = layers.iter().take(DOCUMENTS_NAMED_MAX);
-        let mut by = named.map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        let more = layers.len().saturating_sub(DOCUMENTS_NAMED_MAX);
-        if more > 0 {
-            by += &format!(" and {more} more");
-        }
-        let name = self.name.to_string();
-        Err(SecretRejection::InUse { name, by }.into())
-    }
 }
 
 /// The permissions for a new version of a secret.
@@ -383,7 +358,7 @@ impl FeatureWrite for SecretWrite {
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
-        view.cluster().require_level(level::SECRETS)?;
+        view.cluster().require_level(self.name.key.level())?;
         let reader = RowReader::of(view);
         let held = reader.get(&Key::Secret(self.name.clone()))?;
         let versions: Versions = state(held.as_ref())?.unwrap_or_default();
@@ -424,7 +399,7 @@ impl FeatureWrite for SecretWrite {
             }
         }
         if self.operation.deletes() && !versions.is_deleted() {
-            self.check_unused(&reader)?;
+            usage::check_unused(&reader, &self.name)?;
             if rows::is_rotated(view, &self.name)? {
                 let name = self.name.to_string();
                 return Err(SecretRejection::Rotated { name }.into());

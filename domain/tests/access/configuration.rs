@@ -70,7 +70,7 @@ fn edits() -> Vec<Edit> {
     let environment = || Environment::new("prod").unwrap();
     let (base, layer) = (None, layer());
     let mut all = vec![
-        Edit::SetContent { layer: layer.clone(), content: Value::from(1), base },
+        Edit::SetContent { layer: layer.clone(), content: Value::from(1), source: None, base },
         Edit::SetPath { layer: layer.clone(), pointer: Pointer::root(), value: Value::Null },
         Edit::UnsetPath { layer: layer.clone(), pointer: Pointer::root() },
         Edit::RemoveContent { layer, base },
@@ -94,6 +94,7 @@ fn edits() -> Vec<Edit> {
             value: None,
             keys: 0,
         }),
+        Edit::RemoveSecret { name: "app/none".parse().unwrap(), expected: None },
         Edit::RefuseExceptions { environment: environment(), state: RefusalState::default() },
         Edit::AllowExchange { tenant: "other".into() },
     ];
@@ -117,6 +118,7 @@ fn edits() -> Vec<Edit> {
             | Edit::Restore { .. }
             | Edit::Schema(_)
             | Edit::SetSecret(_)
+            | Edit::RemoveSecret { .. }
             | Edit::RefuseExceptions { .. }
             | Edit::AllowExchange { .. }
             // No request contains it.

@@ -27,3 +27,4 @@ pub mod segment;
 pub mod service_level;
 pub mod subject;
 pub mod tenant;
+pub mod transfer;

@@ -4,8 +4,11 @@ mod arguments;
 mod commands;
 mod edits;
 pub(crate) mod effect;
+mod env_file;
 mod excerpt;
 mod history;
+pub(crate) mod interpolation;
+pub(crate) mod layer_file;
 mod masks;
 pub(crate) mod notes;
 mod on_call;
@@ -51,6 +54,7 @@ use self::commands::{
 use self::edits::{KeepArgs, RollbackArgs, SetArgs, UnsetArgs};
 use super::failure::Failure;
 use super::out::Out;
+use super::transfer::{Named, Operation};
 
 #[derive(Debug, Args)]
 pub(super) struct Config {
@@ -89,6 +93,8 @@ enum Verb {
         /// Mask every value; needs only the permission `read_masked`
         #[arg(long, conflicts_with = "max_staleness")]
         masked: bool,
+        #[command(flatten)]
+        env_file: env_file::EnvFileOptions,
     },
     /// Show the layer, author and time of each value, and the values that it hides
     Explain {
@@ -113,9 +119,9 @@ enum Verb {
     Edit {
         /// The document, as APPLICATION/DOCUMENT; */DOCUMENT for all applications
         path: DocumentPath,
-        /// Format in the editor: json, yaml or toml
-        #[arg(long, value_name = "FORMAT", default_value = "yaml")]
-        format: String,
+        /// Format in the editor: json, yaml, toml, properties, env or text; default: the file as it was written
+        #[arg(long, value_name = "FORMAT")]
+        format: Option<String>,
         #[command(flatten)]
         layer: LayerOptions,
         #[command(flatten)]
@@ -130,7 +136,7 @@ enum Verb {
         /// Read an earlier state: a revision, a time, or a label
         #[arg(long, value_name = "WHEN", value_parser = check_when)]
         at: Option<String>,
-        /// Format of the document: json, yaml, toml, properties or env
+        /// Format of the document: json, yaml, toml, properties, env or text; source is the file as it was written
         #[arg(long, value_name = "FORMAT", default_value = "yaml")]
         format: String,
     },
@@ -168,6 +174,10 @@ enum Verb {
         #[arg(long, value_name = "WORDS", default_value = "", hide_default_value = true)]
         find: String,
     },
+    /// Copy a document to another name, or its layer to another environment
+    Copy(Named),
+    /// Rename a document, with its schemas and the references to it
+    Rename(Named),
     /// Restore earlier values; approvals, schemas and freeze windows stay as they are
     Rollback(RollbackArgs),
     /// Set the retention of history; everything since the oldest labelled revision is always kept
@@ -190,15 +200,23 @@ enum Verb {
 impl Config {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         match &self.verb {
-            Verb::Get { query, pointer, format, max_staleness, masked } => {
-                let of_member = if pointer.is_some() { "json" } else { format_of_member(format) };
+            Verb::Get { query, pointer, format, max_staleness, masked, env_file } => {
+                let is_converted = env_file.are_used(format)?;
+                let of_member = if pointer.is_some() || is_converted {
+                    "json"
+                } else {
+                    format_of_member(format)
+                };
                 let request = query.to_request(of_member, false)?;
                 let found = match max_staleness {
                     _ if *masked => client.config_get_masked(request).await,
                     Some(age) => client.config_get_with_max_staleness(request, *age).await,
                     None => client.config_get(request).await,
                 };
-                let found = found.map_err(|error| query.failure(error))?;
+                let mut found = found.map_err(|error| query.failure(error))?;
+                if is_converted {
+                    env_file.convert(&mut found)?;
+                }
                 if !*masked {
                     masks::check(out, &found.masked, pointer.as_deref(), format)?;
                 }
@@ -223,7 +241,7 @@ impl Config {
                 submit_edits(client, out, &unset.options, vec![unset.edit()]).await?;
             }
             Verb::Edit { path, format, layer, options } => {
-                edit(client, out, &layer.wire(path), format, options).await?;
+                edit(client, out, &layer.wire(path), format.as_deref(), options).await?;
             }
             Verb::Layer { path, layer, at: when, format } => {
                 let request = api::GetContentRequest {
@@ -242,6 +260,8 @@ impl Config {
             Verb::History { of, limit, before, find } => {
                 history::run(client, out, (of, find), (*limit, *before)).await?;
             }
+            Verb::Copy(named) => named.run(client, out, "document", Operation::Copy).await?,
+            Verb::Rename(named) => named.run(client, out, "document", Operation::Rename).await?,
             Verb::Rollback(rollback) => {
                 submit_edits(client, out, &rollback.options, vec![rollback.edit()]).await?;
             }
@@ -342,6 +362,17 @@ fn pointer(text: &str) -> Result<String, String> {
         return Ok(text.to_owned());
     }
     Err("a path is a JSON pointer such as /limits/max; --env names the environment".into())
+}
+
+/// Checks the path of a new value. A blank around a name is hard to see, and would make it another name.
+pub(super) fn typed_path(path: &str) -> Result<String, Failure> {
+    match path.split('/').find(|name| name.trim() != *name) {
+        Some(name) => Err(Failure::usage(format!(
+            "the name {name:?} in the path begins or ends with a blank"
+        ))
+        .hint("remove the blank; if it belongs to the name, set the object that contains it")),
+        None => Ok(path.to_owned()),
+    }
 }
 
 /// Returns valid JSON unchanged, and any other text as a JSON string.

@@ -34,6 +34,7 @@ use self::usage::UsageByFlag;
 use super::config::{ChangeOptions, LayerOptions, Target, submit_edits};
 use super::failure::Failure;
 use super::out::Out;
+use super::transfer::{NamedFlag, Operation};
 
 #[derive(Debug, Args)]
 pub(super) struct Flag {
@@ -83,6 +84,10 @@ enum Verb {
     Rollout(Rollout),
     /// Remove a flag from all layers, or from one
     Remove(FlagPath),
+    /// Copy a flag to another name, environment or application
+    Copy(NamedFlag),
+    /// Rename a flag, with the conditions on it; users keep their variants
+    Rename(NamedFlag),
     /// Manage segments with up to five million keys, and check who is in a segment
     #[command(subcommand)]
     Segment(SegmentCommand),
@@ -156,6 +161,8 @@ impl Flag {
             Verb::Rule(rule) => rule.run(client, out).await?,
             Verb::Rollout(rollout) => rollout.run(client, out).await?,
             Verb::Remove(path) => path.remove(client, out).await?,
+            Verb::Copy(flag) => flag.run(client, out, Operation::Copy).await?,
+            Verb::Rename(flag) => flag.run(client, out, Operation::Rename).await?,
             Verb::Segment(command) => command.run(client, out).await?,
             Verb::Evaluate { query } => show::value(out, &query.explain(client).await?)?,
             Verb::Explain { query } => show::explanation(out, &query.explain(client).await?)?,

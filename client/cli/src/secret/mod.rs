@@ -27,6 +27,7 @@ use crate::failure::Failure;
 use crate::guard::DirectOptions;
 use crate::out::Out;
 use crate::time::rfc3339;
+use crate::transfer::{Named, Operation};
 
 #[derive(Debug, Args)]
 pub(super) struct Secrets {
@@ -139,7 +140,11 @@ enum Verb {
         #[arg(long)]
         deleted: bool,
     },
-    /// Import secrets of Vault, OpenBao or Kubernetes
+    /// Copy the current value to another name or environment, without seeing it
+    Copy(Box<Named>),
+    /// Rename a secret, with its versions and the references to it
+    Rename(Box<Named>),
+    /// Import secrets of Vault, OpenBao or Kubernetes, or from an env file
     #[command(subcommand)]
     Import(Box<SecretImport>),
     /// Replace values, such as card numbers, by tokens
@@ -266,6 +271,8 @@ impl Secrets {
                 deletion::show_list(out, &client.secrets_deleted(application).await?)?;
             }
             Verb::List { application, .. } => show_list(out, &client.secrets(application).await?)?,
+            Verb::Copy(named) => named.run(client, out, "secret", Operation::Copy).await?,
+            Verb::Rename(named) => named.run(client, out, "secret", Operation::Rename).await?,
             Verb::Import(import) => return import.run(client, out).await,
             Verb::Tokenize(kind) => kind.tokenize(client, out).await?,
             Verb::Detokenize { tokens, masked } => tokens.detokenize(client, out, *masked).await?,

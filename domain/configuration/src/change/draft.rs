@@ -6,9 +6,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
+use meridian_core::{level, limits};
 
 use crate::change::guard::exchange::AGREEMENT_MS;
 use crate::change::guard::refusals;
@@ -26,6 +26,7 @@ use crate::rejection::ConfigRejection;
 use crate::row::{self, ExchangeState, LabelState, ReferenceState, Row, RowState, WriteStamp};
 use crate::secret::usage;
 use crate::shared::VALUE_BYTES;
+use crate::source::{Content, STATE_BYTES_MAX, Source};
 use crate::value::Value;
 
 /// The rows as they will be after a waiting change. Fails if the change does not fit the present rows.
@@ -72,9 +73,11 @@ pub(super) fn complete(draft: &mut Draft<'_, '_>, now: &WriteStamp) -> Result<()
 
 fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Result<(), Rejection> {
     match edit {
-        Edit::SetContent { layer, content, base } => {
+        Edit::SetContent { layer, content, source, base } => {
             check_base(draft, &Key::Content(layer.clone()), *base)?;
-            set_content(draft, layer, Some(content.clone()), now)
+            let held = held_source(draft, layer)?;
+            let source = source.clone().map(|source| source.replacing(held.as_ref())).or(held);
+            set_layer(draft, layer, Some(Content { value: content.clone(), source }), now)
         }
         Edit::SetPath { layer, pointer, value } => set_path(draft, layer, pointer, value, now),
         Edit::UnsetPath { layer, pointer } => unset_path(draft, layer, pointer, now),
@@ -124,6 +127,7 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
         }
         Edit::Schema(edit) => schema_edit::apply(draft, edit, now),
         Edit::SetSecret(edit) => secret::set(draft, edit, now),
+        Edit::RemoveSecret { name, expected } => secret::remove(draft, name, *expected, now),
         Edit::RefuseExceptions { environment, state } => {
             refusals::edit(draft, environment, state, now)
         }
@@ -297,13 +301,45 @@ pub(super) fn remove(
     set(draft, key, None, now)
 }
 
-/// Sets the content of a layer, with the blame of its leaves and its reference rows.
+fn held_source(draft: &Draft<'_, '_>, layer: &Layer) -> Result<Option<Source>, Rejection> {
+    let held = draft.get(&Key::Content(layer.clone()))?;
+    Ok(held.map(|held| held.source()).transpose()?.flatten())
+}
+
+/// Sets the values of a layer, and edits its file so that it has them.
 pub(super) fn set_content(
     draft: &mut Draft<'_, '_>,
     layer: &Layer,
     content: Option<Value>,
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
+    let source = held_source(draft, layer)?;
+    set_layer(draft, layer, content.map(|value| Content { value, source }), now)
+}
+
+/// The values and the state that are stored for a content.
+fn stored_form(level: u32, content: Content) -> (Value, Bytes) {
+    let mut content = if level < level::LAYER_SOURCES {
+        Content { value: content.value.sorted(), source: None }
+    } else {
+        content.fitted()
+    };
+    let mut state = content.encode();
+    if state.len() > STATE_BYTES_MAX {
+        content.source = None;
+        state = content.encode();
+    }
+    (content.value, state)
+}
+
+/// Sets the values and the file of a layer, with the blame of its leaves and its reference rows.
+pub(super) fn set_layer(
+    draft: &mut Draft<'_, '_>,
+    layer: &Layer,
+    content: Option<Content>,
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    let (content, state) = content.map(|content| stored_form(draft.level(), content)).unzip();
     let key = Key::Content(layer.clone());
     // Blame is computed from the stored row and not from the result of an earlier edit, because its stamps have
     // revisions.
@@ -313,7 +349,7 @@ pub(super) fn set_content(
         Some(held) => Some(held.content()?),
         None => None,
     };
-    if old.as_deref() == content.as_ref() {
+    if before.as_ref().map(|held| &held.row.state) == state.as_ref() {
         return Ok(());
     }
     for key in reference_keys(layer, old.as_deref()) {
@@ -322,19 +358,18 @@ pub(super) fn set_content(
     for key in reference_keys(layer, content.as_ref()) {
         set(draft, &key, Some(ReferenceState.encode()), now)?;
     }
-    let Some(content) = content else {
+    let Some((content, state)) = content.zip(state) else {
         draft.set(&key, None);
         return Ok(());
     };
-    let state = content.encode();
-    check_size(layer, &content, state.len())?;
+    check_size(layer, &content, row::split_content(&state).0.len())?;
     draft.spend(state.len() + content.nodes() * VALUE_BYTES)?;
     usage::check_references(&*draft, old.as_deref(), &content)?;
     let stored_content = match &stored {
         Some(held) => Some(held.content()?),
         None => None,
     };
-    if stored_content.as_deref() == Some(&content) {
+    if stored.as_ref().is_some_and(|held| held.row.state == state) {
         // The content is the stored one again: there is nothing to write.
         draft.set(&key, stored.map(|held| held.row.clone()));
         return Ok(());

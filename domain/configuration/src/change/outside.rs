@@ -195,6 +195,7 @@ fn may_matter(reader: &RowReader<'_>, set: &ChangeSet) -> Result<bool, Rejection
             | Edit::RefuseExceptions { .. }
             | Edit::AllowExchange { .. }
             | Edit::Prepared(_)
+            | Edit::RemoveSecret { .. }
             | Edit::SetSecret(_) => continue,
         };
         if layer.application.is_none() || purpose_of(&layer.document).is_some() {

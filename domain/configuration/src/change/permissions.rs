@@ -352,6 +352,9 @@ fn edits(
             Edit::SetSecret(edit) => {
                 required.push(path(verb_or(Verb::Write), secret_path(&edit.name)));
             }
+            Edit::RemoveSecret { name, .. } => {
+                required.push(path(verb_or(Verb::Delete), secret_path(name)));
+            }
             Edit::RefuseExceptions { environment, .. } => {
                 required.push(path(verb_or(Verb::Write), format!("environment/{environment}")));
             }

@@ -16,12 +16,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
+use meridian_core::{level, limits};
 
-use crate::change::draft::{conflict, set, set_content};
-use crate::change::reapply::{Edited, SamePath, reapply};
+use crate::change::draft::{conflict, set, set_layer};
+use crate::change::files::reapply_content;
+use crate::change::reapply::SamePath;
 use crate::change::set::{ChangeSet, Edit, Scope};
 use crate::change::waiting::{content_of, repeat_state};
 use crate::change::{history, secret};
@@ -32,7 +33,6 @@ use crate::reader::{Draft, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::row::{EnvironmentState, RowState as _, WriteStamp};
 use crate::time::When;
-use crate::value::Value;
 
 /// Old states of rows, by key; none if the row did not exist.
 type OldStates = BTreeMap<Key, Option<Bytes>>;
@@ -57,7 +57,10 @@ pub(super) fn revert(
     }
     let is_value = |key: &Key| matches!(key, Key::Content(_) | Key::Secret(_));
     let has_values = before.keys().any(is_value);
-    for (key, state) in &before {
+    // Restored documents can refer to a secret that the change has deleted.
+    let (secrets, others): (Vec<_>, Vec<_>) =
+        before.iter().partition(|(key, _)| matches!(key, Key::Secret(_)));
+    for (key, state) in secrets.into_iter().chain(others) {
         if scope == Scope::Values && has_values && !is_value(key) {
             continue;
         }
@@ -91,15 +94,14 @@ fn restored_content(
     present: Option<&Bytes>,
     changed_at: Revision,
 ) -> Result<Option<Bytes>, Rejection> {
-    let (before, after) = (content_of(from)?, content_of(to)?);
-    let undone = Edited {
-        before: before.as_ref(),
-        after: after.as_ref(),
-        named: &[],
-        is_next_step: &|_| false,
-    };
-    match reapply(&undone, content_of(present)?.as_ref(), SamePath::Conflicts) {
-        Ok(content) => Ok(content.map(|content| content.encode())),
+    let sides = [content_of(from)?, content_of(to)?, content_of(present)?];
+    match reapply_content(
+        sides.each_ref().map(Option::as_ref),
+        &[],
+        &|_| false,
+        SamePath::Conflicts,
+    ) {
+        Ok(content) => Ok(content.map(|content| content.fitted().encode())),
         Err(path) => {
             let since = BTreeMap::from([(key.encode(), changed_at)]);
             let later = history::later_edits(draft.stored(), &since)?;
@@ -108,15 +110,24 @@ fn restored_content(
     }
 }
 
-/// The change as it waits: it restores the revision that its plan shows. A label can move until the change takes effect.
+/// The change as it waits: it restores the revision that its plan shows. A label can move until the change takes effect. Below
+/// their level it has neither files nor an order, so that all members compute the same hash.
 pub(super) fn with_revisions(
     reader: &RowReader<'_>,
     set: &ChangeSet,
 ) -> Result<ChangeSet, Rejection> {
     let mut set = set.clone();
+    let has_only_values = reader.level() < level::LAYER_SOURCES;
     for edit in &mut set.edits {
-        if let Edit::Restore { to, .. } = edit {
-            *to = When::Revision(history::revision_to_restore(reader, reader.view(), to)?);
+        match edit {
+            Edit::Restore { to, .. } => {
+                *to = When::Revision(history::revision_to_restore(reader, reader.view(), to)?);
+            }
+            Edit::SetContent { content, source, .. } if has_only_values => {
+                (*content, *source) = (content.sorted(), None);
+            }
+            Edit::SetPath { value, .. } if has_only_values => *value = value.sorted(),
+            _ => {}
         }
     }
     Ok(set)
@@ -201,11 +212,11 @@ fn restore_row(
         return set(draft, key, state, now);
     };
     draft.add_restored(&layer.document);
-    let content = state.map(|state| Value::decode(&state)).transpose()?;
+    let content = content_of(state.as_ref())?;
     if content.is_some() {
         restore_parents(draft, layer, before, now)?;
     }
-    set_content(draft, layer, content, now)
+    set_layer(draft, layer, content, now)
 }
 
 /// Restores the application and the environments of a layer if they were deleted. Existing ones do not change.

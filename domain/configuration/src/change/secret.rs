@@ -24,14 +24,14 @@ use meridian_secret_value::{
 
 use crate::change::WaitingChange;
 use crate::change::draft::{self, conflict};
-use crate::change::set::ChangeSet;
 use crate::change::set::secret::SecretEdit;
+use crate::change::set::{ChangeSet, Edit};
 use crate::key::{Key, RowKind};
 use crate::name::SecretName;
 use crate::reader::{Draft, RowReader, Rows as _, state};
 use crate::rejection::ConfigRejection;
 use crate::row::{RowState, WriteStamp};
-use crate::secret::{SecretRejection, rows};
+use crate::secret::{SecretRejection, rows, usage};
 
 /// Adds a new version to the draft and makes it CURRENT.
 pub(super) fn set(
@@ -40,19 +40,66 @@ pub(super) fn set(
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
     let key = Key::Secret(edit.name.clone());
-    let stored: Versions = draft.stored().state(&key)?.unwrap_or_default();
-    let found = stored.labelled(Label::Current).unwrap_or_default();
-    if let Some(expected) = edit.expected
-        && expected != found
-    {
-        let name = edit.name.to_string();
-        return Err(SecretRejection::Conflict { name, expected, found }.into());
-    }
+    check_expected(draft, &edit.name, edit.expected)?;
     let present: Versions = draft.state(&key)?.unwrap_or_default();
     let value = edit.value.clone().unwrap_or_else(unsealed);
     let planned = present.put(&value, now.at_ms);
     let planned = planned.map_err(|why| rows::rejected(&edit.name, why))?;
     draft::set(draft, &key, Some(planned.versions.encode()), now)
+}
+
+/// Deletes a secret in the draft, so that it can be restored.
+pub(super) fn remove(
+    draft: &mut Draft<'_, '_>,
+    name: &SecretName,
+    expected: Option<u32>,
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    check_expected(draft, name, expected)?;
+    usage::check_unused(&*draft, name)?;
+    delete(draft, name, now)
+}
+
+fn delete(draft: &mut Draft<'_, '_>, name: &SecretName, now: &WriteStamp) -> Result<(), Rejection> {
+    let key = Key::Secret(name.clone());
+    let present: Versions = draft.state(&key)?.unwrap_or_default();
+    if present.present().is_empty() {
+        return Err(SecretRejection::NotFound { name: name.to_string() }.into());
+    }
+    if rows::is_rotated(draft.stored().view(), name)? {
+        return Err(SecretRejection::Rotated { name: name.to_string() }.into());
+    }
+    draft::set(draft, &key, Some(present.delete(now.at_ms).versions.encode()), now)
+}
+
+/// Applies the edits of one secret again, after they were checked with all others.
+pub(super) fn repeat(
+    draft: &mut Draft<'_, '_>,
+    edits: &[Edit],
+    secret: &SecretName,
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    edits.iter().try_for_each(|edit| match edit {
+        Edit::SetSecret(edit) if edit.name == *secret => set(draft, edit, now),
+        Edit::RemoveSecret { name, .. } if name == secret => delete(draft, name, now),
+        _ => Ok(()),
+    })
+}
+
+/// Compares the number of the stored CURRENT version.
+fn check_expected(
+    draft: &Draft<'_, '_>,
+    name: &SecretName,
+    expected: Option<u32>,
+) -> Result<(), Rejection> {
+    let stored: Versions = draft.stored().state(&Key::Secret(name.clone()))?.unwrap_or_default();
+    let found = stored.labelled(Label::Current).unwrap_or_default();
+    match expected {
+        Some(expected) if expected != found => {
+            Err(SecretRejection::Conflict { name: name.to_string(), expected, found }.into())
+        }
+        _ => Ok(()),
+    }
 }
 
 /// A placeholder for the value in dry runs, which store nothing.
@@ -85,6 +132,12 @@ pub(super) fn revert(
     }
     let planned = match before {
         None => present.retract(),
+        // The change has deleted the secret.
+        Some(before)
+            if after.is_none() && present.deleted().iter().any(|known| known.id == before.id) =>
+        {
+            present.restore()
+        }
         Some(before) if present.all().iter().any(|known| known.id == before.id) => {
             present.rollback(before.number)
         }
@@ -145,7 +198,7 @@ fn missing_value() -> ConfigRejection {
     ConfigRejection::Incomplete { what: "the sealed value of a secret" }
 }
 
-/// The guards under which the sealed values of a change can be stored.
+/// The guards under which the sealed values of a change can be stored, and its secrets can be deleted.
 ///
 /// A value that was just sealed must have the present keys of the tenant; otherwise it is sealed again. A value that waited for
 /// approval can have an older key, which exists as long as a waiting change needs it ([`keys_in_use`]), unless the tenant
@@ -155,9 +208,14 @@ pub(super) fn key_guards(
     set: &ChangeSet,
     has_waited: bool,
 ) -> Result<Vec<Compare>, Rejection> {
+    let removed = set.edits.iter().filter_map(|edit| match edit {
+        Edit::RemoveSecret { name, .. } => Some(rows::not_rotated(name)),
+        _ => None,
+    });
+    let mut guards: Vec<Compare> = removed.collect();
     let mut secrets = set.secrets().peekable();
     if secrets.peek().is_none() {
-        return Ok(vec![]);
+        return Ok(guards);
     }
     // Zero if there are no keys.
     let (created, changed) = rows::keys_revisions(view)?.unwrap_or_default();
@@ -173,7 +231,8 @@ pub(super) fn key_guards(
             return Err(SecretRejection::OtherKeys.into());
         }
     }
-    Ok(vec![rows::keys_unchanged(changed)])
+    guards.push(rows::keys_unchanged(changed));
+    Ok(guards)
 }
 
 /// The keys that encrypt values in waiting changes. They must not be destroyed.

@@ -13,9 +13,10 @@ use bytes::Bytes;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
-use crate::change::draft::{apply_each, apply_edits, complete, conflict, set, set_content};
+use crate::change::draft::{apply_each, apply_edits, complete, conflict, set, set_layer};
+use crate::change::files::reapply_content;
 use crate::change::history::{self, LaterEdits};
-use crate::change::reapply::{Edited, SamePath, reapply};
+use crate::change::reapply::SamePath;
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::{WaitingChange, secret};
@@ -25,7 +26,7 @@ use crate::pointer::Pointer;
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::row::{ApplicationState, EnvironmentState, Row, RowState, WriteStamp};
-use crate::value::Value;
+use crate::source::Content;
 
 /// Applies a waiting change to the present rows.
 pub(super) fn apply(
@@ -67,21 +68,21 @@ pub(super) fn rebased(
             *base = Some(present.as_ref().map_or(0, |held| held.revision));
         }
         let row = moved.rows.get(&key.encode());
-        if let (Edit::SetContent { content, .. }, Some(MovedRow { was: Some(was), .. })) =
+        if let (Edit::SetContent { content, source, .. }, Some(MovedRow { was: Some(was), .. })) =
             (edit, row)
         {
             let was = content_of(was.as_ref())?;
-            let edited = Edited {
-                before: was.as_ref(),
-                after: Some(content),
-                named: &[],
-                is_next_step: &|_| false,
-            };
-            let present = present.map(|held| held.content()).transpose()?;
-            let merged = reapply(&edited, present.as_deref(), SamePath::IsReplaced);
+            let held = was.as_ref().and_then(|was| was.source.as_ref());
+            let written = source.clone().map(|source| source.replacing(held));
+            let after =
+                Content { value: content.clone(), source: written.or_else(|| held.cloned()) };
+            let present = content_of(present.as_ref().map(|held| &held.row.state))?;
+            let sides = [was.as_ref(), Some(&after), present.as_ref()];
             // A parent that is no object any more: the change replaces the whole layer, as its plan shows.
-            if let Ok(Some(merged)) = merged {
-                *content = merged;
+            if let Ok(Some(merged)) = reapply_content(sides, &[], &|_| false, SamePath::IsReplaced)
+            {
+                let merged = merged.fitted();
+                (*content, *source) = (merged.value, merged.source);
             }
         }
     }
@@ -223,23 +224,17 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                 let named: Vec<Pointer> =
                     self.edits.iter().filter_map(|edit| named_path(edit, layer)).collect();
                 let (before, after) = (content_of(was)?, content_of(wanted.as_ref())?);
-                let edited = Edited {
-                    before: before.as_ref(),
-                    after: after.as_ref(),
-                    named: &named,
-                    is_next_step: &|path| self.moved.later.is_plan_of(self.waiting, bytes, path),
-                };
-                let result = reapply(&edited, content_of(present.as_ref())?.as_ref(), same_path);
+                let present = content_of(present.as_ref())?;
+                let sides = [before.as_ref(), after.as_ref(), present.as_ref()];
+                let is_next_step =
+                    |path: &Pointer| self.moved.later.is_plan_of(self.waiting, bytes, path);
+                let result = reapply_content(sides, &named, &is_next_step, same_path);
                 let result = result.map_err(|path| self.moved.later.conflict(key, &path, base))?;
-                set_content(draft, layer, result, now)
+                set_layer(draft, layer, result, now)
             }
             Key::Secret(name) if secret::has_same_current(was, present.as_ref())? => {
                 // Only its other versions or its labels have changed.
-                let own = self.edits.iter().filter_map(|edit| match edit {
-                    Edit::SetSecret(edit) if edit.name == *name => Some(edit),
-                    _ => None,
-                });
-                own.into_iter().try_for_each(|edit| secret::set(draft, edit, now))
+                secret::repeat(draft, &self.edits, name, now)
             }
             _ if wanted.as_ref() == was => Ok(()),
             _ => match repeat_state(key, (was, wanted.as_ref()), present.as_ref())? {
@@ -259,7 +254,7 @@ fn replace(
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
     match key {
-        Key::Content(layer) => set_content(draft, layer, content_of(wanted.as_ref())?, now),
+        Key::Content(layer) => set_layer(draft, layer, content_of(wanted.as_ref())?, now),
         _ => set(draft, key, wanted, now),
     }
 }
@@ -335,8 +330,8 @@ fn decode(key: &Bytes) -> Result<Key, ConfigRejection> {
 }
 
 /// Decodes the state of a layer.
-pub(super) fn content_of(state: Option<&Bytes>) -> Result<Option<Value>, ConfigRejection> {
-    state.map(|state| Value::decode(state)).transpose()
+pub(super) fn content_of(state: Option<&Bytes>) -> Result<Option<Content>, ConfigRejection> {
+    state.map(|state| Content::decode(state)).transpose()
 }
 
 /// The path that an edit of this layer names.

@@ -249,7 +249,7 @@ impl ChangeRotation {
     }
 
     fn check_new(&self, view: &dyn View) -> Result<(), Rejection> {
-        view.cluster().require_level(level::SECRETS)?;
+        view.cluster().require_level(self.secret.key.level())?;
         if rows::count(view)? >= ROTATIONS_MAX {
             let limit = ROTATIONS_MAX;
             return Err(RotationRejection::TooMany { limit }.into());

@@ -36,6 +36,9 @@ const KINDS: &[(u32, (&str, Generator))] = &[
     (4, ("set_secret", secrets::new_value)),
     (2, ("refuse_exceptions", |play| refusal(play.chance(60)))),
     (1, ("allow_exchange", |_| "$other".into())),
+    (2, ("promote", |play| json!({"change": text(&record(play)["id"]), "environment": "prod"}))),
+    (2, ("copy", transfer)),
+    (1, ("rename", transfer)),
     (1, ("owner", |_| "files".into())),
 ];
 
@@ -103,6 +106,14 @@ fn layer(play: &mut Play<'_, '_>) -> Value {
 pub fn content(play: &mut Play<'_, '_>) -> Value {
     let body = json!({"max": play.number(), "list": [1, 2, play.number()], "nested": {"b": true}});
     json!({"layer": layer(play), "body": body.to_string()})
+}
+
+/// Copies a document or a secret from one environment to another.
+fn transfer(play: &mut Play<'_, '_>) -> Value {
+    let (kind, name) = play.pick(&[("document", "shop/limits"), ("secret", "shop/key")]);
+    let places = ["defaults", "environment/staging", "environment/prod", "environment/prod-eu"];
+    let (from, to) = (play.pick(&places), play.pick(&places));
+    json!({"kind": kind, "from": name, "from_place": from, "to_place": to, "replace": true})
 }
 
 /// Sets the protection of `prod`.

@@ -1,0 +1,150 @@
+//! `meridian change promote`, and `copy` and `rename` of documents, flags and secrets. The member computes their edits.
+
+use clap::Args;
+use meridian_client::Client;
+use meridian_client::config::api;
+
+use crate::config::{ChangeOptions, submit_edits};
+use crate::failure::Failure;
+use crate::out::Out;
+
+#[derive(Debug, Args)]
+pub(crate) struct Promote {
+    /// Name of the applied change
+    pub(crate) change: String,
+    /// The environment that gets its values; default: the next of dev, test, qa, integration, uat, staging, preprod and prod
+    #[arg(long, value_name = "ENVIRONMENT", default_value = "", hide_default_value = true)]
+    to: String,
+    /// The environment whose values are taken, if the change has edited several
+    #[arg(long, value_name = "ENVIRONMENT", default_value = "", hide_default_value = true)]
+    from: String,
+    #[command(flatten)]
+    options: ChangeOptions,
+}
+
+impl Promote {
+    pub(crate) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+        let edit = api::Edit::Promote(api::PromoteChange {
+            change: self.change.clone(),
+            environment: self.to.clone(),
+            from_environment: self.from.clone(),
+        });
+        submit_edits(client, out, &self.options, vec![edit]).await
+    }
+}
+
+/// Whether the source stays.
+#[derive(Clone, Copy)]
+pub(crate) enum Operation {
+    Copy,
+    Rename,
+}
+
+/// A document or a secret, and its target.
+#[derive(Debug, Args)]
+pub(crate) struct Named {
+    /// The source, as APPLICATION/NAME
+    source: String,
+    /// The target, in the same form; default: the same name in another environment
+    #[arg(required_unless_present = "to_env")]
+    target: Option<String>,
+    #[command(flatten)]
+    places: Places,
+}
+
+/// A flag and its target.
+#[derive(Debug, Args)]
+pub(crate) struct NamedFlag {
+    /// The application; * is all applications
+    application: String,
+    /// The name of the flag
+    flag: String,
+    /// The new name; default: the same name in another environment or application
+    #[arg(required_unless_present_any = ["to_env", "to_application"])]
+    name: Option<String>,
+    /// The application of the target, if it is another one
+    #[arg(long, value_name = "NAME")]
+    to_application: Option<String>,
+    #[command(flatten)]
+    places: Places,
+}
+
+#[derive(Debug, Args)]
+struct Places {
+    /// Take only what this environment sets itself; `defaults` for the defaults. Without it: every layer, each to the same one
+    #[arg(long, value_name = "NAME")]
+    from_env: Option<String>,
+    /// The environment of the target, or `defaults`; default: that of the source
+    #[arg(long, value_name = "NAME", requires = "from_env")]
+    to_env: Option<String>,
+    /// Replace a target that exists
+    #[arg(long)]
+    replace: bool,
+    #[command(flatten)]
+    options: ChangeOptions,
+}
+
+impl Named {
+    /// `kind` is `document` or `secret`.
+    pub(crate) async fn run(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        kind: &str,
+        operation: Operation,
+    ) -> Result<(), Failure> {
+        let names = [self.source.clone(), self.target.clone().unwrap_or_default()];
+        if let Some(name) = names.iter().find(|name| name.contains('@')) {
+            let failure = Failure::usage(format!("{name:?} has an environment in its name"));
+            return Err(failure.hint("name environments with --from-env and --to-env"));
+        }
+        self.places.submit(client, out, (kind, operation), names).await
+    }
+}
+
+impl NamedFlag {
+    pub(crate) async fn run(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        operation: Operation,
+    ) -> Result<(), Failure> {
+        let application = self.to_application.as_ref().unwrap_or(&self.application);
+        let name = self.name.as_ref().unwrap_or(&self.flag);
+        let names =
+            [format!("{}/{}", self.application, self.flag), format!("{application}/{name}")];
+        self.places.submit(client, out, ("flag", operation), names).await
+    }
+}
+
+impl Places {
+    async fn submit(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        (kind, operation): (&str, Operation),
+        [from, to]: [String; 2],
+    ) -> Result<(), Failure> {
+        let item = api::CopyItem {
+            kind: kind.to_owned(),
+            from,
+            to,
+            from_place: place(self.from_env.as_deref()),
+            to_place: place(self.to_env.as_deref()),
+            replace: self.replace,
+        };
+        let edit = match operation {
+            Operation::Copy => api::Edit::Copy(item),
+            Operation::Rename => api::Edit::Rename(item),
+        };
+        submit_edits(client, out, &self.options, vec![edit]).await
+    }
+}
+
+fn place(environment: Option<&str>) -> String {
+    match environment {
+        None => String::new(),
+        Some("defaults") => "defaults".to_owned(),
+        Some(name) => format!("environment/{name}"),
+    }
+}
