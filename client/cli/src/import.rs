@@ -3,6 +3,7 @@
 //! ```text
 //!   .properties .env .yaml .json .toml   read as by `config set`
 //!   a directory                          nested: x/y.yaml becomes /x/y; others are text: x/tls.crt becomes /x/tls.crt
+//!   a ConfigMap, also a mounted one      each key is a text with its whole name
 //!   keys of etcd or Meridian             nested at `/` below the prefix
 //!   output of `consul kv export`         nested at `/`
 //! ```
@@ -15,21 +16,24 @@ use std::path::{Path as FilePath, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use meridian_client::config::api::ConfigLayer;
+use meridian_client::config::api::{ConfigLayer, Edit};
 use meridian_client::{Client, Keys};
 use meridian_domain::config::format::{Format, NameTree, Step, json, parse_scalar};
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::Value;
 
 use super::config::{
-    ChangeOptions, DocumentPath, LayerOptions, Sources, json_or_text, notes, parse_document,
-    read_content, set_json_content, submit_files,
+    ChangeOptions, DocumentPath, LayerOptions, Sources, interpolation, json_or_text, notes,
+    parse_document, read_content, set_content, set_json_content, submit_files,
 };
 use super::failure::Failure;
 use super::files::{ImportFrom, exported, is_folder};
 use super::global_options::GlobalOptions;
 use super::input;
 use super::out::Out;
+
+/// The maximum size of a text, in bytes: far above that of a document, so that the member names its limit.
+const TEXT_BYTES_MAX: u64 = 64 << 20;
 
 /// Imports one layer, or with a subcommand all configuration of another system.
 #[derive(Debug, Args)]
@@ -86,31 +90,40 @@ impl Import {
         };
         let layer = self.layer.wire(path);
         let mut sources = Sources::default();
-        let (value, flat_names) = match &self.source {
-            Source { file: Some(file), .. } if file.is_dir() => (read_directory(file)?, false),
+        let values = |value: &Value, flat_names| {
+            set_json_content(layer.clone(), json::write_in_order(value), flat_names, None)
+        };
+        let edit = match &self.source {
+            Source { file: Some(file), .. } if file.is_dir() => {
+                values(&read_directory(file)?, false)
+            }
             Source { file: Some(file), .. } => self.file(file, &layer, &mut sources)?,
-            Source { etcd: Some(prefix), .. } => (self.etcd(global, client, prefix).await?, true),
-            Source { consul: Some(file), .. } => (consul(file)?, true),
+            Source { etcd: Some(prefix), .. } => {
+                values(&self.etcd(global, client, prefix).await?, true)
+            }
+            Source { consul: Some(file), .. } => values(&consul(file)?, true),
             Source { .. } => return Err(Failure::usage("specify --file, --etcd or --consul")),
         };
-        let edit = set_json_content(layer, json::write(&value), flat_names, None);
         let change = self.options.change_set_of(vec![edit]);
         submit_files(client, out, self.options.mode(), change, ("", &sources)).await?;
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Reads a document, and whether its names are flat.
+    /// The edit that stores a file.
     fn file(
         &self,
         file: &FilePath,
         layer: &ConfigLayer,
         sources: &mut Sources,
-    ) -> Result<(Value, bool), Failure> {
+    ) -> Result<Edit, Failure> {
         let (body, format) = read_content(file, self.format.as_deref())?;
+        if let Some(data) = config_map(file, &parse_file(file, &body, &format)?) {
+            return Ok(set_json_content(layer.clone(), json::write_in_order(&data), false, None));
+        }
+        let body = interpolation::with_references(&body, &format).unwrap_or(body);
         sources.add(file, &body, &format, layer);
         notes::report(&file.display().to_string(), &body, &format);
-        let flat_names = Format::named(&format).is_some_and(Format::has_flat_names);
-        Ok((parse_file(file, &body, &format)?, flat_names))
+        Ok(set_content(layer.clone(), body, format, None))
     }
 
     async fn etcd(
@@ -158,13 +171,58 @@ fn parse_value(text: &str) -> Result<Value, Failure> {
 
 /// Reads a file that is not a document as text, for example a certificate or a password.
 fn read_text_file(file: &FilePath) -> Result<Value, Failure> {
-    let body = std::fs::read(file)
-        .map_err(|error| Failure::io(&format!("cannot read {}", file.display()), &error))?;
-    Ok(Value::text(&input::decode(file, &body)?))
+    Ok(Value::text(&input::read_text(file, TEXT_BYTES_MAX)?))
+}
+
+/// The keys of a ConfigMap of Kubernetes, if a document is its manifest.
+fn config_map(file: &FilePath, document: &Value) -> Option<Value> {
+    let manifest = document.as_object()?;
+    let has = |name: &str, text: &str| manifest.get(name) == Some(&Value::text(text));
+    if !has("apiVersion", "v1") || !has("kind", "ConfigMap") {
+        return None;
+    }
+    eprintln!("meridian: {} is a ConfigMap, so its `data` is imported", file.display());
+    let binary = manifest.get("binaryData").and_then(Value::as_object);
+    for (name, _) in binary.into_iter().flatten() {
+        note_binary(name);
+    }
+    Some(manifest.get("data").cloned().unwrap_or_else(Value::empty))
+}
+
+/// Reads a ConfigMap that Kubernetes has mounted. Its keys are the files that do not begin with two dots.
+fn read_mounted(folder: &FilePath) -> Result<Value, Failure> {
+    let fail = |error| Failure::io(&format!("cannot read {}", folder.display()), &error);
+    let mut found = Value::empty();
+    for entry in std::fs::read_dir(folder).map_err(fail)? {
+        let entry = entry.map_err(fail)?;
+        let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
+        if name.starts_with("..") {
+            continue;
+        }
+        let value = if path.is_dir() {
+            read_directory(&path)?
+        } else if let Ok(text) = String::from_utf8(input::read(&path, TEXT_BYTES_MAX)?) {
+            Value::text(&text)
+        } else {
+            note_binary(&name);
+            continue;
+        };
+        found.set_at(&Pointer::root().child(&name), value);
+    }
+    Ok(found.sorted())
+}
+
+fn note_binary(name: &str) {
+    eprintln!(
+        "meridian: {name:?} is binary and was skipped; `meridian secret put --file` stores such files"
+    );
 }
 
 /// Reads a directory. The path of each file determines where its content is placed.
 fn read_directory(folder: &FilePath) -> Result<Value, Failure> {
+    if folder.join("..data").is_dir() {
+        return read_mounted(folder);
+    }
     let mut found = Value::empty();
     let mut open = vec![(folder.to_owned(), Pointer::root())];
     let io =
@@ -315,6 +373,20 @@ mod tests {
         std::fs::remove_file(link).unwrap();
         put("a.json", "{}");
         assert!(read_directory(folder_of.path()).is_err());
+    }
+
+    #[test]
+    fn a_config_map_has_the_same_keys_as_a_manifest_and_mounted() {
+        let expected = r#"{"app.properties":"a=1\n"}"#;
+        let manifest = b"{apiVersion: v1, kind: ConfigMap, data: {app.properties: \"a=1\\n\"}, binaryData: {x: /w==}}";
+        let data =
+            config_map(FilePath::new("map.yaml"), &parse_document(manifest, "yaml").unwrap());
+        assert_eq!(json::write(&data.unwrap()), expected);
+        let mounted = tempfile::tempdir().unwrap();
+        std::fs::create_dir(mounted.path().join("..data")).unwrap();
+        std::fs::write(mounted.path().join("app.properties"), "a=1\n").unwrap();
+        std::fs::write(mounted.path().join("x"), [0xff]).unwrap();
+        assert_eq!(json::write(&read_directory(mounted.path()).unwrap()), expected);
     }
 
     #[test]

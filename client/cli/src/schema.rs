@@ -133,6 +133,19 @@ fn urn(schema: &str) -> Result<String, Failure> {
     }
 }
 
+/// JSON Schema ignores unknown keywords, so that a misspelt one checks nothing.
+fn note_unknown_keywords(body: &[u8], format: &str) {
+    let text = super::config::document_json(body, format).unwrap_or_default();
+    let unknown =
+        meridian_domain::schema::keyword::unknown(&serde_json::from_str(&text).unwrap_or_default());
+    if !unknown.is_empty() {
+        eprintln!(
+            "meridian: unknown keywords have no effect: {}",
+            crate::out::plain(&unknown.join(", "))
+        );
+    }
+}
+
 /// The text and format of a schema: the content of the file, with a `$ref` to the schema that it extends.
 fn schema_text(
     file: Option<&PathBuf>,
@@ -249,6 +262,7 @@ impl Schema {
             }
             Verb::Put { name, file, extends, compatibility, transitive, options } => {
                 let (body, format) = schema_text(file.as_ref(), extends.as_deref())?;
+                note_unknown_keywords(&body, &format);
                 let edit = api::Edit::PutSchema(api::PutSchema {
                     name: name.clone(),
                     body: body.into(),

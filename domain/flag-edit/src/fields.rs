@@ -89,7 +89,7 @@ impl FlagFields {
             requires.retain(|held| held.flag != name);
             requires.push(Requirement {
                 flag: name.to_owned(),
-                variants: variants.split(',').map(str::to_owned).collect(),
+                variants: variants.split(',').map(|variant| variant.trim().to_owned()).collect(),
             });
         }
         flag.requires = Some(requires).filter(|requires| !requires.is_empty());

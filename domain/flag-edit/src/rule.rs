@@ -130,7 +130,7 @@ impl RuleChange {
         for attribute in &self.attributes {
             let (name, values) = assignment(attribute, "an attribute with values")?;
             notices.extend(notice_about_numbers(name, values));
-            let values = values.split(',').map(|text| Scalar::try_from(json_or_text(text)));
+            let values = values.split(',').map(|text| Scalar::try_from(json_or_text(text.trim())));
             let mut values: Vec<Scalar> = values
                 .collect::<Result<_, _>>()
                 .map_err(|needed| FlagRejection::input(format!("{attribute:?}: {needed}")))?;
@@ -262,7 +262,7 @@ fn decides_before(flag: &FlagDefinition, place: usize) -> Option<&str> {
 
 /// The most frequent surprise: programs send postcodes and ids as text, which is never equal to a number.
 fn notice_about_numbers(name: &str, values: &str) -> Option<String> {
-    let number = values.split(',').find(|text| json_or_text(text).is_number())?;
+    let number = values.split(',').map(str::trim).find(|text| json_or_text(text).is_number())?;
     Some(format!(
         "the rule applies if programs send {name} as a number; for text, write --attribute '{name}=\"{number}\"'"
     ))

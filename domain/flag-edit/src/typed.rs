@@ -6,12 +6,13 @@ use meridian_flags::definition::Percent;
 
 use crate::rejection::FlagRejection;
 
-/// Splits NAME=VALUE.
+/// Splits NAME=VALUE, without the blanks around both. Quotation marks keep those of a value.
 pub(crate) fn assignment<'t>(
     text: &'t str,
     what: &str,
 ) -> Result<(&'t str, &'t str), FlagRejection> {
-    text.split_once('=').ok_or_else(|| FlagRejection::Input {
+    let pair = text.split_once('=').map(|(name, value)| (name.trim(), value.trim()));
+    pair.ok_or_else(|| FlagRejection::Input {
         why: format!("{text:?} is not {what}"),
         example: "NAME=VALUE",
     })

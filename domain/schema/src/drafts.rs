@@ -191,8 +191,12 @@ impl Converter {
                 let Some(name) = renamed(schema, keyword) else {
                     return Ok(());
                 };
-                let value =
-                    self.convert_value(subschema_form(keyword, value), value, resource, path)?;
+                let form = subschema_form(keyword, value);
+                let value = if form == SubschemaForm::Data && !is_instance(keyword) {
+                    with_adapted_references(value, resource)
+                } else {
+                    self.convert_value(form, value, resource, path)?
+                };
                 insert(to, name, value, path)?;
             }
         }
@@ -291,6 +295,29 @@ fn exclusive(to: &mut Map<String, Value>, bound: &str, exclusive: &str) {
     }
 }
 
+/// Whether the value of a keyword is a document, in which `$ref` has no meaning.
+fn is_instance(keyword: &str) -> bool {
+    matches!(keyword, "const" | "default" | "enum" | "examples")
+        || keyword.starts_with("x-meridian-")
+}
+
+/// Adapts the references below a name that is no keyword. People group definitions under such names.
+fn with_adapted_references(value: &Value, resource: &Value) -> Value {
+    match value {
+        Value::Array(items) => {
+            items.iter().map(|item| with_adapted_references(item, resource)).collect()
+        }
+        Value::Object(fields) => {
+            let adapted = fields.iter().map(|(name, value)| match (name.as_str(), value) {
+                ("$ref", Value::String(text)) => (name.clone(), reference(resource, text).into()),
+                _ => (name.clone(), with_adapted_references(value, resource)),
+            });
+            Value::Object(adapted.collect())
+        }
+        _ => value.clone(),
+    }
+}
+
 /// Returns a reference with the pointer of its target after the conversion.
 fn reference(resource: &Value, reference: &str) -> String {
     let (name, fragment) = reference.split_once('#').unwrap_or((reference, ""));
@@ -346,6 +373,15 @@ mod tests {
         let named = found.as_object_mut().unwrap().remove("$schema");
         assert_eq!(named, Some(NEWEST.into()));
         found
+    }
+
+    #[test]
+    fn references_below_groups_of_definitions_are_adapted() {
+        let schema = json!({"properties": {"s": {"$ref": "#/definitions/net/server"}}, "definitions": {"net": {
+            "port": {"type": "integer"}, "server": {"properties": {"port": {"$ref": "#/definitions/net/port"}}}}}});
+        let draft = "http://json-schema.org/draft-07/schema#";
+        assert!(accepts(draft, schema.clone(), &json!({"s": {"port": 1}})));
+        assert!(!accepts(draft, schema, &json!({"s": {"port": "1"}})));
     }
 
     fn accepts(draft: &str, schema: Value, document: &Value) -> bool {

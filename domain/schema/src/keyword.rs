@@ -93,6 +93,34 @@ impl Subschema<'_> {
     }
 }
 
+/// The keywords of all drafts that contain no schemas, or did in an older one.
+const OTHER_KEYWORDS: &str = "type enum const multipleOf maximum exclusiveMaximum minimum exclusiveMinimum maxLength minLength \
+    pattern maxItems minItems uniqueItems maxContains minContains maxProperties minProperties required dependentRequired format \
+    contentEncoding contentMediaType title description default deprecated readOnly writeOnly examples id additionalItems";
+
+/// The pointers of keywords that have no effect, such as misspelt ones. Objects are left out, because people group definitions in
+/// them, and so are names that begin with `$` or `x-`.
+pub fn unknown(schema: &Value) -> Vec<String> {
+    let is_unknown = |name: &str| {
+        !name.starts_with('$')
+            && !name.starts_with("x-")
+            && !OTHER_KEYWORDS.split_whitespace().any(|known| known == name)
+            && !SUBSCHEMA_KEYWORDS.iter().any(|(known, ..)| *known == name)
+    };
+    let (mut found, mut open) = (vec![], vec![(String::new(), schema)]);
+    while let Some((path, schema)) = open.pop() {
+        for (name, value) in schema.as_object().into_iter().flatten() {
+            if is_unknown(name) && !value.is_object() {
+                found.push(format!("{path}/{}", escape_token(name)));
+            }
+        }
+        let below = subschemas(schema).into_iter();
+        open.extend(below.map(|below| (format!("{path}{}", below.pointer()), below.schema)));
+    }
+    found.sort_unstable();
+    found
+}
+
 /// Escapes a name for use in a JSON pointer.
 pub fn escape_token(name: &str) -> String {
     name.replace('~', "~0").replace('/', "~1")

@@ -181,11 +181,13 @@ fn is_identifier(word: &str) -> bool {
 
 /// Whether a text contains a number that a card can have, also in groups that are divided by spaces or hyphens.
 fn has_card_number(text: &str) -> bool {
-    let divides =
-        |c: char| c.is_whitespace() || matches!(c, '=' | ':' | ',' | ';' | '"' | '\'' | '|');
+    text.split(['=', ':', ',', ';', '"', '\'', '|']).any(has_card_number_in_groups)
+}
+
+fn has_card_number_in_groups(text: &str) -> bool {
     // The digits from the beginning of each of the last groups.
     let mut open: Vec<String> = vec![];
-    for group in text.split(divides).filter(|group| !group.is_empty()) {
+    for group in text.split_whitespace() {
         // Digits inside of a word belong to an id.
         let is_number = group.bytes().all(|b| b.is_ascii_digit() || b == b'-');
         if !is_number || group.len() > 2 * CARD_DIGITS_MAX {
@@ -376,6 +378,8 @@ mod tests {
             ("4532 0151 1283 0366 5", true),
             ("45320151 12830366", true),
             ("4532 0151 x 1283 0366", false),
+            ("4501,4502,4503,4504,4505,4506,4507,4508,4509,4510", false),
+            ("4532, 0151, 1283, 0366", false),
             ("a4532015112830366", false),
             ("4 5 3 2 0 1 5 1 1 2 8 3 0 3 6 6", false),
             ("45320151128303661", false),

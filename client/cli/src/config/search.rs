@@ -47,11 +47,21 @@ impl Search {
             .iter()
             .map(|[kind, name, value]| json!({"kind": kind, "name": name, "value": value}));
         let json = json!({"found": each.collect::<Vec<Value>>()});
-        out.show(&json, |out| {
-            let rows: Vec<Vec<String>> = rows.into_iter().map(Vec::from).collect();
-            Ok(out.table(&["KIND", "NAME", "VALUE"], rows)?)
-        })
+        let lines: Vec<String> =
+            rows.iter().map(|[kind, name, _]| format!("{kind} {name}")).collect();
+        let rows = rows.into_iter().map(|[kind, name, value]| vec![kind, name, shortened(value)]);
+        out.list(&json, lines, &["KIND", "NAME", "VALUE"], rows.collect())
     }
+}
+
+/// The beginning of a long value.
+fn shortened(mut value: String) -> String {
+    const CHARACTERS_MAX: usize = 80;
+    if let Some((end, _)) = value.char_indices().nth(CHARACTERS_MAX) {
+        value.truncate(end);
+        value.push('…');
+    }
+    value
 }
 
 /// The kind, name and value of each result.

@@ -2,8 +2,10 @@
 //!
 //! Spreadsheets and Windows write byte-order marks, UTF-16, other separators and other ends of lines. Excel writes a first line such as
 //! `sep=;`, and its format for the Macintosh ends lines with a carriage return.
+//!
+//! Only hashes of the keys are stored, so that nobody can see later what was read. Everything that looks misread is therefore rejected.
 
-use std::borrow::Cow;
+use std::ffi::OsStr;
 use std::path::Path;
 
 use crate::failure::Failure;
@@ -15,87 +17,115 @@ const SEPARATORS: [char; 3] = [',', ';', '\t'];
 /// The maximum size of a file, in bytes: more than a hundred million keys.
 const FILE_BYTES_MAX: u64 = 4 << 30;
 
+/// The number of keys that are shown after a file was read.
+const SHOWN_MAX: usize = 3;
+
+/// A line after the last one. It is no record of its own if a quotation mark is never closed.
+const END: &str = "\0";
+
 /// Reads the keys of a file, without empty ones. With `column`, the file is CSV whose first line has the names of the columns.
 pub(super) fn read(file: &Path, column: Option<&str>) -> Result<Vec<String>, Failure> {
-    let bytes = input::read(file, FILE_BYTES_MAX)?;
-    let is_csv = column.is_some() || file.extension().is_some_and(|end| end == "csv");
-    let keys = text(&bytes).and_then(|mut text| {
-        if !text.contains('\n') {
-            text = text.replace('\r', "\n");
-        }
-        if is_csv {
-            column_of(&text, column)
-        } else {
-            Ok(text.lines().map(str::to_owned).collect())
-        }
-    });
-    let mut keys = keys.map_err(|why| Failure::general(format!("{}: {why}", file.display())))?;
-    for key in &mut keys {
-        if key.trim().len() < key.len() {
-            *key = key.trim().to_owned();
-        }
-    }
-    keys.retain(|key| !key.is_empty());
+    let text = input::read_text(file, FILE_BYTES_MAX)?;
+    let text =
+        if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text };
+    let is_table = |end: &OsStr| end.eq_ignore_ascii_case("csv") || end.eq_ignore_ascii_case("tsv");
+    let keys = if column.is_some() || file.extension().is_some_and(is_table) {
+        column_of(&text, column)
+    } else {
+        lines_of(&text)
+    };
+    let keys = keys.map_err(|why| Failure::general(format!("{}: {why}", file.display())))?;
     if keys.is_empty() {
         return Err(Failure::general(format!("{}: the file has no keys", file.display())));
+    }
+    let first = keys.get(..SHOWN_MAX).unwrap_or(&keys);
+    eprintln!("meridian: keys in {}: {}, beginning with {first:?}", file.display(), keys.len());
+    Ok(keys)
+}
+
+fn lines_of(text: &str) -> Result<Vec<String>, String> {
+    let mut keys = vec![];
+    for (index, line) in text.lines().enumerate() {
+        if line.trim().contains(SEPARATORS) {
+            return Err(format!(
+                "line {} has several columns; choose one with --column, by its name in the first line. A key with a comma, \
+                 semicolon or tab needs quotation marks in a .csv file",
+                index + 1
+            ));
+        }
+        keys.extend(key(line).map_err(|why| format!("line {}: {why}", index + 1))?);
     }
     Ok(keys)
 }
 
-/// Decodes UTF-8, and UTF-16 with a byte-order mark.
-fn text(bytes: &[u8]) -> Result<String, String> {
-    let utf_16 = |rest: &[u8], read: fn([u8; 2]) -> u16| {
-        let (units, _) = rest.as_chunks();
-        let units: Vec<u16> = units.iter().map(|unit| read(*unit)).collect();
-        String::from_utf16(&units).map_err(|_| "the file is not valid UTF-16".to_owned())
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => utf_16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf_16(rest, u16::from_be_bytes),
-        _ => {
-            let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
-            let text = std::str::from_utf8(bytes);
-            let text = text.map_err(|error| {
-                let before = bytes.get(..error.valid_up_to()).unwrap_or_default();
-                let line = before.split(|byte| *byte == b'\n').count();
-                format!("line {line} is not UTF-8")
-            });
-            text.map(str::to_owned)
-        }
+/// The key in a line or a field; none if it is empty.
+fn key(text: &str) -> Result<Option<String>, &'static str> {
+    let text = text.trim();
+    if text.contains(['"', '\n']) {
+        return Err(
+            "the key has a quotation mark or a line break; if this is CSV, name the file .csv or give --column",
+        );
     }
+    let is_rounded = text.split_once("E+").is_some_and(|(digits, exponent)| {
+        digits.replace(',', ".").parse::<f64>().is_ok() && exponent.parse::<u8>().is_ok()
+    });
+    if is_rounded {
+        return Err(
+            "the key is a number that a spreadsheet has rounded; export the column as text",
+        );
+    }
+    Ok((!text.is_empty()).then(|| text.to_owned()))
 }
 
-/// The fields of a column. Without a name, there must be only one, and the first line is a key as well.
+/// The keys in a column. Without a name, there must be only one, and the first line is a key as well.
 fn column_of(text: &str, column: Option<&str>) -> Result<Vec<String>, String> {
     let (separator, first_line, text) = separator_of(text);
-    let text = check_quotes(text, separator, first_line)?;
-    let mut format = csv::ReaderBuilder::new();
-    format.delimiter(separator as u8).terminator(csv::Terminator::Any(b'\n'));
-    let reader = format.has_headers(false).flexible(true).from_reader(text.as_bytes());
-    let mut records = reader.into_records().map(|record| record.map_err(|error| error.to_string()));
-    let at = match column {
-        None => 0,
-        Some(column) => {
-            let names = records.next().transpose()?.unwrap_or_default();
-            let names: Vec<&str> = names.iter().map(str::trim).collect();
-            place_of(column, &names).ok_or_else(|| {
-                let names = names.join(", ");
-                format!("there is no column {column:?}; the columns are {names}")
-            })?
-        }
+    // The reader would take a quotation mark after a blank as a part of the field.
+    let text = text.replace(&format!("{separator} \""), &format!("{separator}\"")) + "\n" + END;
+    let line_of = |record: &csv::StringRecord| {
+        let (line, byte) = record.position().map_or((1, 0), |at| (at.line(), at.byte()));
+        // The position is before the empty lines that the reader has skipped.
+        let rest = text.get(byte as usize..).unwrap_or_default();
+        line as usize + first_line - 1 + rest.len() - rest.trim_start_matches('\n').len()
     };
-    let mut fields = vec![];
-    for record in records {
-        let record = record?;
-        if column.is_none() && record.len() > 1 {
-            return Err(format!(
-                "the file has {} columns; choose one with --column, by its name in the first line",
-                record.len()
-            ));
+    let mut format = csv::ReaderBuilder::new();
+    format.delimiter(separator as u8).has_headers(false).flexible(true);
+    let (mut keys, mut layout) = (vec![], column.is_none().then_some((0, 1)));
+    for record in format.from_reader(text.as_bytes()).into_records() {
+        let record = record.map_err(|error| error.to_string())?;
+        if record.iter().next_back().is_some_and(|last| last != END && last.ends_with(END)) {
+            return Err(format!("a quotation mark in line {} has no second one", line_of(&record)));
         }
-        fields.extend(record.get(at).map(str::to_owned));
+        if record.iter().all(|field| field == END || field.trim().is_empty()) {
+            continue;
+        }
+        let Some((at, width)) = layout else {
+            layout = Some((header(column.unwrap_or_default(), &record)?, record.len()));
+            continue;
+        };
+        if record.len() != width {
+            let (line, count) = (line_of(&record), record.len());
+            return Err(match column {
+                None => format!(
+                    "line {line} has {count} columns; choose one with --column, by its name in the first line"
+                ),
+                Some(_) => format!(
+                    "line {line} has {count} columns instead of {width}; a field with {separator:?} needs quotation marks"
+                ),
+            });
+        }
+        let found = key(record.get(at).unwrap_or_default());
+        keys.extend(found.map_err(|why| format!("line {}: {why}", line_of(&record)))?);
     }
-    Ok(fields)
+    Ok(keys)
+}
+
+/// The place of a column in the first line.
+fn header(column: &str, names: &csv::StringRecord) -> Result<usize, String> {
+    let names: Vec<&str> = names.iter().map(str::trim).collect();
+    place_of(column, &names).ok_or_else(|| {
+        format!("there is no column {column:?}; the columns are {}", names.join(", "))
+    })
 }
 
 /// The place of a column. Upper and lower case are equal if only one name matches then.
@@ -122,33 +152,6 @@ fn separator_of(text: &str) -> (char, usize, &str) {
     (SEPARATORS.into_iter().max_by_key(count).unwrap_or(','), 1, text)
 }
 
-/// Rejects a quotation mark that is never closed, and removes spaces before a quoted field. The reader would take the rest of the file
-/// as one key, and the quotation marks after a space as part of a key.
-fn check_quotes(text: &str, separator: char, first_line: usize) -> Result<Cow<'_, str>, String> {
-    let (mut line, mut record_line) = (first_line, first_line);
-    let mut is_quoted = false;
-    for byte in text.bytes() {
-        is_quoted ^= byte == b'"';
-        line += usize::from(byte == b'\n');
-        if byte == b'\n' && !is_quoted {
-            record_line = line;
-        }
-    }
-    if is_quoted {
-        return Err(format!("a quotation mark in line {record_line} has no second one"));
-    }
-    if !text.contains(" \"") {
-        return Ok(text.into());
-    }
-    let parts = text.split('"').enumerate().map(|(number, part)| {
-        let trimmed = part.trim_end_matches(' ');
-        let begins_field =
-            trimmed.ends_with([separator, '\n']) || (number == 0 && trimmed.is_empty());
-        if number % 2 == 0 && begins_field { trimmed } else { part }
-    });
-    Ok(parts.collect::<Vec<_>>().join("\"").into())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -169,15 +172,15 @@ mod tests {
         {
             assert_eq!(keys("keys.txt", content, None).unwrap(), ["ann", "björn"]);
         }
-        let comma = keys("keys.txt", b"a,b\n\"c\"", None).unwrap();
-        assert_eq!(comma, ["a,b", "\"c\""]);
     }
 
     #[test]
     fn a_column_of_csv_is_read() {
-        let content = b"id;e-mail;name\r\n1;\"a;b@example.com\";\"Ann \"\"A\"\"\n\"\r\n2;c@example.com;\r\n3\n";
+        let content = b"id;e-mail;name\r\n1;\"a;b@example.com\";\"Ann \"\"A\"\"\n\"\r\n2;c@example.com;\r\n\r\n;;\n";
         let found = keys("users.csv", content, Some("e-mail")).unwrap();
         assert_eq!(found, ["a;b@example.com", "c@example.com"]);
+        let inches = b"item,email\n27\" screen,ann\ncable,bob\n24\" screen,eve\n";
+        assert_eq!(keys("i.csv", inches, Some("email")).unwrap(), ["ann", "bob", "eve"]);
         assert_eq!(keys("x", b"id,name\n1,a", Some("id")).unwrap(), ["1"]);
         assert_eq!(keys("x.csv", b"\"a,b\"\nc", None).unwrap(), ["a,b", "c"]);
         for content in [
@@ -192,13 +195,24 @@ mod tests {
 
     #[test]
     fn problems_say_what_to_do() {
-        let cases: [(&str, &[u8], Option<&str>, &str); 7] = [
+        let cases: [(&str, &[u8], Option<&str>, &str); 13] = [
+            ("USERS.CSV", b"id,name\n1,a", None, "line 1 has 2 columns"),
+            ("u.tsv", b"id\tname\n1\ta", None, "line 1 has 2 columns"),
+            ("users", b"ann\n1,a", None, "line 2 has several columns"),
+            ("q.txt", b"\"ann\"", None, "line 1: the key has a quotation mark"),
+            (
+                "c.csv",
+                b"name,email\n\nLee, Ann,ann\n",
+                Some("email"),
+                "line 3 has 3 columns instead of 2",
+            ),
+            ("e.txt", b"1\n1.23457E+15", None, "line 2: the key is a number"),
             ("a.csv", b"id,name\n1,a", None, "2 columns"),
             ("a.csv", b"id,name", Some("mail"), "the columns are id, name"),
             ("a.csv", b"Id,ID\n1,2", Some("id"), "the columns are Id, ID"),
             ("a.csv", b"id\n\"a\nb", Some("id"), "line 2"),
             ("a.csv", b"sep=;\nid\n\"a\nb\"\n\"c\nd", Some("id"), "line 5"),
-            ("a.txt", b"a\n\xff", None, "line 2 is not UTF-8"),
+            ("a.txt", b"a\n\xff", None, "line 2"),
             ("a.txt", b"\n \r\n", None, "no keys"),
         ];
         for (name, content, column, expected) in cases {

@@ -237,5 +237,6 @@ pub(super) fn now_s() -> i64 {
 /// Splits NAME=VALUE.
 fn assignment<'t>(text: &'t str, what: &str) -> Result<(&'t str, &'t str), Failure> {
     text.split_once('=')
+        .map(|(name, value)| (name.trim(), value.trim()))
         .ok_or_else(|| Failure::usage(format!("{text:?} is not {what}")).hint("NAME=VALUE"))
 }

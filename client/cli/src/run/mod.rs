@@ -24,7 +24,7 @@ use meridian_client::Client;
 use meridian_client::config::Live;
 use meridian_client::config::live::Usage;
 use meridian_domain::config::format::Format;
-use meridian_domain::config::format::variables::{self, Case};
+use meridian_domain::config::format::variables::{self, Case, Naming, Separator};
 use tokio::process::Child;
 use tokio::time::Instant;
 
@@ -51,6 +51,9 @@ pub(super) struct Run {
     /// Do not convert names to capitals, for example for http_proxy or TF_VAR_region
     #[arg(long)]
     keep_case: bool,
+    /// The text between the levels of a name: _ or __ (for .NET)
+    #[arg(long, value_name = "TEXT", default_value = "_")]
+    separator: Separator,
     /// Do not pass other environment variables to the command
     #[arg(long)]
     pristine: bool,
@@ -82,6 +85,17 @@ struct Variables {
     numbers: Vec<u64>,
 }
 
+/// A document with a value `path` usually does not mean the directories of programs.
+fn note_replaced_path(variables: &BTreeMap<String, String>) {
+    let (Some(new), Some(old)) = (variables.get("PATH"), std::env::var_os("PATH")) else { return };
+    if !std::env::split_paths(new).any(|kept| std::env::split_paths(&old).any(|own| own == kept)) {
+        eprintln!(
+            "meridian: a document replaces the variable PATH, so that programs may not be found; --prefix or --keep-case gives it \
+             another name"
+        );
+    }
+}
+
 impl Run {
     pub(super) async fn run(&self, client: &Client) -> Result<ExitCode, Failure> {
         let follower = Follower {
@@ -98,6 +112,7 @@ impl Run {
         // Together, so that without a member the start does not take longer for several documents.
         let lives = try_join_all(each).await?;
         let variables = self.variables(&lives).map_err(Failure::general)?;
+        note_replaced_path(&variables.all);
         if !self.restart_on_change {
             // `exec` ends this process, so the cache must be written before.
             for live in &lives {
@@ -116,11 +131,12 @@ impl Run {
 
     fn variables(&self, lives: &[Live<DocumentValue>]) -> Result<Variables, String> {
         let case = if self.keep_case { Case::Unchanged } else { Case::Upper };
+        let naming = Naming { case, separator: self.separator };
         let (mut all, mut numbers) = (BTreeMap::new(), vec![]);
         for live in lives {
             let found = live.get();
             numbers.push(found.number());
-            all.extend(variables::from_document(&found.value, self.prefix.as_deref(), case)?);
+            all.extend(variables::from_document(&found.value, self.prefix.as_deref(), naming)?);
         }
         Ok(Variables { all, numbers })
     }

@@ -246,6 +246,11 @@ fn number(object: &Object, field: &str) -> Result<Option<f64>> {
     let found = match object.get(field) {
         None => return Ok(None),
         Some(Value::Number(number)) => number.literal().parse().ok(),
+        Some(Value::Text(text)) if text.parse::<f64>().is_ok() => {
+            return Err(invalid(format!(
+                "`{field}` is the text {text:?}; write it without quotation marks"
+            )));
+        }
         Some(_) => None,
     };
     let found = found.filter(|number: &f64| *number >= 0.0);

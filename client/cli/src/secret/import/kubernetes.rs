@@ -1,6 +1,6 @@
 //! Secrets in manifests of Kubernetes: one object, several documents, or a list as `kubectl get` prints it.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -8,11 +8,8 @@ use clap::Args;
 use meridian_domain::config::format::{json, yaml};
 use serde_json::Value as Json;
 
-use super::{ExternalSecret, ExternalSecrets, ImportOptions};
+use super::{ExternalSecret, ExternalSecrets, ImportOptions, read_file};
 use crate::failure::Failure;
-
-/// The maximum size of the manifests, in bytes.
-const FILE_BYTES_MAX: u64 = 256 << 20;
 
 /// Types of Secrets that Kubernetes or its tools create and use themselves.
 const INTERNAL: [(&str, &str); 3] = [
@@ -67,7 +64,7 @@ impl Kubernetes {
         let source = format!("{namespace}/{name}");
         let kind = text("/type").unwrap_or_default();
         if let Some((_, reason)) = INTERNAL.iter().find(|(internal, _)| *internal == kind) {
-            found.skip(source, reason);
+            found.ignore(source, reason);
             return;
         }
         let members = |name: &str| object.get(name).and_then(Json::as_object);
@@ -104,32 +101,8 @@ impl Kubernetes {
     }
 }
 
-fn read_file(path: &Path) -> Result<String, Failure> {
-    use std::io::Read as _;
-
-    let shown = path.display();
-    let fail = |error| Failure::io(&format!("cannot read {shown}"), &error);
-    let mut text = String::new();
-    if path == Path::new("-") {
-        let mut input = std::io::stdin().take(FILE_BYTES_MAX);
-        input.read_to_string(&mut text).map_err(fail)?;
-    } else {
-        let file = std::fs::File::open(path).map_err(fail)?;
-        let mut file = file.take(FILE_BYTES_MAX);
-        file.read_to_string(&mut text).map_err(fail)?;
-    }
-    if text.len() as u64 == FILE_BYTES_MAX {
-        // A part of it would be imported as if it was complete.
-        let limit = FILE_BYTES_MAX >> 20;
-        let failure = Failure::usage(format!("{shown} has more than {limit} MiB"));
-        return Err(failure.hint("import one namespace after the other"));
-    }
-    Ok(text)
-}
-
 /// The documents of a file.
 fn parse(text: &str) -> Result<Vec<Json>, String> {
-    let text = text.trim_start_matches('\u{feff}');
     if text.trim_start().starts_with('{') {
         let document = serde_json::from_str(text).map_err(|error| error.to_string())?;
         return Ok(vec![document]);
@@ -213,6 +186,17 @@ items:
         let skipped: Vec<&str> = found.skipped.iter().map(|left| &*left.source).collect();
         assert_eq!(skipped, ["prod/shop broken", "default/release"]);
         assert_eq!(read(MANIFESTS, Some("prod")).values.len(), 3);
+    }
+
+    #[test]
+    fn files_of_powershell_are_read_and_those_of_sops_are_not() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("manifests");
+        let bytes: Vec<u8> = "\u{feff}a: b".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        std::fs::write(&file, bytes).unwrap();
+        assert_eq!(read_file(&file).unwrap(), "a: b");
+        std::fs::write(&file, "data: {key: 'ENC[AES256_GCM,data:abc=,type:str]'}").unwrap();
+        assert!(read_file(&file).unwrap_err().to_text(false).contains("sops decrypt"));
     }
 
     #[test]

@@ -1,19 +1,21 @@
-//! `meridian secret import`: secrets of Vault, OpenBao and Kubernetes.
+//! `meridian secret import`: secrets of Vault, OpenBao and Kubernetes, and of env files.
 //!
 //! ```text
 //!   KV v2 of Vault or OpenBao    --vault-------.
-//!                                               >-- ExternalSecrets --> plan | new secrets
+//!   env files                    --env---------->-- ExternalSecrets --> plan | new secrets
 //!   manifests of Kubernetes      --kubernetes--'      |
 //!                                                     '--> what was not converted, with reasons
 //! ```
 //!
-//! Nothing is written without `--apply`. Values are never printed.
+//! Nothing is written without `--apply`. Values are never printed. The exit code is 1 if a value is left behind.
 
+mod env;
 mod http;
 mod kubernetes;
 mod vault;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
@@ -21,13 +23,21 @@ use meridian_client::Client;
 use meridian_domain::secret::{SecretName, VALUE_BYTES_MAX};
 use serde_json::json;
 
+use self::env::EnvFile;
 use self::kubernetes::Kubernetes;
 use self::vault::Vault;
 use crate::failure::Failure;
+use crate::input;
 use crate::out::Out;
 
 /// The maximum number of secrets of one import.
 const SECRETS_MAX: usize = 100_000;
+
+/// The maximum size of a file, in bytes.
+const FILE_BYTES_MAX: u64 = 256 << 20;
+
+/// The beginning of a value that SOPS has encrypted.
+const ENCRYPTED: &str = "ENC[AES256_GCM,";
 
 /// The source of an import.
 #[derive(Debug, Subcommand)]
@@ -42,6 +52,10 @@ pub(crate) enum SecretImport {
     /// The Secret `shop` with the key `password` becomes shop/password. Write the manifests with
     /// `kubectl get secrets -o json`.
     Kubernetes(Kubernetes),
+    /// Import the variables of an env file, as Doppler, Infisical and SOPS export them
+    ///
+    /// With --application shop, DB_PASSWORD becomes shop/DB_PASSWORD.
+    Env(EnvFile),
 }
 
 /// Options for writing an import.
@@ -84,6 +98,8 @@ struct NotConverted {
 struct ExternalSecrets {
     values: Vec<ExternalSecret>,
     skipped: Vec<NotConverted>,
+    /// Whether one of the skipped values would be missed.
+    is_incomplete: bool,
 }
 
 /// What happens to a value.
@@ -106,9 +122,26 @@ impl Action {
 }
 
 impl ExternalSecrets {
+    /// Lists something whose value is left behind.
     fn skip(&mut self, source: impl Into<String>, reason: impl std::fmt::Display) {
+        self.is_incomplete = true;
+        self.ignore(source, reason);
+    }
+
+    /// Lists something that has no value to import.
+    fn ignore(&mut self, source: impl Into<String>, reason: impl std::fmt::Display) {
         self.skipped.push(NotConverted { source: source.into(), reason: reason.to_string() });
     }
+}
+
+/// Reads a file with secrets, in any encoding of documents.
+fn read_file(path: &Path) -> Result<String, Failure> {
+    let text = input::read_text(path, FILE_BYTES_MAX)?;
+    if text.contains(ENCRYPTED) {
+        let failure = Failure::general(format!("{} is encrypted with SOPS", path.display()));
+        return Err(failure.hint("import the output of `sops decrypt FILE` from standard input"));
+    }
+    Ok(text)
 }
 
 impl SecretImport {
@@ -116,15 +149,16 @@ impl SecretImport {
         let (found, options) = match self {
             Self::Vault(vault) => (vault.read().await?, &vault.options),
             Self::Kubernetes(kubernetes) => (kubernetes.read()?, &kubernetes.options),
+            Self::Env(file) => (file.read()?, &file.options),
         };
         options.submit(client, out, found).await
     }
 }
 
 impl ImportOptions {
-    /// The secrets by name. Values whose names are not valid or not unique are not converted.
+    /// The secrets by name. Values whose names are not valid are not converted, and neither is any of several values with one name.
     fn named(&self, found: &mut ExternalSecrets) -> BTreeMap<SecretName, ExternalSecret> {
-        let mut named: BTreeMap<SecretName, ExternalSecret> = BTreeMap::new();
+        let mut named: BTreeMap<SecretName, Vec<ExternalSecret>> = BTreeMap::new();
         for value in std::mem::take(&mut found.values) {
             let mut name = match &self.application {
                 Some(application) => format!("{application}/{}", value.name),
@@ -143,14 +177,25 @@ impl ImportOptions {
             if value.content.len() > VALUE_BYTES_MAX {
                 let reason = format!("the value is larger than {VALUE_BYTES_MAX} bytes");
                 found.skip(value.source, reason);
-            } else if let Some(other) = named.get(&name) {
-                let reason = format!("{} has the same name {name}", other.source);
-                found.skip(value.source, reason);
             } else {
-                named.insert(name, value);
+                named.entry(name).or_default().push(value);
             }
         }
-        named
+        let mut unique = BTreeMap::new();
+        for (name, mut values) in named {
+            let Some(last) = values.pop() else { continue };
+            if values.iter().all(|value| value.content == last.content) {
+                unique.insert(name, last);
+                continue;
+            }
+            for value in values.into_iter().chain([last]) {
+                let reason = format!(
+                    "several values would become {name}; choose one with --namespace or --path"
+                );
+                found.skip(value.source, reason);
+            }
+        }
+        unique
     }
 
     /// Shows the plan of an import, and writes it if `--apply` is set.
@@ -189,7 +234,7 @@ impl ImportOptions {
             }
         }
         self.show(out, &plan, &found.skipped)?;
-        Ok(ExitCode::SUCCESS)
+        Ok(ExitCode::from(u8::from(found.is_incomplete)))
     }
 
     fn show(
@@ -254,16 +299,19 @@ mod tests {
         let mut found = ExternalSecrets {
             values: vec![
                 value("one", "db/password", 1),
-                value("two", "db/password", 1),
+                value("two", "db/password", 2),
+                value("same", "key", 1),
+                value("again", "key", 1),
                 value("three", "db/pass word", 1),
                 value("four", "large", VALUE_BYTES_MAX + 1),
             ],
-            skipped: vec![],
+            ..ExternalSecrets::default()
         };
         let named: Vec<String> =
             options.named(&mut found).keys().map(ToString::to_string).collect();
-        assert_eq!(named, ["shop/db/password@prod"]);
+        assert_eq!(named, ["shop/key@prod"]);
         let skipped: Vec<&str> = found.skipped.iter().map(|left| &*left.source).collect();
-        assert_eq!(skipped, ["two", "three", "four"]);
+        assert_eq!(skipped, ["three", "four", "one", "two"]);
+        assert!(found.is_incomplete);
     }
 }

@@ -107,7 +107,7 @@ impl Vault {
             match read.status {
                 200 => convert(&secret, &read.body, &mut found),
                 404 if secret == start && read.body.pointer("/data/metadata").is_none() => {}
-                404 => found.skip(secret, "its current version is deleted"),
+                404 => found.ignore(secret, "its current version is deleted"),
                 403 => found.skip(secret, "the token may not read it"),
                 _ => return Err(refused(&read, &format!("read {secret}"))),
             }
@@ -169,7 +169,7 @@ fn convert(path: &str, answer: &Json, found: &mut ExternalSecrets) {
         });
     }
     if members.is_empty() {
-        found.skip(path, "it has no keys");
+        found.ignore(path, "it has no keys");
     }
 }
 
@@ -189,7 +189,7 @@ fn read_files(root: &Path, below: &str) -> Result<ExternalSecrets, Failure> {
             }
             let relative = path.strip_prefix(root).unwrap_or(&path).to_str();
             let Some(name) = relative.and_then(|name| name.strip_suffix(".json")) else {
-                found.skip(path.display().to_string(), "it is not a .json file");
+                found.ignore(path.display().to_string(), "it is not a .json file");
                 continue;
             };
             let is_below = name
@@ -198,8 +198,7 @@ fn read_files(root: &Path, below: &str) -> Result<ExternalSecrets, Failure> {
             if !is_below {
                 continue;
             }
-            let text = std::fs::read(&path).map_err(fail)?;
-            match serde_json::from_slice(&text) {
+            match serde_json::from_str(&super::read_file(&path)?) {
                 Ok(answer) => convert(name, &answer, &mut found),
                 Err(error) => found.skip(name, error),
             }
@@ -221,7 +220,7 @@ fn remove_repeated(found: &mut ExternalSecrets) {
     found.values = values;
     let repeated: Vec<ExternalSecret> = repeated;
     for value in repeated {
-        found.skip(value.source, "the same value has a shorter name, too");
+        found.ignore(value.source, "the same value has a shorter name, too");
     }
 }
 
