@@ -3,10 +3,15 @@
 //! Their names start with `meridian:`. Roles of tenants must not, so nobody can redefine a built-in role. They are
 //! assigned with a scope: `meridian:editor` on the path `payments`.
 //!
+//! The paths of configuration begin with the place, so no scope selects one application. A role on data therefore has a form for
+//! each application: `meridian:editor/checkout`. Earlier versions do not know these names, and allow nothing for them.
+//!
 //! The permissions that a role lacks are deliberate, too: no administrator can read data without a further grant, and
 //! no role reveals sealed values except the one made for it.
 
+use meridian_core::key::{KeyRange, Space};
 use meridian_core::verb::{Verb, Verbs};
+use meridian_core::{level, limits};
 
 use crate::grant::{Conditions, Effect, Grant};
 use crate::role::{ROOT, Role};
@@ -39,6 +44,18 @@ const EDIT: Verbs = READ.union(Verbs::of(&[
     Verb::Evaluate,
 ]));
 const ON_CALL: Verbs = EDIT.union(Verbs::of(&[Verb::Bypass]));
+/// Roles without other verbs can be limited to an application.
+const DATA: Verbs = ON_CALL.union(Verbs::of(&[
+    Verb::Approve,
+    Verb::Reveal,
+    Verb::Destroy,
+    Verb::Reclassify,
+    Verb::RotationRun,
+]));
+/// The role whose verbs apply only to the documents with flags.
+const FLAG_EDITOR: &str = "flag-editor";
+/// The kinds of places that have a name, which is the second segment of their paths.
+const NAMED_PLACES: [&str; 4] = ["environment", "profile", "region", "labels"];
 const POLICY: Verbs =
     Verbs::of(&[Verb::PolicyRead, Verb::PolicyWrite, Verb::AuthRead, Verb::AuthWrite]);
 const CLUSTER: Verbs = Verbs::of(&[
@@ -94,6 +111,7 @@ pub const ROLES: &[BuiltInRole] = &[
         Verbs::of(&[Verb::Evaluate, Verb::Watch]),
         "evaluates flags without reading their rules; for programs",
     ),
+    on_tenant(FLAG_EDITOR, EDIT, "changes feature flags, and no other configuration"),
     on_tenant("editor", EDIT, "changes configuration, applies approved changes"),
     on_tenant(
         "operator",
@@ -166,10 +184,72 @@ pub fn role(name: &str) -> Option<Role> {
             &[(ROOT_TENANT, Scope::Tenant), (CLUSTER.union(BACKUP).union(POLICY), Scope::Cluster)],
         ));
     }
+    let (built_in, application) = find(name)?;
+    let scopes = match application {
+        _ if built_in.name == FLAG_EDITOR => flag_scopes(application),
+        Some(application) => application_scopes(application),
+        None if built_in.cluster => vec![Scope::Cluster],
+        None => vec![Scope::Tenant],
+    };
+    let rights: Vec<_> = scopes.into_iter().map(|scope| (built_in.verbs, scope)).collect();
+    Some(of(name, &rights))
+}
+
+/// The built-in role of a name with the reserved prefix, and the application to which the name limits it.
+pub fn find(name: &str) -> Option<(&'static BuiltInRole, Option<&str>)> {
     let short = name.strip_prefix(RESERVED_PREFIX)?;
+    let (short, application) =
+        short.split_once('/').map_or((short, None), |(short, rest)| (short, Some(rest)));
     let built_in = ROLES.iter().find(|role| role.name == short)?;
-    let scope = if built_in.cluster { Scope::Cluster } else { Scope::Tenant };
-    Some(of(name, &[(built_in.verbs, scope)]))
+    let can_be_limited = built_in.verbs.without(DATA).is_empty();
+    let is_valid = application.is_none_or(|name| can_be_limited && is_application(name));
+    is_valid.then_some((built_in, application))
+}
+
+/// The level from which all members know a built-in role.
+pub fn level_of(name: &str) -> u32 {
+    match find(name) {
+        Some((role, application)) if application.is_some() || role.name == FLAG_EDITOR => {
+            level::TEAM_ROLES
+        }
+        _ => level::FIRST,
+    }
+}
+
+/// Whether a name is possible for an application. It has no `*` or `/`, which would change the meaning of a pattern.
+fn is_application(name: &str) -> bool {
+    name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.len() <= limits::CONFIG_NAME_BYTES_MAX
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
+}
+
+fn config_glob(pattern: String) -> Scope {
+    Scope::Glob { space: Space::CONFIG, pattern: pattern.into() }
+}
+
+/// Everything that belongs to an application. A pattern with a final `/` is a [tree](crate::compile::Pattern).
+fn application_scopes(application: &str) -> Vec<Scope> {
+    let paths =
+        ["application", "defaults", "secret/defaults", "binding/defaults", "token", "alert"];
+    let paths = paths.map(|kind| Scope::Path {
+        space: Space::CONFIG,
+        path: format!("{kind}/{application}").into(),
+    });
+    let places = NAMED_PLACES.into_iter().chain(["secret/environment", "binding/environment"]);
+    let places = places.map(|kind| config_glob(format!("{kind}/*/{application}/")));
+    paths.into_iter().chain(places).collect()
+}
+
+/// The layers with the flags of an application, or with those of all.
+fn flag_scopes(application: Option<&str>) -> Vec<Scope> {
+    let name = application.unwrap_or("*");
+    let defaults = format!("defaults/{name}/flags");
+    let defaults = match application {
+        Some(_) => Scope::Keys { space: Space::CONFIG, range: KeyRange::single(defaults.into()) },
+        None => config_glob(defaults),
+    };
+    let places = NAMED_PLACES.map(|kind| config_glob(format!("{kind}/*/{name}/flags")));
+    std::iter::once(defaults).chain(places).collect()
 }
 
 /// The role of a break-glass session: all verbs on the tenant and the cluster.
@@ -232,6 +312,20 @@ mod tests {
         assert!(!verbs("editor").intersects(Verbs::of(&[Verb::Approve, Verb::Bypass])));
         assert!(!verbs("approver").intersects(Verbs::of(&[Verb::Write, Verb::Delete])));
         assert!(!verbs("policy-admin").has(Verb::AuditRead));
+    }
+
+    #[test]
+    fn only_roles_on_data_have_a_form_for_an_application() {
+        for name in ["meridian:editor/shop", "meridian:approver/shop.v2", "meridian:flag-editor/a"]
+        {
+            assert!(role(name).unwrap().grants.iter().all(|grant| grant.scope != Scope::Tenant));
+            assert_eq!(level_of(name), level::TEAM_ROLES);
+        }
+        for name in ["editor/", "editor/*", "editor/a/b", "auditor/shop", "tenant-admin/shop"] {
+            assert!(role(&format!("meridian:{name}")).is_none(), "{name}");
+        }
+        assert_eq!(level_of("meridian:flag-editor"), level::TEAM_ROLES);
+        assert_eq!(level_of("meridian:editor"), level::FIRST);
     }
 
     #[test]

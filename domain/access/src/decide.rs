@@ -171,8 +171,14 @@ fn check_keys<'a>(
         None => Err(range.start.clone()),
     };
     covered.or_else(|from| {
-        let by_glob = range.is_single().then(|| table.glob_at(space, &range.start));
-        match by_glob.flatten() {
+        let by_glob = if range.is_single() {
+            table.glob_at(space, &range.start)
+        } else if table.globs.is_empty() {
+            None
+        } else {
+            table.glob_over(space, &Interval::of(range))
+        };
+        match by_glob {
             Some(index) => Ok(Some(index)),
             None => Err(DenialReason::NotGranted { from }),
         }

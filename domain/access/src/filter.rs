@@ -58,6 +58,35 @@ pub fn filter(
     parts
 }
 
+/// Where a verb is allowed in a range.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AllowedPart {
+    /// On all keys of this part.
+    Range(KeyRange),
+    /// On the keys that the pattern of the grant with this index matches.
+    Pattern(u32),
+}
+
+/// Returns a part of a range on which a verb is allowed, if there is one.
+pub fn allowed_part(
+    rights: &CompiledRights,
+    verb: Verb,
+    space: Space,
+    range: &KeyRange,
+) -> Option<AllowedPart> {
+    let parts = filter(rights, verb, space, range);
+    if let Some(part) = parts.iter().find(|part| part.complete) {
+        return Some(AllowedPart::Range(part.range.clone()));
+    }
+    let parts: Vec<Interval> = parts.iter().map(|part| Interval::of(&part.range)).collect();
+    let mut globs = rights.table(verb)?.globs.iter();
+    let glob = globs.find(|glob| {
+        let mut shared = parts.iter().filter_map(|part| glob.interval.intersect(part));
+        glob.space == space && shared.any(|keys| glob.pattern.can_match(&keys))
+    })?;
+    Some(AllowedPart::Pattern(glob.grant))
+}
+
 /// Returns the intervals in which only globs may allow keys.
 fn glob_intervals(
     table: &Table,

@@ -10,7 +10,7 @@
 use bytes::Bytes;
 use meridian_access::compile::CompiledRights;
 use meridian_access::decide::is_allowed;
-use meridian_access::filter::filter;
+use meridian_access::filter::allowed_part;
 use meridian_access::principal::Principal;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::requirement::Requirement;
@@ -129,6 +129,6 @@ impl<'p> Visibility<'p> {
     fn sees_any_below(self, prefix: &str) -> bool {
         let range = KeyRange::prefix(Bytes::copy_from_slice(prefix.as_bytes()));
         self.rights
-            .is_none_or(|rights| !filter(rights, Verb::List, Space::CONFIG, &range).is_empty())
+            .is_none_or(|rights| allowed_part(rights, Verb::List, Space::CONFIG, &range).is_some())
     }
 }

@@ -98,6 +98,31 @@ pub const AUDITED_OPERATIONS: u32 = VERSION_0_2_0;
 /// Tokens and records name the person behind a credential. Older members cannot read such tokens, and would not recognise authors.
 pub const PERSONS: u32 = VERSION_0_2_0;
 
+/// Built-in roles for one application and for flags only. Older members would allow their holders nothing.
+pub const TEAM_ROLES: u32 = VERSION_0_2_0;
+
+/// Conditions of flags can test elements of lists, numbers in texts, and times. Older members would reject the definitions.
+pub const CONVERTING_FLAG_TESTS: u32 = VERSION_0_2_0;
+
+/// Changes can delete secrets. Older members cannot read such a waiting change.
+pub const REMOVED_SECRETS: u32 = VERSION_0_2_0;
+
+/// Parts of the names of secrets can begin with a dot or an underscore. Older members cannot read the keys of their rows.
+pub const DOTTED_SECRET_NAMES: u32 = VERSION_0_2_0;
+
+/// Issuers have rules for their claims. Older members would accept JWTs that the rules exclude.
+pub const ISSUER_RULES: u32 = VERSION_0_2_0;
+
+/// Browsers confirm logins of the command line. Older members would not end them with the sign-in.
+pub const COMMAND_LINE_LOGINS: u32 = VERSION_0_2_0;
+
+/// Objects that clients of Vault write have a record. Older members would answer with other versions and types.
+pub const SECRET_OBJECTS: u32 = VERSION_0_2_0;
+
+/// Layers have the order of their members and the file from which they were read. Older members cannot read such rows, and
+/// would compute other digests of documents.
+pub const LAYER_SOURCES: u32 = VERSION_0_2_0;
+
 /// The highest level that this program supports.
 pub const NEWEST: u32 = VERSION_0_2_0;
 

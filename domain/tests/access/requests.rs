@@ -6,9 +6,9 @@ use meridian_domain::access::policy::Policy;
 use meridian_domain::access::query as rules;
 use meridian_domain::access::required::{Target, required_permissions};
 use meridian_domain::access::shares::BreakGlassShares;
-use meridian_domain::access::sign_in::SignInId;
+use meridian_domain::access::sign_in::{ConfirmedLogin, SignInId};
 use meridian_domain::access::token::Token;
-use meridian_domain::access::trust::Trust;
+use meridian_domain::access::trust::{RulesByIssuer, Trust};
 use meridian_domain::access::{Identity, builtin};
 use meridian_domain::command::{AdminCommand, AlarmKind, MemberRecord};
 use meridian_domain::name::TenantName;
@@ -152,6 +152,18 @@ fn changes() -> Vec<AccessChange> {
         AccessChange::Disable,
         AccessChange::PolicySet(Policy::default()),
         AccessChange::TrustSet(Trust::default()),
+        AccessChange::TrustWithRulesSet(Trust::default(), RulesByIssuer::default()),
+        AccessChange::LoginConfirm {
+            code: name(),
+            login: ConfirmedLogin {
+                id: SignInId { until_ms: u64::MAX, random: 1 },
+                confirmed_by: SignInId { until_ms: u64::MAX, random: 0 },
+                confirmed_ms: 0,
+                holder: name(),
+                session_holder: (name(), name()),
+                generation: 0,
+            },
+        },
         AccessChange::KeyCreate { name: key::SESSION, key: SecretKey([0; 32]) },
         AccessChange::Bootstrap { administrator: None, token: None },
         AccessChange::SharesSet(BreakGlassShares {
@@ -187,6 +199,8 @@ fn changes() -> Vec<AccessChange> {
             | AccessChange::Disable
             | AccessChange::PolicySet(_)
             | AccessChange::TrustSet(_)
+            | AccessChange::TrustWithRulesSet(..)
+            | AccessChange::LoginConfirm { .. }
             | AccessChange::KeyCreate { .. }
             | AccessChange::Bootstrap { .. }
             | AccessChange::SharesSet(_) => {}
@@ -313,6 +327,7 @@ const TABLE: &str = "
     reader          lr.w.........
     secret-reader   .............
     flag-client     .............
+    flag-editor     .............
     editor          lrWwD........
     operator        l............
     on-call         lrWwD........

@@ -163,7 +163,9 @@ pub(super) fn verbs_of(roles: &[Role]) -> Verbs {
 }
 
 pub(super) fn check_role_exists(view: &dyn View, name: &str) -> Result<(), Rejection> {
-    if builtin::role(name).is_some() || document::role(view, name)?.is_some() {
+    if builtin::role(name).is_some() {
+        view.cluster().require_level(builtin::level_of(name))
+    } else if document::role(view, name)?.is_some() {
         Ok(())
     } else {
         Err(Rejection::RoleNotFound)

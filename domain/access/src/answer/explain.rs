@@ -6,13 +6,12 @@
 
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Target};
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::change::Explanation;
-use crate::compile::{CompiledRights, GrantId, compile};
+use crate::compile::{GrantId, compile};
 use crate::decide::{Decision, DenialReason, decide};
-use crate::filter::filter;
+use crate::filter::{AllowedPart, allowed_part};
 use crate::grant::{AccessContext, Grant};
 use crate::identity::{Identity, Subject};
 use crate::query;
@@ -40,10 +39,19 @@ pub fn explain(view: &dyn View, question: &query::Explain) -> Result<Explanation
         }
         Err(error) => return Err(error),
     };
-    let part = somewhere.then(|| allowed_part(&rights, *verb, on));
-    let required =
-        [Requirement { verb: *verb, target: part.flatten().unwrap_or_else(|| on.clone()) }];
-    let decision = decide(&rights, &required, |lease| view.lease_keys(lease));
+    let decide_on = |target| {
+        decide(&rights, &[Requirement { verb: *verb, target }], |lease| view.lease_keys(lease))
+    };
+    let decision = match on {
+        Target::Keys { space, range } if *somewhere => {
+            match allowed_part(&rights, *verb, *space, range) {
+                Some(AllowedPart::Range(range)) => decide_on(Target::Keys { space: *space, range }),
+                Some(AllowedPart::Pattern(index)) => Decision::Allowed { by: rights.grant(index) },
+                None => decide_on(on.clone()),
+            }
+        }
+        _ => decide_on(on.clone()),
+    };
     let by = match &decision {
         Decision::Allowed { by } => *by,
         Decision::Denied { why: DenialReason::DenyGrant { by }, .. } => Some(*by),
@@ -58,16 +66,6 @@ pub fn explain(view: &dyn View, question: &query::Explain) -> Result<Explanation
         explained.through = assignment_of_role(view, identity, &by.role, at)?;
     }
     Ok(explained)
-}
-
-/// The first part of a range of keys on which a verb is allowed.
-fn allowed_part(rights: &CompiledRights, verb: Verb, on: &Target) -> Option<Target> {
-    let Target::Keys { space, range } = on else {
-        return None;
-    };
-    let parts = filter(rights, verb, *space, range);
-    let part = parts.into_iter().find(|part| part.complete)?;
-    Some(Target::Keys { space: *space, range: part.range })
 }
 
 fn find_role(view: &dyn View, name: &str) -> Result<Option<Role>, Rejection> {

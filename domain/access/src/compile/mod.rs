@@ -12,12 +12,12 @@
 
 mod ceiling;
 mod interval_set;
+mod pattern;
 mod prefix_index;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use meridian_core::actor::Actor;
 use meridian_core::key::Space;
 use meridian_core::limits;
@@ -29,11 +29,12 @@ use meridian_core::view::View;
 use crate::grant::{AccessContext, AuthMethod, Effect, Window};
 use crate::identity::{Identity, IdentityKind, Subject};
 use crate::role::{Assignment, Role};
-use crate::scope::{self, CLUSTER_WIDE, Interval, Region, Scope};
+use crate::scope::{CLUSTER_WIDE, Interval, Region, Scope};
 use crate::token::Token;
 use crate::{acceptance, builtin, document, inheritance, person};
 
 pub use interval_set::{IntervalSet, RegionIndex};
+pub use pattern::Pattern;
 
 /// Identifies a grant in messages to operators: `role#number`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -65,7 +66,7 @@ pub struct Glob {
     pub space: Space,
     /// The interval of possible matches, limited to the scope of the role's assignment.
     pub interval: Interval,
-    pub pattern: Bytes,
+    pub pattern: Pattern,
     /// The index of the grant in the compilation.
     pub grant: u32,
 }
@@ -74,9 +75,17 @@ impl Table {
     /// Returns the grant whose glob allows a key. Deny grants must be checked separately.
     pub fn glob_at(&self, space: Space, key: &[u8]) -> Option<u32> {
         let fits = |glob: &&Glob| {
+            glob.space == space && glob.interval.contains(key) && glob.pattern.matches(key)
+        };
+        self.globs.iter().find(fits).map(|glob| glob.grant)
+    }
+
+    /// Returns the grant whose glob allows all keys of an interval. Deny grants must be checked separately.
+    pub fn glob_over(&self, space: Space, keys: &Interval) -> Option<u32> {
+        let fits = |glob: &&Glob| {
             glob.space == space
-                && glob.interval.contains(key)
-                && scope::glob_matches(&glob.pattern, key)
+                && glob.pattern.covers(keys)
+                && glob.interval.intersect(keys).as_ref() == Some(keys)
         };
         self.globs.iter().find(fits).map(|glob| glob.grant)
     }
@@ -160,7 +169,7 @@ struct GrantRegion {
     effect: Effect,
     region: Region,
     /// The pattern that keys of the region must match; only for allow grants.
-    pattern: Option<Bytes>,
+    pattern: Option<Pattern>,
     grant: u32,
 }
 
@@ -419,7 +428,7 @@ impl<'a> Compiler<'a> {
                     verbs: grant.verbs,
                     effect: grant.effect,
                     region,
-                    pattern: pattern.cloned(),
+                    pattern: pattern.map(|text| Pattern::new(text, &role.name)),
                     grant: index,
                 }));
             }

@@ -186,3 +186,50 @@ async fn responses_do_not_contain_unreadable_values() {
     }
     secured.member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn roles_for_a_team_and_for_flags_cover_every_environment_and_nothing_else() {
+    let secured = SecuredMember::start().await;
+    let furnish = [
+        "app create checkout",
+        "app create checkout-eu",
+        "access bind add alice meridian:editor/checkout",
+        "access bind add nobody meridian:flag-editor",
+        // The roles also cover environments that are created later.
+        "env create prod",
+        "config set checkout-eu/limits /max 1",
+    ];
+    run_all(&secured, &furnish).await;
+    let alice = secured.log_in("alice").await;
+    let team = [
+        ("config set checkout/limits /max 2", true),
+        ("config set checkout/limits /max 3 --env prod", true),
+        ("/spring/checkout/prod", true),
+        ("/spring/checkout-eu/prod", false),
+        ("config get checkout-eu/limits --env prod", false),
+        ("config set */limits /max 3 --env prod", false),
+        ("env create dev", false),
+    ];
+    expect(&secured, &alice, &team).await;
+    let (_, applications) = run(&secured, &alice, "app list").await;
+    assert!(applications.contains("checkout") && !applications.contains("-eu"), "{applications}");
+
+    let manager = secured.log_in("nobody").await;
+    let flags = [
+        ("flag create checkout-eu basket", true),
+        ("flag off checkout-eu basket --env prod", true),
+        ("config get checkout/limits --env prod", false),
+        ("config set checkout/limits /max 4", false),
+    ];
+    expect(&secured, &manager, &flags).await;
+    let bearer = format!("Authorization: Bearer {manager}");
+    let headers = [bearer.as_str(), "Content-Type: application/json"];
+    // All configuration, and the path `secret`.
+    for (scope, is_allowed) in [(r#""prefix":"""#, true), (r#""path":"c2VjcmV0""#, false)] {
+        let question =
+            format!(r#"{{"verb":"read","somewhere":true,"scope":{{"space":"config",{scope}}}}}"#);
+        let authority = secured.member.authority();
+        let answer = send_request(&authority, "POST /v1/access/can", &headers, &question).await;
+        assert_eq!(answer.json()["allowed"], is_allowed, "{scope}: {}", answer.body);
+    }
+}

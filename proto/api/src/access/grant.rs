@@ -1,6 +1,6 @@
 //! Conversions of grants, roles and assignments.
 
-use meridian_access::builtin::{RESERVED_PREFIX, ROLES};
+use meridian_access::builtin;
 use meridian_access::change::GrantSpec;
 use meridian_access::grant::{AuthMethod, AuthMethods, Conditions, Effect, Grant, Window};
 use meridian_access::role::{Assignment, Role};
@@ -144,8 +144,7 @@ pub fn role_of(role: v1::AccessRole) -> Result<Role, Rejection> {
 
 /// Converts a role to its message.
 pub fn role(role: &Role) -> v1::AccessRole {
-    let short = role.name.strip_prefix(RESERVED_PREFIX);
-    let shipped = short.and_then(|short| ROLES.iter().find(|role| role.name == short));
+    let shipped = builtin::find(&role.name).map(|(shipped, _)| shipped);
     v1::AccessRole {
         name: role.name.as_ref().to_owned(),
         parents: role.parents.iter().map(|name| String::from(&**name)).collect(),
