@@ -57,29 +57,30 @@ pub mod api {
     pub use meridian_api::v1::listed_binding::Bound;
     pub use meridian_api::v1::plan_change_request::Change as Planned;
     pub use meridian_api::v1::{
-        ApplicationState, AppliedSecretVersion, ApplyChangeRequest, ApplyChangeResponse,
-        ApproveChangeRequest, BindKeys, BindSchema, CatalogueSchema, ChangeApproval,
-        ChangeDifference, ChangeEffect, ChangeHistoryPageRequest, ChangeHistoryRequest,
-        ChangeHistoryResponse, ChangeInstance, ChangeItem, ChangeRemark, ChangeSet,
-        ChangeViolation, CheckSchemaRequest, CheckSchemaResponse, CommentChangeRequest,
+        ApplicationState, AppliedFile, AppliedSecretVersion, ApplyChangeRequest,
+        ApplyChangeResponse, ApproveChangeRequest, BindKeys, BindSchema, CatalogueSchema,
+        ChangeApproval, ChangeDifference, ChangeEffect, ChangeHistoryPageRequest,
+        ChangeHistoryRequest, ChangeHistoryResponse, ChangeInstance, ChangeItem, ChangeRemark,
+        ChangeSet, ChangeViolation, CheckSchemaRequest, CheckSchemaResponse, CommentChangeRequest,
         CommentChangeResponse, CommitChangeRequest, CommitChangeResponse, CompareEditsRequest,
         CompareEditsResponse, CompareEnvironmentsRequest, CompareEnvironmentsResponse, ConfigEdit,
         ConfigLayer, ConfigLeaf, ConfigRollout, ConfigSaid, ConfigStamp, ConfigTarget, ConfigWhen,
-        DeclineChangeRequest, DeclineChangeResponse, DifferenceLine, DocumentInstances, DoneChange,
-        DriftLayer, DriftReport, DriftSetting, EnvironmentState, ExceptionReview,
-        ExplainConfigRequest, ExplainConfigResponse, FindDocumentsRequest, FindDocumentsResponse,
-        FollowedDocument, FreezeState, GetConfigRequest, GetConfigResponse, GetContentRequest,
-        GetContentResponse, GetSchemaRequest, GetSchemaResponse, InstanceDocument, KeepHistory,
-        ListApplicationsRequest, ListApplicationsResponse, ListBoundRequest, ListBoundResponse,
+        CopyItem, DeclineChangeRequest, DeclineChangeResponse, DifferenceLine, DocumentInstances,
+        DoneChange, DriftLayer, DriftReport, DriftSetting, EnvironmentState, ExceptionReview,
+        ExplainConfigRequest, ExplainConfigResponse, ExternalReview, FindDocumentsRequest,
+        FindDocumentsResponse, FollowedDocument, FreezeState, GetConfigRequest, GetConfigResponse,
+        GetContentRequest, GetContentResponse, GetSchemaRequest, GetSchemaResponse,
+        InstanceDocument, KeepHistory, ListApplicationsRequest, ListApplicationsResponse,
+        ListAppliedFilesRequest, ListAppliedFilesResponse, ListBoundRequest, ListBoundResponse,
         ListDocumentsRequest, ListDocumentsResponse, ListEnvironmentsRequest,
         ListEnvironmentsResponse, ListExceptionsRequest, ListExceptionsResponse,
         ListFreezesRequest, ListFreezesResponse, ListInstancesRequest, ListInstancesResponse,
         ListLabelsRequest, ListLabelsResponse, ListSchemasRequest, ListSchemasResponse,
         ListWaitingRequest, ListWaitingResponse, ListedApplication, ListedBinding, ListedDocument,
         ListedEnvironment, ListedInstance, ListedSchema, OnCallChange, OpenException,
-        PlanChangeRequest, PlanChangeResponse, ProposeChangeRequest, ProposeChangeResponse,
-        PutSchema, RawKeys, ReachedEnvironment, ReassignedFlag, RebaseChangeRequest,
-        RefuseExceptions, RemoveContent, ReplacedKeys, ReportInstanceRequest,
+        PlanChangeRequest, PlanChangeResponse, PromoteChange, ProposeChangeRequest,
+        ProposeChangeResponse, PutSchema, RawKeys, ReachedEnvironment, ReassignedFlag,
+        RebaseChangeRequest, RefuseExceptions, RemoveContent, ReplacedKeys, ReportInstanceRequest,
         ReportInstanceResponse, ReportedDocument, Restore, ReviewExceptionRequest,
         ReviewExceptionResponse, SchemaCompatibility, SearchChangesRequest, SearchConfigRequest,
         SearchConfigResponse, SecretEffect, SetApplication, SetContent, SetEnvironment, SetFreeze,
@@ -88,7 +89,8 @@ pub mod api {
         WatchDocumentsResponse, WithdrawChangeRequest,
     };
     pub use meridian_api::v1::{
-        FlagEditsRequest, FlagEditsResponse, FlagFields, FlagRollout, FlagRuleChange, FlagSwitch,
+        FlagChange, FlagEditsRequest, FlagEditsResponse, FlagFields, FlagHistoryRequest,
+        FlagHistoryResponse, FlagRemoval, FlagRollout, FlagRuleChange, FlagSwitch,
     };
 
     /// The response of [`Client::change_rebase`](crate::Client::change_rebase).
@@ -211,6 +213,8 @@ calls! {
     change_decline(DeclineChangeRequest) -> DeclineChangeResponse = ChangeServiceClient.decline write "change decline";
     /// Comments on a waiting change.
     change_comment(CommentChangeRequest) -> CommentChangeResponse = ChangeServiceClient.comment write "change comment";
+    /// Returns what a directory of files has applied last.
+    change_applied_files(ListAppliedFilesRequest) -> ListAppliedFilesResponse = ChangeServiceClient.list_applied_files read "apply";
     /// Returns a page of the uses of exceptions that nobody has reviewed.
     change_exceptions(ListExceptionsRequest) -> ListExceptionsResponse = ChangeServiceClient.exceptions read "change exceptions";
     /// Marks the exception that a change has used as reviewed.

@@ -14,4 +14,12 @@ impl Client {
     ) -> Result<api::FlagEditsResponse> {
         call!(self, Call::read("flag edits"), request, FlagServiceClient.edits)
     }
+
+    /// Returns a page of the applied changes of a flag, newest first.
+    pub async fn flag_history(
+        &self,
+        request: api::FlagHistoryRequest,
+    ) -> Result<api::FlagHistoryResponse> {
+        call!(self, Call::read("flag history"), request, FlagServiceClient.history)
+    }
 }

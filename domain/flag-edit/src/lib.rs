@@ -1,4 +1,4 @@
-//! Operations on feature flags and segments, the same for all interfaces: create, add a rule, roll out, switch.
+//! Operations on feature flags and segments, the same for all interfaces: create, add a rule, roll out, switch, remove.
 //!
 //! ```text
 //!   typed texts --operation--> the fields that change --no conflict, valid--> edits of the layer
@@ -19,9 +19,13 @@ mod rule;
 mod difference;
 mod switch;
 
+mod removal;
 mod request;
 
+mod history;
+
 pub use self::fields::FlagFields;
+pub use self::history::{FlagChange, FlagChanges, FlagHistory};
 pub use self::rejection::FlagRejection;
 pub use self::request::{FlagEdits, Operation, PreparedEdits, stored_keys_notice};
 pub use self::rule::{Rollout, RuleChange};

@@ -15,6 +15,8 @@ rejections! {
         NoRule { name: String } => NotFound "FLAG_RULE_NOT_FOUND";
         #[error("meridian: there is already a flag {name:?}")]
         Exists { name: String } => AlreadyExists "FLAG_EXISTS", "`meridian flag set` changes it";
+        #[error("meridian: other flags depend on {name:?}: {}", by.join(", "))]
+        Required { name: String, by: Vec<String> } => Invalid State "FLAG_REQUIRED", "remove these references first";
         /// Each problem has the path and what is wrong there.
         #[error("meridian: the definitions are invalid: {}", problems.join("; "))]
         Definition { problems: Vec<String> } => Invalid State "FLAG_INVALID";

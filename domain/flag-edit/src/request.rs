@@ -53,6 +53,8 @@ pub enum Operation {
     Replace(Value),
     /// The same for a segment. A missing one is created.
     Segment(Value),
+    /// Removes the flag: in the defaults from all layers.
+    Remove,
 }
 
 /// Reads the edits that perform an operation.
@@ -90,6 +92,9 @@ impl Read for FlagEdits {
         if let Operation::Switch(switch) = &self.operation {
             return self.switch(call.view, *switch);
         }
+        if self.operation == Operation::Remove {
+            return Ok(PreparedEdits { edits: self.removal(call)?, notices: vec![] });
+        }
         let at = self.pointer();
         let present = self.definitions(call.view, When::Now)?;
         let seen = match self.base {
@@ -126,7 +131,7 @@ impl Read for FlagEdits {
 }
 
 impl FlagEdits {
-    fn layer(&self) -> Result<Layer, ConfigRejection> {
+    pub(crate) fn layer(&self) -> Result<Layer, ConfigRejection> {
         Ok(Layer {
             application: Some(self.application.clone()),
             document: Document::new(DOCUMENT)?,
@@ -147,12 +152,12 @@ impl FlagEdits {
     }
 
     /// The path of the definition.
-    fn pointer(&self) -> Pointer {
+    pub(crate) fn pointer(&self) -> Pointer {
         let is_segment = matches!(self.operation, Operation::Segment(_));
         Pointer::root().child(if is_segment { "segments" } else { "flags" }).child(&self.name)
     }
 
-    fn no_flag(&self) -> FlagRejection {
+    pub(crate) fn no_flag(&self) -> FlagRejection {
         FlagRejection::NoFlag { name: self.name.clone() }
     }
 
@@ -168,7 +173,7 @@ impl FlagEdits {
     }
 
     /// The effective definitions; empty if there are none.
-    fn definitions(&self, view: &dyn View, when: When) -> Result<Arc<Value>, Rejection> {
+    pub(crate) fn definitions(&self, view: &dyn View, when: When) -> Result<Arc<Value>, Rejection> {
         let now = Effective::now(&self.application, &self.layer()?.document, &self.target());
         // The same change can create the application and the environment of a new definition.
         let is_new = matches!(self.operation, Operation::Create(_) | Operation::Segment(_));
@@ -236,7 +241,10 @@ impl FlagEdits {
             Operation::Rollout(rollout) => {
                 rollout.apply(&self.name, &mut flag, (now_ms / 1_000) as i64, notices)?;
             }
-            Operation::Switch(_) | Operation::Replace(_) | Operation::Segment(_) => {}
+            Operation::Switch(_)
+            | Operation::Replace(_)
+            | Operation::Segment(_)
+            | Operation::Remove => {}
         }
         let mut value = value_of(&flag)?;
         // A definition has numbers with 64 bits, a document has them as they were typed.
@@ -295,7 +303,12 @@ impl FlagEdits {
         };
         if json::write(&content).len() <= WHOLE_BYTES_MAX {
             difference::write(&mut content, &self.pointer(), &changes, is_lowest);
-            return Ok(vec![Edit::SetContent { layer, content, base: Some(revision) }]);
+            return Ok(vec![Edit::SetContent {
+                layer,
+                content,
+                source: None,
+                base: Some(revision),
+            }]);
         }
         let edits = changes.into_iter().map(|(pointer, value)| match value {
             None if is_lowest => Edit::UnsetPath { layer: layer.clone(), pointer },

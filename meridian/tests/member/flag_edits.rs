@@ -144,3 +144,40 @@ async fn commands_report_what_a_member_finds_in_their_arguments() {
     let (succeeded, output) = run(&secured, &secured.root, share).await;
     assert!(succeeded && output.contains("the share has no effect"), "{output}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_history_of_a_flag_has_only_its_own_changes_and_outlives_it() {
+    let (secured, _) = start().await;
+    let commands = [
+        "flag off checkout new-basket --env prod -m incident",
+        "flag set checkout colour --owner design",
+        "flag remove checkout new-basket -m finished",
+    ];
+    run_all(&secured, &commands).await;
+    let path = "GET /v1/applications/checkout/flag-history";
+    let found = request(&secured, &format!("{path}?flag=new-basket"), "").await;
+    assert!(!found.body.contains("colour"), "{}", found.body);
+    let found = found.json();
+    let [removal, switch] = [0, 1].map(|place| &found["changes"][place]["change"]);
+    assert_eq!((&removal["reason"], &switch["reason"]), (&json!("finished"), &json!("incident")));
+    assert_eq!(removal["items"].as_array().unwrap().len(), 2);
+    assert_eq!(switch["items"][0]["differences"][0]["path"], "/flags/new-basket/enabled");
+
+    let earlier = format!("{path}?flag=new-basket&before={}", removal["revision"]);
+    assert_eq!(&request(&secured, &earlier, "").await.json()["changes"][0]["change"], switch);
+    let removed = request(&secured, path, "").await.json();
+    assert_eq!(removed["changes"].as_array().unwrap().len(), 1);
+    assert_eq!(removed["changes"][0]["flag"], "new-basket");
+
+    // Layers that the caller may not read are left out.
+    let grant = "access grant add r read,read_meta --config --path defaults";
+    run_all(&secured, &[grant]).await;
+    let alice = format!("Authorization: Bearer {}", secured.log_in("alice").await);
+    let line = format!("{path}?flag=new-basket");
+    let seen = send_request(&secured.member.authority(), &line, &[&alice], "").await;
+    assert!(
+        seen.body.contains("finished") && !seen.body.contains("environment/prod"),
+        "{}",
+        seen.body
+    );
+}

@@ -1,11 +1,13 @@
-//! Operations on feature flags. They are reads: the caller submits the resulting edits as a change.
+//! Operations on feature flags, and their history. Operations are reads: the caller submits the resulting edits as a change.
 
 use std::sync::Arc;
 
 use meridian_data_plane::service::Answer;
 use meridian_proto::api::flag as wire;
 use meridian_proto::api::v1::flag_service_server::FlagService;
-use meridian_proto::api::v1::{FlagEditsRequest, FlagEditsResponse};
+use meridian_proto::api::v1::{
+    FlagEditsRequest, FlagEditsResponse, FlagHistoryRequest, FlagHistoryResponse,
+};
 use tonic::{Request, Response};
 
 use crate::pipeline::{Consistency, Pipeline};
@@ -27,5 +29,12 @@ impl FlagService for Flags {
         let read = wire::edits(request.into_inner())?;
         let prepared = self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?;
         Ok(Response::new(wire::write_edits(prepared.content)))
+    }
+
+    async fn history(&self, request: Request<FlagHistoryRequest>) -> Answer<FlagHistoryResponse> {
+        let ctx = self.pipeline.context(&request)?;
+        let read = wire::history(request.into_inner())?;
+        let found = self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?;
+        Ok(Response::new(wire::write_history(found.content)?))
     }
 }

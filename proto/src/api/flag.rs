@@ -2,14 +2,17 @@
 
 use meridian_domain::change::set::Edit;
 use meridian_domain::config::format::json;
+use meridian_domain::config::key::Key;
 use meridian_domain::config::layer::Place;
 use meridian_domain::config::name::Application;
+use meridian_domain::config::query::Disclosure;
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::flag_edit::{
-    FlagEdits, FlagFields, Operation, PreparedEdits, Rollout, RuleChange, Switch,
+    FlagChange, FlagChanges, FlagEdits, FlagFields, FlagHistory, Operation, PreparedEdits, Rollout,
+    RuleChange, Switch,
 };
 
-use super::change::{document, optional, write_layer};
+use super::change::{difference, document, optional, write_done_change, write_layer};
 use super::v1;
 
 /// Converts a request from its message.
@@ -46,6 +49,7 @@ pub fn edits(request: v1::FlagEditsRequest) -> Result<FlagEdits, ConfigRejection
         Wire::Switch(v1::FlagSwitch { on, everywhere, pin }) => {
             Operation::Switch(Switch { on, everywhere, pin })
         }
+        Wire::Remove(v1::FlagRemoval {}) => Operation::Remove,
         Wire::Replace(text) => Operation::Replace(document(text.as_bytes(), "json")?),
         Wire::Segment(text) => Operation::Segment(document(text.as_bytes(), "json")?),
     };
@@ -78,16 +82,16 @@ fn fields(fields: v1::FlagFields) -> FlagFields {
 pub fn write_edits(prepared: PreparedEdits) -> v1::FlagEditsResponse {
     use v1::config_edit::Edit as Wire;
     let edits = prepared.edits.iter().map(|edit| match edit {
-        Edit::SetContent { layer, content, base } => Some(Wire::SetContent(v1::SetContent {
+        Edit::SetContent { layer, content, base, .. } => Some(Wire::SetContent(v1::SetContent {
             layer: Some(write_layer(layer)),
-            body: json::write(content).into(),
+            body: json::write_in_order(content).into(),
             format: "json".into(),
             base: *base,
         })),
         Edit::SetPath { layer, pointer, value } => Some(Wire::SetPath(v1::SetPath {
             layer: Some(write_layer(layer)),
             path: pointer.to_string(),
-            value: json::write(value),
+            value: json::write_in_order(value),
         })),
         Edit::UnsetPath { layer, pointer } => Some(Wire::UnsetPath(v1::UnsetPath {
             layer: Some(write_layer(layer)),
@@ -97,4 +101,31 @@ pub fn write_edits(prepared: PreparedEdits) -> v1::FlagEditsResponse {
     });
     let edits = edits.map(|edit| v1::ConfigEdit { edit }).collect();
     v1::FlagEditsResponse { edits, notices: prepared.notices }
+}
+
+/// Converts a request for the history of a flag from its message.
+pub fn history(request: v1::FlagHistoryRequest) -> Result<FlagHistory, ConfigRejection> {
+    Ok(FlagHistory {
+        application: Application::new(&request.application)?,
+        name: Some(request.name).filter(|name| !name.is_empty()),
+        before: request.before_revision,
+    })
+}
+
+/// Converts the changes of flags to their message.
+pub fn write_history(found: FlagChanges) -> Result<v1::FlagHistoryResponse, ConfigRejection> {
+    let changes: Result<Vec<_>, _> = found.changes.into_iter().map(write_change).collect();
+    Ok(v1::FlagHistoryResponse { changes: changes?, next: found.next })
+}
+
+fn write_change(found: FlagChange) -> Result<v1::FlagChange, ConfigRejection> {
+    let mut change = write_done_change(&found.entry, false)?;
+    for (layer, leaves) in found.layers {
+        change.items.push(v1::ChangeItem {
+            layer: Some(write_layer(&layer)),
+            what: Key::Content(layer).to_string(),
+            differences: leaves.iter().map(|leaf| difference(leaf, Disclosure::Full)).collect(),
+        });
+    }
+    Ok(v1::FlagChange { flag: found.flag, change: Some(change) })
 }

@@ -11,7 +11,7 @@ use meridian_client::{Client, Error};
 use meridian_domain::flags::DOCUMENT;
 use serde_json::{Value, json};
 
-use super::query::{check_application, read_or_empty};
+use super::query::check_application;
 use crate::config::{ChangeOptions, DocumentPath, LayerOptions, Target, set_content, submit_edits};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
@@ -35,10 +35,6 @@ pub(super) type Content = (Vec<u8>, i64);
 impl FlagPath {
     pub fn document(&self) -> DocumentPath {
         DocumentPath { application: self.application.clone(), document: DOCUMENT.into() }
-    }
-
-    fn target(&self) -> Target {
-        target_of(&self.layer)
     }
 
     /// Requests the edits of an operation.
@@ -77,36 +73,9 @@ impl FlagPath {
         }
     }
 
-    /// Removes the flag from the selected layer, or without one from all layers: the rest of it would make the definitions
-    /// invalid. Fails if other flags depend on it.
+    /// Removes the flag from the selected layer, or without one from all layers. Fails if other flags depend on it.
     pub async fn remove(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
-        let layer = self.layer.wire(&self.document());
-        // It is read before the definitions: a change by somebody else in between is then a conflict.
-        let before = content(client, &layer).await?;
-        let definitions = read_or_empty(client, &self.application, &self.target()).await?;
-        let dependents = meridian_domain::flags::effect::dependents(&definitions, &self.flag);
-        if !dependents.is_empty() {
-            let names: Vec<&str> = dependents.into_iter().collect();
-            let message = format!("other flags depend on {:?}: {}", self.flag, names.join(", "));
-            return Err(Failure::general(message).hint("remove these references first"));
-        }
-        let path = format!("/flags/{}", escaped(&self.flag));
-        if self.layer.place() != "defaults" {
-            if !definitions.flags.contains_key(&self.flag) {
-                return Err(self.missing(client).await);
-            }
-            let hide = api::SetPath { layer: Some(layer.clone()), path, value: "null".into() };
-            let edits = based_on(&before, layer, vec![api::Edit::SetPath(hide)]);
-            return submit_edits(client, out, &self.options, edits).await;
-        }
-        let layers = self.layers(client).await?;
-        if layers.is_empty() {
-            return Err(self.missing(client).await);
-        }
-        let edits = layers.into_iter().map(|layer| {
-            api::Edit::UnsetPath(api::UnsetPath { layer: Some(layer), path: path.clone() })
-        });
-        submit_edits(client, out, &self.options, edits.collect()).await
+        self.perform(client, out, api::FlagOperation::Remove(api::FlagRemoval {})).await
     }
 
     /// The layers that mention the flag.
@@ -148,7 +117,7 @@ fn failure_of(error: Error) -> Failure {
     let failure = match error.code() {
         Some("FLAG_INPUT") => Failure::usage(message),
         Some("FLAG_RULE_NOT_FOUND") => Failure::not_found(message),
-        Some("FLAG_EXISTS") => Failure::general(message),
+        Some("FLAG_EXISTS" | "FLAG_REQUIRED") => Failure::general(message),
         // One line for each problem.
         Some("FLAG_INVALID") => {
             Failure::general(message.replacen(": /", ":\n  /", 1).replace("; /", "\n  /"))

@@ -1,0 +1,181 @@
+//! The history of a flag: the applied changes that altered its definition in a layer of its application.
+//!
+//! Records contain whole layers, so each change of the application's flags is decoded and compared. One answer examines a limited
+//! amount of them, and says where to continue.
+
+use meridian_access::principal::Caller;
+use meridian_access::request::{Call, Read, Required};
+use meridian_configuration::change::diff::{self, Difference};
+use meridian_configuration::change::guard::uses;
+use meridian_configuration::change::history::{self, ChangedRow, HistoryEntry};
+use meridian_configuration::key::Key;
+use meridian_configuration::layer::Layer;
+use meridian_configuration::name::Application;
+use meridian_configuration::paths::any_key;
+use meridian_configuration::pointer::Pointer;
+use meridian_configuration::reader::RowReader;
+use meridian_configuration::rejection::ConfigRejection;
+use meridian_configuration::value::Value;
+use meridian_configuration::visibility::Visibility;
+use meridian_core::rejection::Rejection;
+use meridian_core::requirement::Requirements;
+use meridian_core::revision::Revision;
+use meridian_core::verb::Verb;
+use meridian_core::view::View;
+use meridian_flags::DOCUMENT;
+
+/// The maximum number of changes in one answer.
+const CHANGES_MAX: usize = 50;
+/// An answer ends after comparing layers of this size, in bytes.
+const EXAMINED_BYTES_MAX: usize = 16 << 20;
+
+/// Reads the changes of a flag, newest first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FlagHistory {
+    pub application: Application,
+    /// Without a name, the answer has the changes that removed a flag.
+    pub name: Option<String>,
+    /// Only changes before this revision; zero means no limit.
+    pub before: Revision,
+}
+
+/// What one change did to a flag.
+#[derive(Clone, Debug)]
+pub struct FlagChange {
+    pub flag: String,
+    /// The record, without its rows.
+    pub entry: HistoryEntry,
+    /// The differences of the flag in each layer that the caller may read.
+    pub layers: Vec<(Layer, Vec<Difference>)>,
+}
+
+/// The answer to [`FlagHistory`].
+#[derive(Clone, Debug, Default)]
+pub struct FlagChanges {
+    pub changes: Vec<FlagChange>,
+    /// The value of [`FlagHistory::before`] that continues; zero at the end of the history.
+    pub next: Revision,
+}
+
+/// A layer with flags, before and after a change.
+struct EditedLayer {
+    layer: Layer,
+    before: Option<Value>,
+    after: Option<Value>,
+}
+
+impl Read for FlagHistory {
+    type Answer = FlagChanges;
+
+    /// The answer only has the layers that the caller may read.
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(Requirements::from_iter([any_key(Verb::ReadMeta), any_key(Verb::Read)]))
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<FlagChanges, Rejection> {
+        let (reader, visibility) = (RowReader::of(call.view), Visibility::of(call.principal));
+        let (mut found, mut examined, mut failure) = (FlagChanges::default(), 0, None);
+        let before = if self.before > 0 { self.before } else { Revision::MAX };
+        // The one selected record is the one that ends the search.
+        history::page(&reader, before, 1, |past| {
+            let items = std::mem::take(&mut past.record.items);
+            match self.edited(&items, visibility, &mut examined) {
+                Ok(edited) => found.changes.extend(self.changes(past, &edited)),
+                Err(error) => failure = Some(error),
+            }
+            if found.changes.len() >= CHANGES_MAX || examined >= EXAMINED_BYTES_MAX {
+                found.next = past.revision;
+            }
+            found.next != 0 || failure.is_some()
+        })?;
+        if let Some(error) = failure {
+            return Err(error.into());
+        }
+        for FlagChange { entry, .. } in &mut found.changes {
+            if !entry.record.bypassed.is_empty() {
+                entry.exception = uses::find(&reader, &entry.change, entry.at_ms)?;
+            }
+        }
+        Ok(found)
+    }
+
+    fn takes_turn(&self, _: &dyn View) -> bool {
+        true
+    }
+}
+
+impl FlagHistory {
+    /// The readable layers with flags of the application. Adds their sizes to `examined`.
+    fn edited(
+        &self,
+        items: &[ChangedRow],
+        visibility: Visibility<'_>,
+        examined: &mut usize,
+    ) -> Result<Vec<EditedLayer>, ConfigRejection> {
+        let mut found = vec![];
+        for item in items {
+            let Some(key) = Key::decode(&item.key) else { continue };
+            let Key::Content(layer) = &key else { continue };
+            if layer.application.as_ref() != Some(&self.application)
+                || layer.document.as_str() != DOCUMENT
+                || !visibility.can_read(layer)
+            {
+                continue;
+            }
+            let mut value = |state: Option<&[u8]>| {
+                let Some(state) = state else { return Ok(None) };
+                *examined += state.len();
+                diff::state_as_value(&key, state)
+            };
+            let (before, after) = (value(item.before.as_deref())?, value(item.after.as_deref())?);
+            found.push(EditedLayer { layer: layer.clone(), before, after });
+        }
+        Ok(found)
+    }
+
+    /// What a change did to the selected flags.
+    fn changes(&self, past: &HistoryEntry, edited: &[EditedLayer]) -> Vec<FlagChange> {
+        let mut names = match &self.name {
+            Some(name) => vec![name.clone()],
+            None => edited.iter().flat_map(EditedLayer::removed).collect(),
+        };
+        names.sort();
+        names.dedup();
+        let change = |flag: String| {
+            let layers = edited.iter().map(|one| (one.layer.clone(), one.differences(&flag)));
+            let layers: Vec<_> = layers.filter(|(_, found)| !found.is_empty()).collect();
+            (!layers.is_empty()).then(|| FlagChange { flag, entry: past.clone(), layers })
+        };
+        names.into_iter().filter_map(change).take(CHANGES_MAX).collect()
+    }
+}
+
+impl EditedLayer {
+    /// The flags whose definition has left the layer. An override has no variants, or stays in force through a lower layer, so
+    /// the caller compares the names with the present flags.
+    fn removed(&self) -> Vec<String> {
+        let flags = Pointer::root().child("flags");
+        let before = self.before.as_ref().and_then(|content| content.at(&flags)?.as_object());
+        let is_removed = |name: &str| {
+            let at = flags.child(name).child("variants");
+            let has = |side: &Option<Value>| side.as_ref().is_some_and(|it| it.at(&at).is_some());
+            has(&self.before) && !has(&self.after)
+        };
+        let names = before.into_iter().flat_map(|all| all.iter()).map(|(name, _)| name.to_string());
+        names.filter(|name| is_removed(name)).collect()
+    }
+
+    fn differences(&self, flag: &str) -> Vec<Difference> {
+        let at = Pointer::root().child("flags").child(flag);
+        let [before, after] = [&self.before, &self.after].map(|side| side.as_ref()?.at(&at));
+        if before == after {
+            return vec![];
+        }
+        let placed = |leaf: Difference| {
+            let steps = leaf.pointer.steps().iter();
+            let pointer = steps.fold(at.clone(), |pointer, step| pointer.shared_child(step));
+            Difference { pointer, ..leaf }
+        };
+        diff::diff(before, after).into_iter().map(placed).collect()
+    }
+}
