@@ -17,8 +17,17 @@ interface Place {
 
 function parse(hash: string): Place {
   const [path = '', query = ''] = hash.replace(/^#\/?/, '').split(/\?(.*)/s);
-  return { screen: path || FIRST_SCREEN, parameters: Object.fromEntries(new URLSearchParams(query)) };
+  const parameters: Parameters = Object.fromEntries(new URLSearchParams(query));
+  // The address of earlier versions.
+  if (path === 'environments' && parameters.view === 'freezes') return { screen: 'freezes', parameters: { ...parameters, view: undefined } };
+  return { screen: path || FIRST_SCREEN, parameters };
 }
+
+/** The address that the user had opened before going to the identity provider, which leads back to a page without one. */
+const RETURN = 'return';
+const left = sessionStorage.getItem(RETURN);
+sessionStorage.removeItem(RETURN);
+if (left && !location.hash) history.replaceState(history.state, '', left);
 
 class Router {
   #place = $state.raw<Place>(parse(location.hash));
@@ -83,6 +92,11 @@ class Router {
     const address = location.hash.replace(/([?&])env=[^&]*&?/, '$1').replace(/[?&]$/, '');
     history.replaceState(history.state, '', address || '#/');
     this.#address = location.hash;
+  }
+
+  /** Remembers an address for the next page of the console in this tab. */
+  returnTo(address: string): void {
+    sessionStorage.setItem(RETURN, address);
   }
 
   open(address: string): void {

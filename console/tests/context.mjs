@@ -31,6 +31,7 @@ class Context {
     const member = await Member.start(this.program, DIST, undefined, { ...LARGE, ...settings });
     await member.cli(['apply', '-f', SHOP]);
     await member.cli(['kv', 'put', '/app/greeting', 'hello']);
+    await member.cli(['secret', 'put', 'storefront/mail', '--env', 'staging'], { input: 'example' });
     const flag = '{"variants":{"on":true,"off":false},"default":"off","off":"off"}';
     await member.cli(['config', 'set', 'checkout/flags', '/flags/basket', flag, ...UNAPPROVED]);
     const split = '{"variants":{"on":true,"off":false},"default":"off","rules":[{"name":"test","split":[["off",50],["on",50]]}]}';

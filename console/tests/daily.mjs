@@ -123,7 +123,8 @@ export function daily(visit) {
     await member.cli(['env', 'create', 'demo']);
     await go(page, 'documents?app=storefront&doc=copied&env=staging&view=compare&with=demo');
     await page.getByRole('button', { name: 'Copy from staging to demo…' }).click();
-    await dialog.getByLabel('/title').uncheck();
+    await dialog.getByText('0 of 2 values').waitFor();
+    await dialog.getByLabel('/colours/main').check();
     await apply(page);
     const read = async () => JSON.parse(await member.cli(['config', 'get', 'storefront/copied', '--env', 'demo', '-o', 'json'])).value;
     assert.deepEqual(await read(), { colours: { main: 'red' } });

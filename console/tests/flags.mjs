@@ -194,7 +194,7 @@ export function flags(visit) {
   ]) {
     test(`“${button}” works at once in protected environments, with a reason`, async () => {
       const name = action.replaceAll(' ', '-').toLowerCase();
-      await context.member.cli(['flag', 'create', 'checkout', name, ...UNAPPROVED]);
+      await context.member.cli(['flag', 'create', 'checkout', name, '--default', 'on', ...UNAPPROVED]);
       const page = await visit.open(`flags?app=checkout&env=prod&flag=${name}`);
       await page.getByRole('button', { name: button }).click();
       const now = page.getByRole('dialog').getByRole('button', { name: action, exact: true });
@@ -226,7 +226,7 @@ export function flags(visit) {
       'state-off': [{ variants, default: 'off' }, 'off for everybody'],
       'state-disabled': [{ variants, default: 'on', off: 'off', enabled: false }, 'switched off'],
       'state-share': [{ variants, default: 'off', rules: [{ name: 'rollout', serve: 'on', percent: 10 }] }, 'on 10 %, else off'],
-      'state-team': [{ variants, default: 'off', rules: [rule] }, 'on for team is qa, else off'],
+      'state-team': [{ variants, default: 'off', rules: [rule] }, 'on if team is qa, else off'],
     };
     for (const [name, [flag]] of Object.entries(states)) {
       await context.member.cli(['config', 'set', 'storefront/flags', `/flags/${name}`, JSON.stringify(flag), '--env', 'staging']);

@@ -10,8 +10,9 @@ export class Proxy {
   #sockets = new Set();
   #isCut = false;
 
-  static async start(member) {
-    const proxy = new Proxy();
+  /** It serves the member below `prefix`. With `changesHost`, the member gets its own address as `Host`, as from nginx by default. */
+  static async start(member, { prefix = '', changesHost = false } = {}) {
+    const proxy = Object.assign(new Proxy(), { prefix, changesHost });
     proxy.server = createServer((incoming, outgoing) => proxy.#forward(member, incoming, outgoing));
     proxy.server.on('connection', (socket) => {
       if (proxy.#isCut) socket.destroy();
@@ -19,13 +20,15 @@ export class Proxy {
       socket.on('close', () => proxy.#sockets.delete(socket));
     });
     await new Promise((done) => proxy.server.listen(0, '127.0.0.1', done));
-    proxy.url = `http://127.0.0.1:${proxy.server.address().port}`;
+    proxy.url = `http://127.0.0.1:${proxy.server.address().port}${prefix}`;
     return proxy;
   }
 
   #forward(member, incoming, outgoing) {
-    const { method, url, headers } = incoming;
-    const own = this.answer(method, url);
+    const { method } = incoming;
+    const url = incoming.url.slice(this.prefix.length);
+    const headers = { ...incoming.headers, ...(this.changesHost && { host: `127.0.0.1:${member.port}` }) };
+    const own = incoming.url.startsWith(`${this.prefix}/`) ? this.answer(method, url) : { status: 404, body: {} };
     if (own) {
       outgoing.writeHead(own.status, { 'Content-Type': 'application/json' });
       outgoing.end(JSON.stringify(own.body));

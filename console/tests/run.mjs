@@ -12,6 +12,7 @@
 import { after, before, describe } from 'node:test';
 
 import { again } from './again.mjs';
+import { applications } from './applications.mjs';
 import { configuration } from './configuration.mjs';
 import { connections, versions } from './connection.mjs';
 import { context, topic, visitor } from './context.mjs';
@@ -26,6 +27,7 @@ import { provider } from './provider.mjs';
 import { screens } from './screens.mjs';
 import { secrets } from './secrets.mjs';
 import { spoken } from './spoken.mjs';
+import { teams } from './teams.mjs';
 import { users } from './users.mjs';
 import { values } from './values.mjs';
 
@@ -42,6 +44,7 @@ describe('console', { concurrency: true }, () => {
     });
     after(() => member?.remove());
     for (const tests of [spoken, screens]) tests(visit);
+    topic('teams', teams);
   });
   topic('documents and operation', () => {
     const visit = visitor();
@@ -50,6 +53,7 @@ describe('console', { concurrency: true }, () => {
   topic('keys and connections', () => {
     const visit = visitor();
     for (const tests of [keys, values, lists, connections]) tests(visit);
+    topic('applications', applications);
   });
   topic('own members', () => {
     describe('users', { concurrency: true }, users);

@@ -138,7 +138,7 @@ export function screens(visit) {
       .evaluateAll((all) => all.map((one) => [one.children[0].textContent, one.children[1].textContent]));
     await page.keyboard.press('Escape');
     const screens = keys.filter(([letters]) => /^g.$/.test(letters));
-    assert.equal(screens.length, await page.locator('nav[aria-label=Screens] a').count());
+    assert.equal(new Set(screens.map(([letters]) => letters)).size, screens.length, 'each screen has its own key');
     for (const [letters, title] of screens) {
       for (const letter of letters) await page.keyboard.press(letter);
       await page.getByRole('heading', { name: title, level: 1 }).waitFor();

@@ -125,13 +125,20 @@ export function users() {
         const note = (response) => response.status() === 403 && denied.push(new URL(response.url()).pathname);
         const page = await shared.signIn(name, '', () => shared.page.on('response', note));
         await page.getByRole('heading', { name: 'Home' }).waitFor();
-        const links = page.getByRole('navigation', { name: 'Screens' }).getByRole('link');
-        // `Access` is the last screen that everybody has.
-        await links.filter({ hasText: 'Access' }).waitFor();
+        const links = page.getByRole('navigation', { name: 'Screens', exact: true }).getByRole('link');
+        await links.filter({ hasText: 'Administration' }).waitFor();
         await settled(page);
+        const screensOf = (some) => some.evaluateAll((all) => all.map((one) => one.getAttribute('href').replace('#/', '').replace(/\?.*/, '')));
+        const addresses = [];
+        for (const first of await screensOf(links)) {
+          await go(page, first);
+          const section = page.getByRole('navigation', { name: /^Screens of/ });
+          const more = section.getByRole('button', { name: 'More…' });
+          if (await more.isVisible()) await more.click();
+          addresses.push(...(await screensOf(section.getByRole('link'))).filter((one) => one !== first), first);
+        }
         page.off('response', note);
         assert.deepEqual(denied.filter((path) => path !== '/v1/environments'), [], `${name}: denied`);
-        const addresses = await links.evaluateAll((all) => all.map((one) => one.getAttribute('href').replace('#/', '').replace(/\?.*/, '')));
         assert.equal(addresses.includes('audit'), name === 'una', `${name}: audit`);
         assert.equal(addresses.includes('cluster'), false, `${name}: cluster`);
         for (const address of addresses) {

@@ -58,15 +58,34 @@ export type Waiting = Api['WaitingChange'];
 /** An applied change. */
 export type Applied = Api['DoneChange'];
 
+/** What is copied or renamed. Empty places are all places. */
+export interface Transfer {
+  kind: 'document' | 'flag' | 'secret';
+  from: string;
+  to: string;
+  from_place: string;
+  to_place: string;
+  replace: boolean;
+}
+
+/** The time of a waiting change that is applied as soon as it is approved. */
+export const WHEN_APPROVED = 1;
+
+/** The exception of a change that an accepted program has brought from a pull request. It is no emergency. */
+export const REVIEWED_ELSEWHERE = 'reviewed-elsewhere';
+
 /** One edit of a change, as the API describes it. */
 export type Edit =
-  | { set_content: { layer: Layer; base?: number } & ({ document: RawJson } | { yaml: string } | { toml: string }) }
+  | { set_content: { layer: Layer; base?: number } & ({ document: RawJson } | Partial<Record<'yaml' | 'json' | 'toml' | 'properties' | 'env' | 'text', string>>) }
   | { set_flat_content: { layer: Layer; base?: number } & ({ properties: string } | { env: string }) }
   | { remove_content: { layer: Layer; base?: number } }
   | { set_path: { layer: Layer; path: string; value: RawJson } }
   | { unset_path: { layer: Layer; path: string } }
   | { set_secret: { name: string; value: string; expected_version?: number } }
   | { revert: string }
+  | { promote: { change: string; environment: string; from_environment: string } }
+  | { copy: Transfer }
+  | { rename: Transfer }
   | { restore: { revision: number; application?: string } }
   | { set_environment: { name: string; state: Partial<NonNullable<Environment['state']>>; base?: number } }
   | { remove_environment: string }
@@ -113,8 +132,26 @@ export async function readApplications(signal: AbortSignal): Promise<Application
   return (await get<Api['ListApplicationsResponse']>('/v1/applications', { signal })).applications;
 }
 
+/** The usual names of environments, in the order in which changes pass through them. */
+const STAGES = [/^dev(elopment)?$/, /^test(ing)?$/, /^qa$/, /^integration$/, /^uat$/, /^stag(e|ing)$/, /^preprod$/, /^prod(uction)?$/];
+
+/** The place of an environment on the way to production, such as that of `prod` for `prod-eu`. Other names come first, unless they are protected. */
+export function stageOf({ name, state }: Environment): number {
+  const words = name.toLowerCase().split(/[^a-z]+/);
+  const stage = STAGES.findIndex((pattern) => words.some((word) => pattern.test(word)));
+  return stage < 0 && state?.approvals ? STAGES.length : stage;
+}
+
+/** The environment to which changes of another one usually go next. `all` is sorted. */
+export function nextStage(all: readonly Environment[], name: string): string | undefined {
+  const from = all.find((one) => one.name === name);
+  return from && stageOf(from) >= 0 ? all.find((one) => stageOf(one) > stageOf(from))?.name : undefined;
+}
+
+/** In the order of their stages, and then of their names. */
 export async function readEnvironments(signal: AbortSignal): Promise<Environment[]> {
-  return (await get<Api['ListEnvironmentsResponse']>('/v1/environments', { signal })).environments;
+  const { environments } = await get<Api['ListEnvironmentsResponse']>('/v1/environments', { signal });
+  return environments.sort((a, b) => stageOf(a) - stageOf(b));
 }
 
 export async function readFreezes(signal: AbortSignal): Promise<Freeze[]> {

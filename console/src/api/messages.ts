@@ -173,6 +173,24 @@ export interface components {
             /** @description The included profiles, in order. */
             profiles: string[];
         };
+        /** @description The state of one object in a directory of files. Members store it for `meridian apply`, and do not interpret it. */
+        AppliedFile: {
+            /**
+             * Format: byte
+             * @description A digest of the file, without values; empty if the directory does not contain the object any more.
+             */
+            digest: string;
+            /**
+             * Format: byte
+             * @description Identifies the object.
+             */
+            object: string;
+            /**
+             * Format: int64
+             * @description In responses, the revision at which it was applied.
+             */
+            revision: number;
+        };
         /** @description A version of a secret. */
         AppliedSecretVersion: {
             /** @description The secret that has the version: app/name, or app/name@environment. */
@@ -521,7 +539,7 @@ export interface components {
             before?: string;
             /** @description The complete difference for people: lists by element, texts by line, rules of flags in words. Empty if both values are short, or if the caller may not read them. */
             lines: components["schemas"]["DifferenceLine"][];
-            /** @description The JSON pointer. */
+            /** @description The JSON pointer. With the last step "(order)", the values are the names of an object whose order changes. "(file)" has only lines: the difference of the file of a layer. */
             path: string;
         };
         /** @description An effective document that a change affects. */
@@ -623,7 +641,7 @@ export interface components {
             id: string;
             /**
              * Format: int64
-             * @description The earliest time at which the change may be applied, in milliseconds since 1970-01-01T00:00:00Z; zero means no limit.
+             * @description The earliest time at which the change may be applied, in milliseconds since 1970-01-01T00:00:00Z; zero means no limit. The cluster applies a waiting change at that time by itself, and with 1 as soon as it is approved.
              */
             not_before_unix_ms: number;
             /** @description The reason. */
@@ -665,6 +683,13 @@ export interface components {
         CheckSegmentKeysResponse: {
             /** @description For each key of the request whether it is in the set. */
             contained: boolean[];
+        };
+        /** @description A condition on a claim of a JWT. */
+        ClaimCondition: {
+            /** @description The name of the claim. Dots lead into nested objects: `kubernetes.io.namespace`. */
+            claim: string;
+            /** @description The accepted values, in which `*` stands for any text. Of a list, one element must match. */
+            values: string[];
         };
         /** @description The response of CleanHistory. */
         CleanHistoryResponse: {
@@ -795,14 +820,20 @@ export interface components {
         ConfigEdit: {
             /** @description Agrees for an hour to an exchange of the configuration with that of the tenant with this name. */
             allow_exchange?: string;
+            /** @description Changes nothing for programs. Stores the state of a file of `owner`, if the caller may write its object. */
+            applied_file?: components["schemas"]["AppliedFile"];
             /** @description Binds raw keys to a schema. */
             bind_keys?: components["schemas"]["BindKeys"];
             /** @description Binds a layer to a schema. */
             bind_schema?: components["schemas"]["BindSchema"];
+            /** @description Copies a document, a flag or a secret. */
+            copy?: components["schemas"]["CopyItem"];
             /** @description Sets the retention of the history. */
             keep_history?: components["schemas"]["KeepHistory"];
             /** @description Changes nothing by itself. Names the directory of files that the other edits apply, so that `meridian apply` recognizes what it wrote. */
             owner?: string;
+            /** @description Promotes an applied change. The member replaces this edit, and the next two, by ordinary ones, which follow all others. */
+            promote?: components["schemas"]["PromoteChange"];
             /** @description Creates a schema, or a new version of it. */
             put_schema?: components["schemas"]["PutSchema"];
             /** @description Replaces the exceptions that an environment refuses. */
@@ -819,6 +850,8 @@ export interface components {
             remove_label?: string;
             /** @description Removes the schema with this name, and all its versions. */
             remove_schema?: string;
+            /** @description Copies it and removes the source. Without places, references follow. */
+            rename?: components["schemas"]["CopyItem"];
             /** @description Restores the values of an earlier point in time. */
             restore?: components["schemas"]["Restore"];
             /** @description Restores values, applications, environments with their approvals, and schemas. */
@@ -827,6 +860,8 @@ export interface components {
             revert?: string;
             /** @description Reverts the complete change with this ID: values, applications, environments with their approvals, schemas and freeze windows. */
             revert_with_settings?: string;
+            /** @description Changes nothing by itself. In a commit by a program that an environment has declared, it replaces the approvals. */
+            reviewed?: components["schemas"]["ExternalReview"];
             /** @description Creates or changes an application. */
             set_application?: components["schemas"]["SetApplication"];
             /** @description Replaces the content of a layer. */
@@ -911,6 +946,8 @@ export interface components {
             unix_ms: number;
             /** @description The author. */
             who: string;
+            /** @description `who` for people to read: with the holder and the issuers of a token, or the display name of a JWT. */
+            who_name: string;
         };
         /** @description The environment, region and labels for which a document is resolved. */
         ConfigTarget: {
@@ -1086,6 +1123,21 @@ export interface components {
             status: string;
             /** @description What it checks. */
             title: string;
+        };
+        /** @description Copies or renames a document, a flag or a secret. A secret is encrypted again by the member, and no response contains it. */
+        CopyItem: {
+            /** @description The source: APPLICATION/NAME, or *\/NAME for documents and flags of all applications. */
+            from: string;
+            /** @description The place of the source, as in ConfigLayer; empty means every place, each to the same one. */
+            from_place: string;
+            /** @description What it is: document, flag or secret. */
+            kind: string;
+            /** @description Whether a target that exists is replaced. */
+            replace: boolean;
+            /** @description The target, in the same form; empty means the same name. */
+            to: string;
+            /** @description The place of the target; empty means that of the source. */
+            to_place: string;
         };
         /** @description The correction was added. */
         CorrectCostResponse: {
@@ -1507,7 +1559,7 @@ export interface components {
             author_name: string;
             /** @description The bypassed conditions, as text. */
             bypassed: string[];
-            /** @description The exception that it has used: emergency-change, kill-switch, secret-replacement, scheduled-rotation, chaos-rollback, erasure, secret-restore, tenant-exchange or experiment-guardrail. Empty if there is none, or if an earlier version has recorded the change. */
+            /** @description The exception that it has used: emergency-change, kill-switch, secret-replacement, scheduled-rotation, chaos-rollback, erasure, secret-restore, tenant-exchange, experiment-guardrail or reviewed-elsewhere. Empty if there is none, or if an earlier version has recorded the change. */
             exception: string;
             /** @description The ID of the change. */
             id: string;
@@ -1960,6 +2012,38 @@ export interface components {
              */
             weight: number;
         };
+        /** @description What the tenant makes of a JWT. */
+        ExplainTokenResponse: {
+            /** @description Whether the JWT is accepted. The networks of the policy are not checked. */
+            accepted: boolean;
+            /** @description The name on the audit trail, such as `jwt:idp|00u1`. */
+            actor: string;
+            /** @description The name for people to read; may be empty. */
+            display_name: string;
+            /** @description The groups from its claim and from the rules of the issuer, as `issuer|group`. */
+            groups: string[];
+            /** @description The roles, and the subjects that have them. */
+            roles: components["schemas"]["HeldRole"][];
+            /**
+             * Format: date-time
+             * @description The time in `until_unix_ms`; absent if there is none.
+             */
+            until?: string;
+            /**
+             * Format: int64
+             * @description The end of its validity, in milliseconds since 1970-01-01T00:00:00Z.
+             */
+            until_unix_ms: number;
+            /** @description Why it is rejected; empty if it is accepted. */
+            why: string;
+        };
+        /** @description Where people have reviewed a change. */
+        ExternalReview: {
+            /** @description The commit, as hexadecimal digits. */
+            commit: string;
+            /** @description The address of the review, such as that of a pull request. */
+            url: string;
+        };
         /** @description A page of documents, ordered by application and name. It can be empty although others follow. */
         FindDocumentsResponse: {
             /** @description The documents: those of all applications first. */
@@ -1974,6 +2058,13 @@ export interface components {
              * @description The revision of the tenant after the change.
              */
             revision: number;
+        };
+        /** @description What an applied change did to a flag. */
+        FlagChange: {
+            /** @description The change. Its items have only the differences of this flag, in the layers that the caller may read. */
+            change?: components["schemas"]["DoneChange"];
+            /** @description The name of the flag. */
+            flag: string;
         };
         /** @description The edits of an operation. */
         FlagEditsResponse: {
@@ -2007,6 +2098,18 @@ export interface components {
             /** @description New or changed variants, each as NAME=VALUE. The value is JSON or text. */
             variants: string[];
         };
+        /** @description A page of the history of a flag. */
+        FlagHistoryResponse: {
+            /** @description The changes, newest first. A page can be empty although `next` is set. */
+            changes: components["schemas"]["FlagChange"][];
+            /**
+             * Format: int64
+             * @description The `before_revision` of the next page; zero at the end of the history.
+             */
+            next: number;
+        };
+        /** @description The removal of a flag. It is rejected if other flags depend on the flag. */
+        FlagRemoval: Record<string, never>;
         /** @description A rollout. One of `percent`, `ramp` and `split` must be set. As few users as possible get another variant than before. */
         FlagRollout: {
             /** @description The attribute that identifies a unit. */
@@ -2356,6 +2459,8 @@ export interface components {
         };
         /** @description The trust settings. */
         GetTrustResponse: {
+            /** @description Whether all members know the rules of issuers. Earlier versions ignore them in SetTrust. */
+            supports_rules: boolean;
             /** @description The trust settings. */
             trust?: components["schemas"]["Trust"];
         };
@@ -2390,6 +2495,13 @@ export interface components {
              * @description The revision of the tenant after the change.
              */
             revision: number;
+        };
+        /** @description Makes the holders of some JWTs members of a group. */
+        GroupRule: {
+            /** @description The name of the group, in which `{CLAIM}` stands for the value of a claim. */
+            group: string;
+            /** @description The conditions that the JWT must meet. */
+            when: components["schemas"]["ClaimCondition"][];
         };
         /** @description A halt of automation. */
         Halt: {
@@ -2666,6 +2778,15 @@ export interface components {
             /** @description The token as in lists. */
             token?: components["schemas"]["Token"];
         };
+        /** @description Which JWTs of an issuer are accepted, and which groups follow from their claims. */
+        IssuerRules: {
+            /** @description The certificate authorities of the hosts with its keys, in PEM; empty means those of the members' settings. */
+            authorities: string;
+            /** @description The groups that follow from claims; at most 64. */
+            group_rules: components["schemas"]["GroupRule"][];
+            /** @description The conditions that every JWT must meet; at most 64. */
+            require: components["schemas"]["ClaimCondition"][];
+        };
         /** @description An issuer of JWTs. */
         JwtIssuer: {
             /** @description The accepted algorithms: `RS256`, `ES256` or `EdDSA`. */
@@ -2684,6 +2805,8 @@ export interface components {
             name: string;
             /** @description The claim with the name of the subject; empty means `sub`. */
             name_claim: string;
+            /** @description The rules for its claims. If the field is not set in SetTrust, an issuer with the same short name keeps its rules. */
+            rules?: components["schemas"]["IssuerRules"];
             /**
              * Format: int64
              * @description The accepted clock difference, in seconds; at most 300; not set means 60.
@@ -3135,6 +3258,8 @@ export interface components {
         };
         /** @description An environment. */
         ListedEnvironment: {
+            /** @description The program whose reviews count instead of its approvals; empty means none. */
+            accepted_program: string;
             /** @description The name. */
             name: string;
             /** @description The exceptions that it refuses, without those of its parents. */
@@ -3707,6 +3832,15 @@ export interface components {
             /** @description Its steps. */
             steps: components["schemas"]["RunStep"][];
         };
+        /** @description Repeats in one environment what an applied change set or removed in the documents and flags of another, path by path. */
+        PromoteChange: {
+            /** @description The ID of the applied change. */
+            change: string;
+            /** @description The target; empty means the next one that exists of dev, test, qa, integration, uat, staging, preprod and prod. */
+            environment: string;
+            /** @description The source; empty means the only environment that the change edited. */
+            from_environment: string;
+        };
         /** @description The change was stored and waits. */
         ProposeChangeResponse: {
             /** @description The hash that approvals refer to. */
@@ -3948,6 +4082,8 @@ export interface components {
         };
         /** @description Replaces the exceptions that an environment and its descendants refuse. */
         RefuseExceptions: {
+            /** @description The program whose reviews count instead of approvals: program:NAME, jwt:ISSUER|SUBJECT or group:ISSUER|NAME; empty means none. */
+            accepted_program: string;
             /** @description The environment. */
             environment: string;
             /** @description The names of the exceptions; only secret-replacement can be refused. */
@@ -5251,21 +5387,25 @@ export interface components {
             /** @description The new setting. */
             setting?: components["schemas"]["BackupSetting"];
         };
-        /** @description Replaces the content of a layer. One of `document`, `yaml`, `toml`, `properties` and `env` is required. */
+        /** @description Replaces the content of a layer. One of `document`, `yaml`, `toml`, `properties`, `env`, `json` and `text` is required. */
         SetContent: {
             /**
              * Format: int64
              * @description The expected revision of the layer, zero if it must have no content; absent means any.
              */
             base?: number;
-            /** @description The new content. */
+            /** @description The new content. It is stored as the file of the layer; JSON without a line break only gives that file new values. */
             document?: unknown;
             /** @description The document as text in the format env, instead of `document`. */
             env?: string;
+            /** @description The document as text in the format json, instead of `document`. */
+            json?: string;
             /** @description The layer. */
             layer?: components["schemas"]["ConfigLayer"];
             /** @description The document as text in the format properties, instead of `document`. */
             properties?: string;
+            /** @description The document as text in the format text, instead of `document`. */
+            text?: string;
             /** @description The document as text in the format toml, instead of `document`. */
             toml?: string;
             /** @description The document as text in the format yaml, instead of `document`. */
@@ -6159,6 +6299,8 @@ export interface components {
             actor: string;
             /** @description Whether authentication is enabled. Otherwise all callers are anonymous and may do everything. */
             authenticated: boolean;
+            /** @description The name for people to read that an identity provider has sent; may be empty. */
+            display_name: string;
             /** @description The groups in the JWT, as `issuer|group`. */
             groups: string[];
             /** @description The authentication method: `certificate`, `token`, `jwt`, `password` or `shares`. */

@@ -1,5 +1,6 @@
 // Whether the member of this page answers. One that hangs keeps its connections open, so only a request shows it.
 
+import { PREFIX } from '../hub/base';
 import { connection } from './connection.svelte';
 
 const PROBE_MS = 4_000;
@@ -21,7 +22,7 @@ class Probe {
   async #ask(): Promise<void> {
     const askedAt = Date.now();
     try {
-      await fetch('/livez', { cache: 'no-store', signal: AbortSignal.timeout(ANSWER_MS_MAX) });
+      await fetch(`${PREFIX}/livez`, { cache: 'no-store', signal: AbortSignal.timeout(ANSWER_MS_MAX) });
       this.silentSince = 0;
     } catch {
       this.silentSince ||= askedAt;

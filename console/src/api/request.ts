@@ -1,6 +1,7 @@
 // Requests to the HTTP API.
 
 import { NO_ANSWER, problemOf } from '../hub/answer';
+import { PREFIX } from '../hub/base';
 import type { ProblemBody } from '../hub/protocol';
 import { connection } from './connection.svelte';
 import { write } from './json';
@@ -93,7 +94,7 @@ async function attempt(method: string, path: string, options: Options, mayRepeat
   init.signal = options.signal ? AbortSignal.any([options.signal, timeout]) : timeout;
   let response: Response;
   try {
-    response = await fetch(address, init);
+    response = await fetch(PREFIX + address, init);
   } catch (error) {
     if (options.signal?.aborted) throw error;
     const isLate = error instanceof DOMException && error.name === 'TimeoutError';

@@ -6,7 +6,7 @@
   interface Props {
     value: string;
     names: readonly string[];
-    /** The address for an application. */
+    /** The address for an application, or for all if the name is empty. */
     address: (name: string) => string;
   }
   const { value, names, address }: Props = $props();
@@ -18,11 +18,12 @@
   <label class="row">
     <span class="muted">Application</span>
     <select class="input" {value} onchange={(event) => router.open(address(event.currentTarget.value))}>
-      {#each [...new Set([value, ...names])] as one (one)}<option>{one}</option>{/each}
+      {#if names.length > 1}<option value="">all</option>{/if}
+      {#each [...new Set([value, ...names])].filter(Boolean) as one (one)}<option>{one}</option>{/each}
     </select>
   </label>
 {:else}
-  <button class="button data" type="button" aria-haspopup="dialog" aria-label="Application: {value}" onclick={() => (isOpen = true)}>{value}…</button>
+  <button class="button data" type="button" aria-haspopup="dialog" aria-label="Application: {value || 'all'}" onclick={() => (isOpen = true)}>{value || 'All applications'}…</button>
   {#if isOpen}
     <NamePicker label="Application" icon="documents" {names} {address} onclose={() => (isOpen = false)} />
   {/if}

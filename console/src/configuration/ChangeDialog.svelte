@@ -7,6 +7,7 @@
   import Dialog from '../parts/Dialog.svelte';
   import type { Form } from '../parts/fields.svelte';
   import { enter, isEnter } from '../parts/focus';
+  import type { Result } from './Done.svelte';
   import Review from './Review.svelte';
 
   interface Props {
@@ -20,7 +21,7 @@
     suggestion?: string;
     onclose: () => void;
     /** Called after the change was applied or proposed. */
-    ondone?: () => void;
+    ondone?: (result: Result) => void;
     /** Whether the edits belong to an earlier state of the fields. */
     isOutdated?: boolean;
     /** Shown above the effect. */
@@ -40,10 +41,10 @@
 
   /** The fields have no effect after the change. */
   let isDone = $state(false);
-  function finish(): void {
+  function finish(result: Result): void {
     isDone = true;
     form?.close();
-    ondone?.();
+    ondone?.(result);
   }
 
   function cancel(): void {

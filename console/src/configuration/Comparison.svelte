@@ -31,7 +31,7 @@
     {:else}
       <div class="form">
         <h3>{plural(found.length, 'value differs', 'values differ')}</h3>
-        <Differences of={found} />
+        <Differences of={found} sides={before.environment === after.environment ? undefined : [before.environment || 'the defaults', after.environment || 'the defaults']} />
       </div>
     {/if}
   {/snippet}

@@ -15,6 +15,8 @@
     unreached?: readonly UnreachedValue[] | undefined;
     /** The address that undoes an applied change. */
     undo?: string | undefined;
+    /** The address that takes an applied change to the next environment. */
+    promote?: string | undefined;
     /** A change that others must approve. */
     asked?: Asked | undefined;
   }
@@ -37,7 +39,12 @@
 </div>
 {#if result.asked}<AskFor {...result.asked} />{/if}
 {#if result.used}<Spread documents={result.used} />{/if}
-{#if result.undo}<div><a class="button" href={result.undo}>Undo…</a></div>{/if}
+{#if result.undo}
+  <div class="row">
+    <a class="button" href={result.undo}>Undo…</a>
+    {#if result.promote}<a class="button" href={result.promote}>Promote…</a>{/if}
+  </div>
+{/if}
 
 <style>
   .form {

@@ -4,10 +4,11 @@
   import { type Difference, type Item, nameOf, type Plan, type Unreached as UnreachedValue } from '../api/configuration';
   import { clock } from '../parts/clock.svelte';
   import Differences from '../parts/Differences.svelte';
+  import FileLines from '../parts/FileLines.svelte';
   import { count, plural, sentence } from '../parts/format';
   import State from '../parts/State.svelte';
   import { router } from '../router.svelte';
-  import { groupEffects, needsOf, reach } from './effects';
+  import { FILE, fileLinesOf, groupEffects, needsOf, reach } from './effects';
   import Needs from './Needs.svelte';
   import Reached from './Reached.svelte';
   import Unreached from './Unreached.svelte';
@@ -38,6 +39,7 @@
   /** Changed settings, such as environments. Changed layers are visible in their effects. */
   const settings = $derived(plan.items.filter((item) => !item.layer));
   const layers = $derived(plan.items.filter((item) => item.layer));
+  const isNotation = $derived(layers.every(({ differences }) => differences.length > 0 && differences.every(({ path }) => path === FILE)));
   const rest = $derived([plan.violations, groups.length > 0 ? groups : layers, settings].reduce((sum, list) => sum + Math.max(list.length - shown, 0), 0));
   /** A new application or environment also lists the fields that were left empty. */
   const isUnset = ({ before, after }: Difference) => before === undefined && (after === '""' || after === '[]');
@@ -117,10 +119,17 @@
     {#if groups.length === 0 && layers.length > 0}
       <section>
         <h3>No effective value changes</h3>
-        <p class="muted">Other layers have precedence over the changed content:</p>
+        <p class="muted">{isNotation ? 'Only comments or the notation change:' : 'Other layers have precedence over the changed content:'}</p>
         {#each layers.slice(0, shown) as item (item.what)}<p class="data">{item.what}</p><Differences of={item.differences} {isWhole} />{/each}
       </section>
     {/if}
+
+    {#each layers.filter((item) => groups.length > 0 && fileLinesOf(item).length > 0).slice(0, shown) as item (item.what)}
+      <section>
+        <h3 class="data">The file <span class="muted">of {item.layer ? `${nameOf(item.layer)} in ${item.layer.place}` : item.what}</span></h3>
+        <FileLines of={fileLinesOf(item)} />
+      </section>
+    {/each}
 
     {#each settings.slice(0, shown) as item (item.what)}
       <section>
@@ -166,14 +175,14 @@
           <summary>{plural(plan.instances_count, 'live instance')}</summary>
           <ul class="lines">
             {#each plan.instances as instance, place (place)}
-              <li class="data">{instance.who} at {instance.address || 'an unknown address'} <span class="muted">follows {nameOf(instance)} in {instance.environment || 'no environment'}</span></li>
+              <li class="data">{instance.who} at {instance.address || 'an unknown address'} <span class="muted">follows {nameOf(instance)} in {instance.environment || 'the defaults'}</span></li>
             {/each}
           </ul>
         </details>
       {/if}
       {#each plan.running.filter((one) => one.instances > 0) as one (nameOf(one) + one.environment)}
         <p class="muted data">
-          {nameOf(one)} in {one.environment || 'no environment'}: {count(one.current)} of {plural(one.instances, 'instance')}
+          {nameOf(one)} in {one.environment || 'the defaults'}: {count(one.current)} of {plural(one.instances, 'instance')}
           {one.instances === 1 ? 'uses' : 'use'} revision {count(one.revision)} now.
         </p>
       {/each}

@@ -18,7 +18,7 @@
     for (const { name, environment, ...sides } of hidesVersions ? [] : (plan.secrets ?? [])) {
       const one = { name, before: versionText(sides.before), after: versionText(sides.after) };
       const group = groups.get(JSON.stringify(one)) ?? { ...one, environments: [] };
-      group.environments.push(environment || 'no environment');
+      group.environments.push(environment || 'the defaults');
       groups.set(JSON.stringify(one), group);
     }
     return [...groups];

@@ -1,6 +1,7 @@
 <!-- Reviews edits before they are written: their plan, a reason, and applying or proposing them. -->
 <script lang="ts">
-  import { type Edit, type Plan, plan, type Unreached as UnreachedValue } from '../api/configuration';
+  import { type Edit, nextStage, type Plan, plan, type Unreached as UnreachedValue, WHEN_APPROVED } from '../api/configuration';
+  import { chosenEnvironment } from '../api/environment.svelte';
   import { RawJson, write } from '../api/json';
   import { MayChange } from '../api/may.svelte';
   import { post, Problem, URGENT } from '../api/request';
@@ -15,9 +16,9 @@
   import { router } from '../router.svelte';
   import type { Asked } from './AskFor.svelte';
   import Done, { type Result } from './Done.svelte';
-  import { missingText, needsOf } from './effects';
+  import { missingText, needsApproval, needsOf } from './effects';
   import Emergency from './Emergency.svelte';
-  import { titleOfChange } from './pending';
+  import { environmentsOf, titleOfChange } from './pending';
   import PlanView from './PlanView.svelte';
   import Unreached from './Unreached.svelte';
 
@@ -41,6 +42,7 @@
     ondone?: (result: Result) => void;
   }
   const { edits: own, isOutdated, name, suggestion = '', emergency, isLong = false, onplan, oncancel, ondone }: Props = $props();
+  const chosen = chosenEnvironment();
   const headers = $derived(emergency ? URGENT : {});
 
   /** Overrides that the user removes, so that the change arrives there, too. */
@@ -53,7 +55,7 @@
 
   const written = $derived(write(edits));
   const settled = new Settled(() => written, (() => (isOutdated === undefined ? undefined : 0))());
-  const form = new Fields((() => `review ${name}`)(), { reason: '', ticket: '', time: '' });
+  const form = new Fields((() => `review ${name}`)(), { reason: '', ticket: '', time: '', isAutomatic: false });
   const fields = $derived(form.values);
   let isBusy = $state(false);
   let problem = $state.raw<Problem>();
@@ -88,6 +90,10 @@
   const dueMs = $derived(fields.time ? new Date(fields.time).getTime() : 0);
   const isScheduled = $derived(dueMs > 0 && !isBypass);
 
+  /** A scheduled change is applied by itself anyway. */
+  const canBeAutomatic = $derived(!!current && needsApproval(current) && !isBypass && !emergency && !isScheduled && may.is('apply'));
+  const isAutomatic = $derived(canBeAutomatic && fields.isAutomatic);
+
   function follow(value: UnreachedValue): void {
     followed = done ? [value] : [...followed, value];
     isRest ||= !!done;
@@ -97,6 +103,7 @@
   type Way = 'apply' | 'propose' | 'bypass';
 
   function proposedText(): string {
+    if (isAutomatic) return 'The change is applied when it is approved.';
     if (!isScheduled) return 'The change waits for approval.';
     return `The change is applied at ${time(dueMs)}${missing.length > 0 ? ', if it is approved by then' : ''}.`;
   }
@@ -114,12 +121,14 @@
     problem = undefined;
     const used = current?.running.filter((one) => one.instances > 0);
     const unreached = current?.unreached;
+    const hasNextStage = !emergency && environmentsOf(current?.items ?? []).some((name) => !!nextStage(chosen.all ?? [], name));
     const change = {
       edits,
       ticket: fields.ticket,
       reason: fields.reason.trim() || suggestion,
       ...(way === 'bypass' && { break_glass: true }),
       ...(isScheduled && { not_before_unix_ms: dueMs }),
+      ...(isAutomatic && { not_before_unix_ms: WHEN_APPROVED }),
     };
     try {
       const { id, warnings } = await post<{ id: string; warnings: string[] }>(path, change, { isRepeatable: way !== 'propose', headers });
@@ -133,6 +142,7 @@
               warnings,
               used,
               undo: router.to('changes', { applied: id, do: 'undo' }),
+              promote: hasNextStage ? router.to('changes', { applied: id, do: 'promote' }) : undefined,
             };
       form.close();
       ondone?.(done);
@@ -197,6 +207,7 @@
             <input class="input" type="datetime-local" bind:value={fields.time} min={localTime(clock.now)} />
           </label>
         {/if}
+        {#if canBeAutomatic}<label class="row"><input type="checkbox" bind:checked={fields.isAutomatic} />Apply when approved</label>{/if}
         <div class="row">
           {#if isBypass}
             <button class="button danger" disabled={!isPossible || isBusy || !fields.reason.trim()}>{emergency ?? 'Apply now'}</button>

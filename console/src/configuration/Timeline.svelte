@@ -3,21 +3,26 @@
   import type { Snippet } from 'svelte';
 
   import type { Applied } from '../api/configuration';
-  import { count, personOf, plural } from '../parts/format';
-  import State from '../parts/State.svelte';
+  import { count, personOf } from '../parts/format';
   import When from '../parts/When.svelte';
   import { router } from '../router.svelte';
   import AppliedTitle from './AppliedTitle.svelte';
+  import Bypassed from './Bypassed.svelte';
+  import { subjectOf } from './pending';
   import Ticket from './Ticket.svelte';
 
   interface Props {
     changes: Applied[];
+    /** Whether the items have their values, and `details` shows them. */
+    hasValues?: boolean;
     /** Controls before an entry. */
     before?: Snippet<[Applied]>;
+    /** More about an entry. */
+    details?: Snippet<[Applied]>;
     /** Controls after an entry. */
     after?: Snippet<[Applied]>;
   }
-  const { changes, before, after }: Props = $props();
+  const { changes, hasValues = false, before, details, after }: Props = $props();
 </script>
 
 <ol>
@@ -25,14 +30,13 @@
     <li>
       {@render before?.(change)}
       <div class="text">
-        <p class="data"><a class="strong" href={router.to('changes', { applied: change.id })}><AppliedTitle {change} /></a></p>
+        <p class="data"><a class="strong" href={router.to('changes', { applied: change.id })}>{#if hasValues}{change.reason || 'Without a reason'}{:else}<AppliedTitle {change} />{/if}</a></p>
         <p class="muted data">
           <bdi>{personOf(change.author_name || change.author)}</bdi>{change.applied_by && change.applied_by !== change.author ? `, applied by ${personOf(change.applied_by_name || change.applied_by)}` : ''},
-          <When unixMs={change.unix_ms} />, {plural(change.items.length, 'edit')}, revision {count(change.revision)}{#if change.ticket}, <Ticket ticket={change.ticket} />{/if}
+          <When unixMs={change.unix_ms} />, {!hasValues && change.reason && change.items.length > 0 ? `${subjectOf(change.items)}, ` : ''}revision {count(change.revision)}{#if change.ticket}, <Ticket ticket={change.ticket} />{/if}
         </p>
-        {#if change.bypassed.length > 0}
-          <p class="data"><State tone="warning">Approvals were bypassed: {change.bypassed.join(', ')}</State></p>
-        {/if}
+        <Bypassed {change} />
+        {@render details?.(change)}
       </div>
       {@render after?.(change)}
     </li>

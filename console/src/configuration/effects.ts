@@ -1,6 +1,6 @@
 // The plan of a change: the effects, grouped by environments with the same differences, and the conditions.
 
-import type { Difference, Effect, Plan, ReachedEnvironment } from '../api/configuration';
+import type { Difference, Effect, Item, Plan, ReachedEnvironment } from '../api/configuration';
 import { nameOf } from '../api/configuration';
 import { time } from '../parts/format';
 
@@ -10,10 +10,10 @@ export interface EffectGroup {
   differences: Difference[];
 }
 
-/** `prod, region eu` or `no environment`. */
+/** `prod, region eu` or `the defaults`. */
 export function targetText({ environment, region, labels }: Pick<Effect, 'environment' | 'region' | 'labels'>): string {
   const parts = [environment, region && `region ${region}`, labels].filter(Boolean);
-  return parts.length > 0 ? parts.join(', ') : 'no environment';
+  return parts.length > 0 ? parts.join(', ') : 'the defaults';
 }
 
 export function groupEffects(effects: readonly Effect[]): EffectGroup[] {
@@ -30,6 +30,10 @@ export function groupEffects(effects: readonly Effect[]): EffectGroup[] {
 
 /** Whether a change of an environment must wait. */
 export const isGuarded = ({ approvals_needed: needed, frozen }: ReachedEnvironment): boolean => needed > 0 || frozen;
+
+/** The path of the difference that compares the file of a layer by line. It is there if comments or the notation have changed. */
+export const FILE = '(file)';
+export const fileLinesOf = ({ differences }: Item): Difference['lines'] => differences.find(({ path }) => path === FILE)?.lines ?? [];
 
 /** A row of a list shows no more lines of an effect, and no longer ones. */
 const ROW_LINES_MAX = 10;
@@ -48,6 +52,7 @@ export function isShort(plan: Plan): boolean {
     ...new Set((plan.secrets ?? []).map((one) => JSON.stringify([one.before, one.after]))),
     ...(plan.unreached ?? []).map((one) => one.text),
     ...(plan.warnings ?? []),
+    ...(groups.length > 0 ? plan.items.flatMap(fileLinesOf).map((line) => line.text) : []),
   ];
   return lines.length <= ROW_LINES_MAX && lines.every((line) => line.length <= ROW_CHARS_MAX);
 }
@@ -67,6 +72,9 @@ export function needsOf({ needs }: Plan, now: number): Need[] {
     return { text, isMet: needed !== undefined && Number(present) >= Number(needed) };
   });
 }
+
+/** Whether an approval is missing. */
+export const needsApproval = (plan: Plan): boolean => needsOf(plan, 0).some(({ text, isMet }) => !isMet && text.includes('approval'));
 
 /** Missing conditions in one line: `1 approval for prod, prod-eu`. */
 export function missingText(needs: readonly Need[]): string {

@@ -1,7 +1,8 @@
 // Waiting changes with what they would change.
 
 import { type Applied, type Difference, type Item, nameOf, type Plan, readWaiting, readWaitingPlan, type Waiting } from '../api/configuration';
-import { plural } from '../parts/format';
+import { count, plural } from '../parts/format';
+import { FILE } from './effects';
 
 export interface Pending extends Omit<Waiting, 'plan'> {
   /** Empty if the user may not see them. */
@@ -35,6 +36,7 @@ const isLarge = (value: string | undefined) => !!value && /^(\{.|\[\{)/.test(val
 
 function differenceText({ path, before, after }: Difference): string {
   const name = path.replace(/^\//, '') || 'content';
+  if (path === FILE) return 'comments or notation';
   if (after === undefined) return `${name} removed`;
   if (isLarge(before) || isLarge(after)) return `${name} ${before === undefined ? 'added' : 'changed'}`;
   return before === undefined ? `${name} = ${short(after)}` : `${name} ${short(before)} → ${short(after)}`;
@@ -53,4 +55,19 @@ export function contentOfChange(items: readonly Item[]): string {
   const name = first.layer ? `${nameOf(first.layer)}${one ? `: ${differenceText(one)}` : ''} in ${place}` : first.what;
   const others = items.reduce((sum, item) => sum + Math.max(item.differences.length, 1), 0) - 1;
   return others > 0 ? `${name} and ${plural(others, 'more value')}` : name;
+}
+
+/** The environments in whose own layers something changes. */
+export const environmentsOf = (items: readonly Item[]): string[] => [...new Set(items.flatMap(({ layer }) => /^environment\/(.*)/.exec(layer?.place ?? '')?.[1] ?? []))];
+
+/** What a change edits, without values: `checkout/limits in prod and 2 more`. */
+export function subjectOf(items: readonly Item[]): string {
+  const names = items.slice(0, 2).map(({ layer, what }) => (layer ? `${nameOf(layer)} in ${layer.place.replace(/^environment\//, '')}` : what));
+  return `${names.join(', ')}${items.length > 2 ? ` and ${count(items.length - 2)} more` : ''}`;
+}
+
+/** Whether a change can matter in an environment. `lineage` is the environment with those that it inherits from. */
+export function concerns({ items }: Pick<Applied, 'items'>, lineage: readonly string[]): boolean {
+  const environmentOf = ({ layer, what }: Item) => (layer ? /^environment\/(.*)/.exec(layer.place) : /^secret \S+@(\S+)/.exec(what))?.[1];
+  return items.length === 0 || items.map(environmentOf).some((name) => !name || lineage.includes(name));
 }

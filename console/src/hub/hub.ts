@@ -16,7 +16,7 @@ interface View {
 }
 
 /** A session is renewed while a page was visible within this time. The server ends unused sessions after 30 minutes. */
-const UNUSED_MS_MAX = 25 * 60_000;
+export const UNUSED_MS_MAX = 25 * 60_000;
 /** Browsers open at most six connections to a member without HTTP/2, and pages need some of them. */
 const FEEDS_MAX = 2;
 const RETRY_MS = 1_000;

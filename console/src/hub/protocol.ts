@@ -26,7 +26,7 @@ export type Access =
   | { state: 'unreachable' }
   /** Authentication is off. */
   | { state: 'open' }
-  | { state: 'signed-in'; token: string; actor: string; tenants: string[] }
+  | { state: 'signed-in'; token: string; actor: string; name: string; endsMs: number; tenants: string[] }
   /** `ended`: there was a session, and it has ended. */
   | { state: 'signed-out'; ended: boolean };
 

@@ -4,12 +4,17 @@
 // memory only.
 
 import { NO_ANSWER, problemOf } from './answer';
+import { PREFIX } from './base';
 import type { Access, Credentials, ProblemBody, SignOut } from './protocol';
 
 interface Session {
   tenant: string;
   token: string;
   actor: string;
+  /** The name from the identity provider, if there is one. */
+  name?: string;
+  /** The end of the sign-in. */
+  ends_unix_ms?: number;
   expires_unix_ms: number;
 }
 
@@ -38,7 +43,7 @@ export class Sessions {
     const session = this.#sessions.find((one) => one.tenant === tenant);
     if (session) {
       const tenants = this.#sessions.map((one) => one.tenant);
-      return { state: 'signed-in', token: session.token, actor: session.actor, tenants };
+      return { state: 'signed-in', token: session.token, actor: session.actor, name: session.name ?? '', endsMs: session.ends_unix_ms ?? 0, tenants };
     }
     return this.#open.has(tenant) ? { state: 'open' } : undefined;
   }
@@ -142,7 +147,7 @@ export class Sessions {
 
 async function send(path: string, request: RequestInit): Promise<Response | undefined> {
   try {
-    return await fetch(path, { ...request, cache: 'no-store', signal: AbortSignal.timeout(15_000) });
+    return await fetch(PREFIX + path, { ...request, cache: 'no-store', signal: AbortSignal.timeout(15_000) });
   } catch {
     return undefined;
   }

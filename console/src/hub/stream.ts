@@ -1,6 +1,7 @@
 // A response that is read line by line, and requested again whenever it ends.
 
 import { problemOf } from './answer';
+import { PREFIX } from './base';
 import type { ProblemBody } from './protocol';
 
 const LINE_CHARS_MAX = 16 << 20;
@@ -63,7 +64,7 @@ export class Stream {
     let isOpen = false;
     try {
       const { path, init } = this.source.request();
-      const response = await fetch(path, { ...init, cache: 'no-store', signal: attempt.signal });
+      const response = await fetch(PREFIX + path, { ...init, cache: 'no-store', signal: attempt.signal });
       if (!response.ok || !response.body) return await problemOf(response);
       isOpen = true;
       this.source.state(true);

@@ -11,10 +11,17 @@
 </script>
 
 <script lang="ts">
+  import FileLines from './FileLines.svelte';
   import { pretty, visible } from './format';
   import Lines from './Lines.svelte';
 
-  const { of, isWhole = false }: { of: readonly Difference[]; isWhole?: boolean } = $props();
+  interface Props {
+    of: readonly Difference[];
+    isWhole?: boolean;
+    /** The names of two things that are compared, if they are not two points in time. */
+    sides?: readonly [string, string] | undefined;
+  }
+  const { of, isWhole = false, sides }: Props = $props();
   /** More differences are shown on request. */
   const SHOWN = 200;
   let shown = $state((() => (isWhole ? Infinity : SHOWN))());
@@ -25,31 +32,24 @@
   const text = (json: string) => (json === '' ? '(hidden)' : visible(pretty(json)));
   /** Of two long values, only the lines that differ are shown. */
   const isLong = ({ before, after, lines }: Difference) => !lines && !!before && !!after && pretty(before).includes('\n') && pretty(after).includes('\n');
-  const MARKS: Record<string, { kind: string; sign: string; word: string }> = {
-    '-': { kind: 'removed', sign: '−', word: 'removed:' },
-    '+': { kind: 'added', sign: '+', word: 'added:' },
-    '~': { kind: 'changed', sign: '~', word: 'changed:' },
-  };
   const isShort = (json = '') => json.length <= SHORT && !text(json).includes('\n');
 </script>
 
 <ul>
+  {#if sides && of.length > 0}<li class="short muted" aria-hidden="true"><span></span><span class="data">− {sides[0]}</span><span class="data">+ {sides[1]}</span></li>{/if}
   {#each of.slice(0, shown) as one (one.path)}
     <li class:short={!one.lines?.length && isShort(one.before) && isShort(one.after)}>
       <code class="data path">{visible(one.path) || '/'}</code>
       {#if one.lines?.length}
-        {#each one.lines as line, place (place)}
-          {@const { kind, sign, word } = MARKS[line.mark] ?? { kind: 'muted', sign: '', word: '' }}
-          <pre class="data {kind}"><span aria-hidden="true">{sign}</span><span class="unseen">{word}</span>{visible(line.text)}</pre>
-        {/each}
+        <FileLines of={one.lines} />
       {:else if isLong(one)}
         <Lines before={pretty(one.before ?? '')} after={pretty(one.after ?? '')} />
       {:else}
         {#if one.before !== undefined}
-          <pre class="data removed"><span aria-hidden="true">−</span><span class="unseen">before:</span>{text(one.before)}</pre>
+          <pre class="data difference removed"><span aria-hidden="true">−</span><span class="unseen">{sides?.[0] ?? 'before'}:</span>{text(one.before)}</pre>
         {/if}
         {#if one.after !== undefined}
-          <pre class="data added"><span aria-hidden="true">+</span><span class="unseen">after:</span>{text(one.after)}</pre>
+          <pre class="data difference added"><span aria-hidden="true">+</span><span class="unseen">{sides?.[1] ?? 'after'}:</span>{text(one.after)}</pre>
         {/if}
       {/if}
     </li>
@@ -76,19 +76,6 @@
     padding-bottom: 2px;
   }
 
-  pre {
-    padding: 2px 8px 2px 24px;
-    border-radius: 4px;
-    line-height: 18px;
-    text-indent: -16px;
-  }
-
-  pre span[aria-hidden] {
-    display: inline-block;
-    width: 16px;
-    text-indent: 0;
-  }
-
   li.short {
     grid-template-columns: minmax(96px, 280px) minmax(72px, 200px) minmax(72px, 200px);
     gap: 4px;
@@ -101,19 +88,5 @@
   /* A new value without an old one stays in its column. */
   .short .added {
     grid-column: 3;
-  }
-
-  .added {
-    background: var(--added-ground);
-    color: var(--added);
-  }
-
-  .changed {
-    box-shadow: inset 0 0 0 1px var(--warning);
-  }
-
-  .removed {
-    background: var(--removed-ground);
-    color: var(--removed);
   }
 </style>

@@ -3,6 +3,7 @@
   import type { Snippet } from 'svelte';
 
   import Copy from './Copy.svelte';
+  import { tab } from './tab.svelte';
 
   interface Props {
     title: string;
@@ -19,7 +20,7 @@
   const { title, command, actions, tools, fills = false, children }: Props = $props();
 </script>
 
-<svelte:head><title>{title} · Meridian</title></svelte:head>
+<svelte:head><title>{tab.waiting > 0 ? `(${tab.waiting}) ` : ''}{title} · Meridian</title></svelte:head>
 
 <div class="screen" class:fills>
   <header>

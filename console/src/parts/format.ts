@@ -26,6 +26,9 @@ export const sentence = (text: string): string => `${text.replace(/^[a-z](?=[a-z
 /** A user as people write it. Other actors, such as tokens, keep their kind. */
 export const personOf = (actor: string): string => actor.replace(/^user:/, '');
 
+/** Who has made a write, with the name from an identity provider if there is one. */
+export const authorOf = (stamp: { who: string; who_name?: string } | undefined): string => personOf(stamp?.who_name || stamp?.who || '') || 'unknown';
+
 const SIZES = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 
 export function size(bytes: number): string {

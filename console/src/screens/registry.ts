@@ -1,8 +1,10 @@
-// All screens, in the order of the navigation. A new screen is a folder beside this file and an entry here.
+// All screens, in the sections of the navigation. A new screen is a folder beside this file and an entry here.
 
 import type { Component } from 'svelte';
 
+import type { Api } from '../api/description';
 import { below, on, type Question } from '../api/may.svelte';
+import { get } from '../api/request';
 import type { IconName } from '../parts/Icon.svelte';
 
 export interface ScreenEntry {
@@ -14,76 +16,143 @@ export interface ScreenEntry {
   letter: string;
   /** The navigation shows the screen to people with one of these permissions; without questions, to everybody. */
   needs?: Question[];
+  /** For a feature that must be set up: whether it is. Until then, the screen is listed under "More". */
+  isUsed?: (signal: AbortSignal) => Promise<boolean>;
   /** Whether the screen depends on the environment. */
   hasEnvironment?: boolean;
   load: () => Promise<{ default: Component }>;
+}
+
+/** An entry of the navigation. It opens the first of its screens that the user may see. */
+export interface Section {
+  title: string;
+  icon: IconName;
+  screens: ScreenEntry[];
 }
 
 /** Keys, and not configuration. */
 const onKeys = (verb: string): Question => ({ verb, scope: { prefix: '' }, somewhere: true });
 const CONFIGURATION = [below('read'), below('list')];
 const CLUSTER: Question[] = [{ verb: 'cluster.read', scope: { cluster: true } }];
+const TENANTS: Question[] = [{ verb: 'cluster.tenants', scope: { cluster: true } }, { verb: 'tenant.read' }];
 
-export interface Group {
-  title: string;
-  screens: ScreenEntry[];
+/** Decides by the answer to a request whether a feature is in use. */
+function usedIf<T>(path: string, test: (answer: T) => unknown): ScreenEntry['isUsed'] {
+  return async (signal) => !!test(await get<T>(path, { signal }));
 }
 
-/** The page after signing in, which everybody may see. */
-export const HOME: ScreenEntry = { name: 'home', title: 'Home', icon: 'home', letter: 'm', load: () => import('./home/Home.svelte') };
-
-export const GROUPS: Group[] = [
+const APPLICATIONS: ScreenEntry[] = [
+  { name: 'applications', hasEnvironment: true, title: 'Applications', icon: 'applications', letter: 'p', needs: [below('list')], load: () => import('./applications/Applications.svelte') },
+  { name: 'documents', hasEnvironment: true, title: 'Documents', icon: 'documents', letter: 'd', needs: CONFIGURATION, load: () => import('./documents/Documents.svelte') },
+  { name: 'instances', hasEnvironment: true, title: 'Instances', icon: 'instances', letter: 'i', needs: [below('read')], load: () => import('./instances/Instances.svelte') },
   {
-    title: 'Store',
-    screens: [
-      { name: 'cluster', title: 'Cluster', icon: 'cluster', letter: 'c', needs: CLUSTER, load: () => import('./cluster/Cluster.svelte') },
-      { name: 'tenants', title: 'Tenants', icon: 'tenants', letter: 't', needs: [{ verb: 'cluster.tenants', scope: { cluster: true } }, { verb: 'tenant.read' }], load: () => import('./tenants/Tenants.svelte') },
-      { name: 'keys', title: 'Keys', icon: 'keys', letter: 'k', needs: [onKeys('list'), onKeys('read')], load: () => import('./keys/Keys.svelte') },
-      { name: 'live', title: 'Live changes', icon: 'live', letter: 'l', needs: [onKeys('watch')], load: () => import('./live/Live.svelte') },
-    ],
+    name: 'service-levels',
+    title: 'Service levels',
+    icon: 'levels',
+    letter: 'v',
+    needs: CONFIGURATION,
+    isUsed: usedIf<Api['ListServiceLevelsResponse']>('/v1/service-levels', (all) => all.service_levels.length + all.problems.length),
+    load: () => import('./service-levels/ServiceLevels.svelte'),
   },
   {
-    title: 'Configuration',
-    screens: [
-      { name: 'documents', hasEnvironment: true, title: 'Documents', icon: 'documents', letter: 'd', needs: CONFIGURATION, load: () => import('./documents/Documents.svelte') },
-      { name: 'changes', title: 'Changes', icon: 'changes', letter: 'h', needs: [...CONFIGURATION, below('propose'), below('approve'), below('apply')], load: () => import('./changes/Changes.svelte') },
-      { name: 'rollouts', title: 'Rollouts', icon: 'rollouts', letter: 'o', needs: [below('read_meta')], load: () => import('./rollouts/Rollouts.svelte') },
-      {
-        name: 'environments',
-        title: 'Environments',
-        icon: 'environments',
-        letter: 'e',
-        needs: CONFIGURATION,
-        load: () => import('./environments/Environments.svelte'),
-      },
-      { name: 'flags', hasEnvironment: true, title: 'Flags', icon: 'flags', letter: 'f', needs: [below('read')], load: () => import('./flags/Flags.svelte') },
-      {
-        name: 'experiments',
-        title: 'Experiments',
-        icon: 'experiments',
-        letter: 'x',
-        needs: CONFIGURATION,
-        load: () => import('./experiments/Experiments.svelte'),
-      },
-      { name: 'secrets', hasEnvironment: true, title: 'Secrets', icon: 'secrets', letter: 's', needs: [below('list', 'secret'), below('read_meta', 'secret')], load: () => import('./secrets/Secrets.svelte') },
-      { name: 'instances', hasEnvironment: true, title: 'Instances', icon: 'instances', letter: 'i', needs: [below('read')], load: () => import('./instances/Instances.svelte') },
-    ],
-  },
-  {
-    title: 'Operation',
-    screens: [
-      { name: 'alerts', title: 'Alerts', icon: 'alerts', letter: '!', needs: [below('read')], load: () => import('./alerts/Alerts.svelte') },
-      { name: 'incidents', title: 'Incidents', icon: 'incidents', letter: 'n', needs: [on('read_meta', 'incident')], load: () => import('./incidents/Incidents.svelte') },
-      { name: 'access', title: 'Access', icon: 'access', letter: 'a', load: () => import('./access/Access.svelte') },
-      { name: 'audit', title: 'Audit', icon: 'audit', letter: 'u', needs: [{ verb: 'audit.read' }, { verb: 'audit.read', scope: { cluster: true } }], load: () => import('./audit/Audit.svelte') },
-      { name: 'compliance', title: 'Compliance', icon: 'compliance', letter: 'q', needs: [{ verb: 'compliance.read' }], load: () => import('./compliance/Compliance.svelte') },
-      { name: 'service-levels', title: 'Service levels', icon: 'levels', letter: 'v', needs: CONFIGURATION, load: () => import('./service-levels/ServiceLevels.svelte') },
-      { name: 'forecasts', title: 'Forecasts', icon: 'forecasts', letter: 'w', needs: CONFIGURATION, load: () => import('./forecasts/Forecasts.svelte') },
-      { name: 'costs', title: 'Costs', icon: 'costs', letter: '$', needs: [{ verb: 'cluster.tenants', scope: { cluster: true } }, { verb: 'tenant.read' }], load: () => import('./costs/Costs.svelte') },
-      { name: 'backups', title: 'Backups', icon: 'backups', letter: 'b', needs: CLUSTER, load: () => import('./backups/Backups.svelte') },
-      { name: 'regions', title: 'Regions', icon: 'regions', letter: 'r', needs: CLUSTER, load: () => import('./regions/Regions.svelte') },
-    ],
+    name: 'forecasts',
+    title: 'Forecasts',
+    icon: 'forecasts',
+    letter: 'w',
+    needs: CONFIGURATION,
+    isUsed: usedIf<Api['ListForecastsResponse']>('/v1/forecasts', (all) => all.forecasts.length + all.problems.length),
+    load: () => import('./forecasts/Forecasts.svelte'),
   },
 ];
 
-export const SCREENS: ScreenEntry[] = [HOME, ...GROUPS.flatMap((group) => group.screens)];
+const FLAGS: ScreenEntry[] = [
+  { name: 'flags', hasEnvironment: true, title: 'Flags', icon: 'flags', letter: 'f', needs: [below('read')], load: () => import('./flags/Flags.svelte') },
+  {
+    name: 'experiments',
+    title: 'Experiments',
+    icon: 'experiments',
+    letter: 'x',
+    needs: [below('read')],
+    isUsed: usedIf<Api['ListExperimentsResponse']>('/v1/experiments', (all) => all.experiments.length),
+    load: () => import('./experiments/Experiments.svelte'),
+  },
+];
+
+const CHANGES: ScreenEntry[] = [
+  { name: 'changes', title: 'Changes', icon: 'changes', letter: 'h', needs: [...CONFIGURATION, below('propose'), below('approve'), below('apply')], load: () => import('./changes/Changes.svelte') },
+  {
+    name: 'rollouts',
+    title: 'Rollouts',
+    icon: 'rollouts',
+    letter: 'o',
+    needs: [below('read_meta')],
+    isUsed: usedIf<Api['ListRolloutsResponse']>('/v1/rollouts?all=true', (all) => all.rollouts.length),
+    load: () => import('./rollouts/Rollouts.svelte'),
+  },
+  { name: 'freezes', title: 'Freeze windows', icon: 'environments', letter: 'z', needs: CONFIGURATION, load: () => import('./freezes/Freezes.svelte') },
+];
+
+const ALERTS: ScreenEntry[] = [
+  { name: 'alerts', title: 'Alerts', icon: 'alerts', letter: '!', needs: [below('read')], load: () => import('./alerts/Alerts.svelte') },
+  { name: 'incidents', title: 'Incidents', icon: 'incidents', letter: 'n', needs: [on('read_meta', 'incident')], load: () => import('./incidents/Incidents.svelte') },
+];
+
+const ADMINISTRATION: ScreenEntry[] = [
+  { name: 'environments', title: 'Environments', icon: 'environments', letter: 'e', needs: CONFIGURATION, load: () => import('./environments/Environments.svelte') },
+  { name: 'access', title: 'Access', icon: 'access', letter: 'a', load: () => import('./access/Access.svelte') },
+  { name: 'audit', title: 'Audit', icon: 'audit', letter: 'u', needs: [{ verb: 'audit.read' }, { verb: 'audit.read', scope: { cluster: true } }], load: () => import('./audit/Audit.svelte') },
+  { name: 'compliance', title: 'Compliance', icon: 'compliance', letter: 'q', needs: [{ verb: 'compliance.read' }], load: () => import('./compliance/Compliance.svelte') },
+  { name: 'cluster', title: 'Cluster', icon: 'cluster', letter: 'c', needs: CLUSTER, load: () => import('./cluster/Cluster.svelte') },
+  {
+    name: 'regions',
+    title: 'Regions',
+    icon: 'regions',
+    letter: 'r',
+    needs: CLUSTER,
+    isUsed: usedIf<Api['GetPlacementResponse']>('/v1/placement', (placement) => placement.policy),
+    load: () => import('./regions/Regions.svelte'),
+  },
+  {
+    name: 'backups',
+    title: 'Backups',
+    icon: 'backups',
+    letter: 'b',
+    needs: CLUSTER,
+    isUsed: usedIf<Api['BackupStatusResponse']>('/v1/backup', (status) => status.setting?.location),
+    load: () => import('./backups/Backups.svelte'),
+  },
+  { name: 'tenants', title: 'Tenants', icon: 'tenants', letter: 't', needs: TENANTS, load: () => import('./tenants/Tenants.svelte') },
+  { name: 'costs', title: 'Costs', icon: 'costs', letter: '$', needs: TENANTS, isUsed: usedIf<{ currency: string }>('/v1/costs', (costs) => costs.currency), load: () => import('./costs/Costs.svelte') },
+  { name: 'keys', title: 'Keys', icon: 'keys', letter: 'k', needs: [onKeys('list'), onKeys('read')], load: () => import('./keys/Keys.svelte') },
+  { name: 'live', title: 'Live changes', icon: 'live', letter: 'l', needs: [onKeys('watch')], load: () => import('./live/Live.svelte') },
+];
+
+/** The page after signing in, which everybody may see. */
+const HOME: ScreenEntry = { name: 'home', title: 'Home', icon: 'home', letter: 'm', load: () => import('./home/Home.svelte') };
+const SECRETS: ScreenEntry = {
+  name: 'secrets',
+  hasEnvironment: true,
+  title: 'Secrets',
+  icon: 'secrets',
+  letter: 's',
+  needs: [below('list', 'secret'), below('read_meta', 'secret')],
+  load: () => import('./secrets/Secrets.svelte'),
+};
+
+export const SECTIONS: Section[] = [
+  { title: 'Home', icon: 'home', screens: [HOME] },
+  { title: 'Applications', icon: 'applications', screens: APPLICATIONS },
+  { title: 'Flags', icon: 'flags', screens: FLAGS },
+  { title: 'Secrets', icon: 'secrets', screens: [SECRETS] },
+  { title: 'Changes', icon: 'changes', screens: CHANGES },
+  { title: 'Alerts', icon: 'alerts', screens: ALERTS },
+  { title: 'Administration', icon: 'access', screens: ADMINISTRATION },
+];
+
+export const SCREENS: ScreenEntry[] = SECTIONS.flatMap((section) => section.screens);
+
+/** Only the link that `meridian login` prints leads here. */
+const LOGIN: ScreenEntry = { name: 'login', title: 'Login', icon: 'access', letter: '', load: () => import('./login/Login.svelte') };
+
+export const screenOf = (name: string): ScreenEntry | undefined => [...SCREENS, LOGIN].find((screen) => screen.name === name);
+export const sectionOf = (name: string): Section | undefined => SECTIONS.find(({ screens }) => screens.some((screen) => screen.name === name));

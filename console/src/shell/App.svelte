@@ -9,12 +9,13 @@
   import { pending } from '../api/resource.svelte';
   import { shortcuts } from '../parts/shortcuts.svelte';
   import { router } from '../router.svelte';
-  import { type ScreenEntry, SCREENS } from '../screens/registry';
+  import { type ScreenEntry, screenOf, SCREENS } from '../screens/registry';
   import Bar from './Bar.svelte';
   import Find from './Find.svelte';
   import HiddenEnvironment from './HiddenEnvironment.svelte';
   import KeyHelp from './KeyHelp.svelte';
   import Navigation from './Navigation.svelte';
+  import SectionBar from './SectionBar.svelte';
   import SignIn from './SignIn.svelte';
   import { otherBuild, reloadOnce } from './version';
 
@@ -24,7 +25,7 @@
   const access = $derived(connection.access);
   const isAdmitted = $derived(access.state === 'open' || access.state === 'signed-in');
   const environment = provideEnvironment(() => isAdmitted);
-  const entry = $derived(SCREENS.find((screen) => screen.name === router.screen));
+  const entry = $derived(screenOf(router.screen));
 
   let shown = $state.raw<{ entry: ScreenEntry; Screen: Component }>();
   let main = $state<HTMLElement>();
@@ -112,6 +113,7 @@
     <Navigation bind:isOpen={isMenuOpen} onfind={() => (isFinding = true)} onhelp={() => (isHelping = true)} />
     <div class="panel">
       <Bar />
+      <SectionBar />
       <main bind:this={main} tabindex="-1" aria-busy={pending.is}>
         {#if !entry}
           <div class="missing">

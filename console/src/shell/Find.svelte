@@ -10,7 +10,7 @@
   import { type Parameters, router } from '../router.svelte';
   import { Permitted } from '../screens/permitted.svelte';
   import { SCREENS } from '../screens/registry';
-  import { matching, readConfiguration, readInstances, readKeys, readRecords, readWaitingChanges, SHOWN, SHOWN_MAX } from './search';
+  import { matching, readApplicationEntries, readConfiguration, readInstances, readKeys, readRecords, readWaitingChanges, SHOWN, SHOWN_MAX } from './search';
 
   const { onclose }: { onclose: () => void } = $props();
 
@@ -31,10 +31,12 @@
     propose: below('propose'),
     secret: below('write', 'secret'),
     environment: allBelow('write', 'environment'),
+    application: allBelow('write', 'application'),
     user: { verb: 'auth.write' },
     people: { verb: 'auth.read' },
     keys: { verb: 'list', scope: { prefix: '' }, somewhere: true },
     instances: below('read'),
+    list: below('list'),
   }));
   const asksPeople = $derived(may.isWorthAsking('people'));
   const asksKeys = $derived(may.isWorthAsking('keys'));
@@ -56,6 +58,8 @@
     return wanted ? (signal) => readRecords(wanted, withPeople, signal) : undefined;
   });
   const waiting = new Resource(() => readWaitingChanges);
+  const asksApplications = $derived(may.isWorthAsking('list'));
+  const applications = new Resource(() => (asksApplications ? readApplicationEntries : undefined));
 
   const screens = $derived<Group>({
     title: 'Screens',
@@ -68,6 +72,7 @@
       entries: [
         ...(may.is('write', 'propose') ? [make('New flag', 'flags', 'flags'), make('New document', 'documents', 'documents')] : []),
         ...(may.is('write', 'propose') ? [make('Import files', 'documents', 'documents', { do: 'import' })] : []),
+        ...(may.is('application') ? [make('New application', 'applications', 'applications', { do: 'application' })] : []),
         ...(may.is('export') ? [make('Export the configuration', 'documents', 'documents', { do: 'export' })] : []),
         ...(may.is('secret') ? [make('New secret', 'secrets', 'secrets')] : []),
         ...(may.is('environment') ? [make('New environment', 'environments', 'environments')] : []),
@@ -88,6 +93,7 @@
     const [actions, ...found] = configuration.data ?? [];
     const all: Group[] = [
       { title: 'Actions', entries: [...(actions?.entries ?? []), ...matching(deciding, settled).entries, ...matching(creating, settled).entries] },
+      ...(applications.data ? [matching(applications.data, settled)] : []),
       ...found,
       ...(instances.data ? [instances.data] : []),
       ...(waiting.data ? [matching(waiting.data, settled)] : []),

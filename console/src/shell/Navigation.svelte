@@ -1,20 +1,21 @@
-<!-- The navigation: the tenant, all screens, and the user. -->
+<!-- The navigation: the tenant, the sections, and the user. -->
 <script lang="ts">
   import { connection } from '../api/connection.svelte';
   import type { Api } from '../api/description';
   import { May } from '../api/may.svelte';
   import { get } from '../api/request';
   import { Resource } from '../api/resource.svelte';
-  import { Tasks } from '../api/tasks.svelte';
-  import { count, plural } from '../parts/format';
+  import { count, personOf, plural } from '../parts/format';
   import Icon from '../parts/Icon.svelte';
   import NamePicker, { LISTED_MAX } from '../parts/NamePicker.svelte';
   import State from '../parts/State.svelte';
+  import { tab } from '../parts/tab.svelte';
   import { router } from '../router.svelte';
   import { Permitted } from '../screens/permitted.svelte';
-  import { GROUPS, HOME, type ScreenEntry } from '../screens/registry';
+  import { type Section, sectionOf, SECTIONS } from '../screens/registry';
   import EnvironmentSwitch from './EnvironmentSwitch.svelte';
   import Logo from './Logo.svelte';
+  import { Tasks } from './tasks.svelte';
 
   interface Props {
     isOpen: boolean;
@@ -37,32 +38,30 @@
   });
 
   const permitted = new Permitted();
-  const groups = $derived(
-    GROUPS.map((group) => ({ ...group, screens: group.screens.filter((screen) => permitted.has(screen)) })).filter((group) => group.screens.length > 0),
+  const sections = $derived(
+    SECTIONS.flatMap((section) => {
+      const first = section.screens.find((screen) => permitted.has(screen));
+      return first ? [{ section, first: first.name }] : [];
+    }),
   );
   const tasks = new Tasks();
-  /** What waits on a screen. */
-  function waitingOn({ name }: ScreenEntry): { count: number; text: string } | undefined {
+  tasks.followInBackground();
+  $effect(() => {
+    tab.waiting = tasks.toApprove.length + tasks.toApply.length;
+    return () => (tab.waiting = 0);
+  });
+  /** What waits in a section. */
+  function waitingIn({ title }: Section): { count: number; text: string } | undefined {
     const { length: changes } = tasks.toApprove;
     const { length: alerts } = tasks.firing;
-    if (name === 'changes' && changes > 0) return { count: changes, text: `${plural(changes, 'change')} to approve` };
-    if (name === 'alerts' && alerts > 0) return { count: alerts, text: `${plural(alerts, 'alert')} firing` };
+    if (title === 'Changes' && changes > 0) return { count: changes, text: `${plural(changes, 'change')} to approve` };
+    if (title === 'Alerts' && alerts > 0) return { count: alerts, text: `${plural(alerts, 'alert')} firing` };
     return undefined;
   }
 
   const addressIn = (tenant: string) => router.to(router.screen, { tenant });
   let isChoosing = $state(false);
 </script>
-
-{#snippet entry(screen: ScreenEntry)}
-  {@const waiting = waitingOn(screen)}
-  <li>
-    <a href={router.to(screen.name)} aria-current={screen.name === router.screen ? 'page' : undefined} onclick={() => (isOpen = false)}>
-      <Icon name={screen.icon} />{screen.title}
-      {#if waiting}<span class="waiting" title={waiting.text}><span aria-hidden="true">{count(waiting.count)}</span><span class="unseen">{waiting.text}</span></span>{/if}
-    </a>
-  </li>
-{/snippet}
 
 <svelte:window onkeydown={(event) => event.key === 'Escape' && (isOpen = false)} />
 
@@ -77,6 +76,7 @@
       <button class="tenant" type="button" aria-haspopup="dialog" aria-label="Tenant: {router.tenant}" onclick={() => (isChoosing = true)}>{router.tenant}…</button>
       {#if isChoosing}<NamePicker label="Tenant" icon="tenants" names={tenants} address={addressIn} onclose={() => (isChoosing = false)} />{/if}
     {/if}
+    <button class="button quiet menu" type="button" aria-label="Find" onclick={onfind}><Icon name="search" /></button>
     <button
       class="button quiet menu"
       type="button"
@@ -97,16 +97,22 @@
     </button>
 
     <nav aria-label="Screens">
-      <ul>{@render entry(HOME)}</ul>
-      {#each groups as group (group.title)}
-        <h2>{group.title}</h2>
-        <ul>{#each group.screens as screen (screen.name)}{@render entry(screen)}{/each}</ul>
-      {/each}
+      <ul>
+        {#each sections as { section, first } (section.title)}
+          {@const waiting = waitingIn(section)}
+          <li>
+            <a href={router.to(first)} aria-current={section === sectionOf(router.screen) ? 'true' : undefined} onclick={() => (isOpen = false)}>
+              <Icon name={section.icon} />{section.title}
+              {#if waiting}<span class="waiting" title={waiting.text}><span aria-hidden="true">{count(waiting.count)}</span><span class="unseen">{waiting.text}</span></span>{/if}
+            </a>
+          </li>
+        {/each}
+      </ul>
     </nav>
 
     <div class="user">
       {#if access.state === 'signed-in'}
-        <span class="data" title={access.actor}>{access.actor.replace(/^user:/, '')}</span>
+        <span class="data" title={access.actor}>{access.name || personOf(access.actor)}</span>
         <button class="button quiet small" type="button" onclick={() => connection.signOut()}>Sign out</button>
       {:else}
         <a href={router.to('access')} title="Everyone who reaches this member may read and change everything">
@@ -201,26 +207,13 @@
     margin: 0 -4px;
     padding: 0 4px;
     overflow-y: auto;
-    /* A shadow shows that the list continues. The first layer moves with the list and covers it at the end. */
-    background:
-      linear-gradient(to top, var(--page) 40%, transparent) bottom / 100% 32px no-repeat local,
-      radial-gradient(farthest-side at 50% 100%, color-mix(in srgb, var(--text) 24%, transparent), transparent) bottom / 100% 10px no-repeat scroll;
-  }
-
-  h2 {
-    padding: 12px 8px 4px;
-    color: var(--muted);
-    font-size: 12px;
-    font-weight: 500;
-    line-height: 16px;
-    letter-spacing: 0;
   }
 
   nav a {
     display: flex;
     align-items: center;
     gap: 10px;
-    min-height: var(--target);
+    min-height: max(32px, var(--target));
     padding: 0 8px;
     border-radius: 6px;
     color: var(--text);
@@ -285,6 +278,10 @@
 
     .menu {
       display: inline-flex;
+    }
+
+    .find {
+      display: none;
     }
 
     #navigation {

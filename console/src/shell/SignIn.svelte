@@ -2,6 +2,7 @@
 <script lang="ts">
   import { connection } from '../api/connection.svelte';
   import { get, post, Problem } from '../api/request';
+  import { PREFIX } from '../hub/base';
   import type { ProblemBody } from '../hub/protocol';
   import ProblemNote from '../parts/ProblemNote.svelte';
   import { DEFAULT_TENANT, router } from '../router.svelte';
@@ -18,6 +19,7 @@
     OIDC_DENIED: 'The identity provider denied the sign-in.',
     OIDC_EXPIRED: 'The sign-in took too long. Try again.',
     OIDC_FAILED: 'The identity provider did not answer as expected. The log of the member has the reason.',
+    SESSION_TOO_LARGE: 'You are in too many groups that have roles here.',
     OIDC_REJECTED: 'Meridian does not accept this identity. An administrator must trust the identity provider.',
   };
 
@@ -51,8 +53,10 @@
 
   async function redirect(provider: string): Promise<void> {
     isBusy = true;
+    router.returnTo(tenant === router.tenant ? location.hash : router.to(router.screen, { tenant }));
+    const request = { provider, tenant: tenant || DEFAULT_TENANT, ...(PREFIX && { prefix: PREFIX }) };
     try {
-      const answer = await post<{ location: string }>('/ui/session/oidc', { provider, tenant: tenant || DEFAULT_TENANT }, { isRead: true });
+      const answer = await post<{ location: string }>('/ui/session/oidc', request, { isRead: true });
       location.href = answer.location;
     } catch (error) {
       problem = Problem.from(error);

@@ -1,12 +1,12 @@
-// What the search finds. The server searches everything but waiting changes, which are read once, when the search opens.
+// What the search finds. The server searches everything but waiting changes and applications, which are read once, when the search opens.
 
 import { readable, toParameter } from '../api/bytes';
-import { ALL, nameOf, readHistory } from '../api/configuration';
+import { ALL, nameOf, readApplications, readHistory } from '../api/configuration';
 import type { Api } from '../api/description';
 import { type Page, searchKeys } from '../api/keys';
 import { get, post, Problem } from '../api/request';
 import { readPending, titleOfChange } from '../configuration/pending';
-import { ago, personOf } from '../parts/format';
+import { ago, authorOf, personOf } from '../parts/format';
 import type { Entry, Group } from '../parts/Picker.svelte';
 import { router } from '../router.svelte';
 import { type Flag, isOff, isSwitched, readSwitcher, summary } from '../screens/flags/flag';
@@ -67,7 +67,7 @@ async function readSwitches(words: readonly string[], environments: readonly str
     const address = router.to('flags', { app: application, flag: name, env: environment, do: everywhere ? `${state}-everywhere` : state });
     if (!isSwitched(flag, isOn, everywhere)) return { title: `Switch ${name} ${state} ${where}`, detail: application, icon: 'flags', address };
     const [stamp] = isOn || place >= SHOWN ? [] : await permitted(readSwitcher(application, environment, name, flag, signal).then((one) => [one]));
-    const who = stamp ? `, by ${personOf(stamp.who)}, ${ago(stamp.unix_ms, Date.now())}` : '';
+    const who = stamp ? `, by ${authorOf(stamp)}, ${ago(stamp.unix_ms, Date.now())}` : '';
     return { title: `${name} is ${isOn && everywhere ? 'not switched off' : `already ${state}`} ${where}${who}`, detail: application, icon: 'flags', address };
   });
   return Promise.all(entries);
@@ -182,14 +182,19 @@ async function readPeople(text: string, signal: AbortSignal): Promise<Group> {
   return matching({ title: 'People', entries: users.map(({ name }): Entry => ({ title: name, icon: 'access', address: router.to('access', { who: name }) })) }, text);
 }
 
+export async function readApplicationEntries(signal: AbortSignal): Promise<Group> {
+  const all = await permitted(readApplications(signal));
+  return { title: 'Applications', entries: all.map(({ name }) => ({ title: name, icon: 'applications', address: router.to('applications', { app: name }) })) };
+}
+
 /** Changes that wait for approval. */
 export async function readWaitingChanges(signal: AbortSignal): Promise<Group> {
   const waiting = await permitted(readPending(signal));
   return { title: 'Waiting changes', entries: waiting.map((one) => changeEntry(one, { waiting: one.id })) };
 }
 
-function changeEntry(change: Parameters<typeof titleOfChange>[0] & { author: string }, address: Record<string, string>): Entry {
-  return { title: titleOfChange(change), detail: `by ${personOf(change.author)}`, icon: 'changes', address: router.to('changes', address) };
+function changeEntry(change: Parameters<typeof titleOfChange>[0] & { author: string; author_name: string }, address: Record<string, string>): Entry {
+  return { title: titleOfChange(change), detail: `by ${personOf(change.author_name || change.author)}`, icon: 'changes', address: router.to('changes', address) };
 }
 
 /** Nothing, if the user may not see it or it does not exist here. */

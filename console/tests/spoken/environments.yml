@@ -4,8 +4,6 @@
   - navigation "Environments":
     - link "Inheritance":
       - /url: "#/environments?env=prod"
-    - link "Freeze windows":
-      - /url: "#/environments?view=freezes&env=prod"
     - link "Compare":
       - /url: "#/environments?view=compare&env=prod"
   - table:
@@ -24,6 +22,13 @@
         - cell "values for all environments"
         - cell "Edit base":
           - button "Edit base": Edit
+      - row "staging inherits from base none none Edit staging":
+        - cell "staging inherits from base"
+        - cell "none"
+        - cell "none"
+        - cell
+        - cell "Edit staging":
+          - button "Edit staging": Edit
       - row "prod inherits from base 1 approval none changes require the approval of another person Edit prod":
         - cell "prod inherits from base"
         - cell "1 approval"
@@ -38,13 +43,6 @@
         - cell
         - cell "Edit prod-eu":
           - button "Edit prod-eu": Edit
-      - row "staging inherits from base none none Edit staging":
-        - cell "staging inherits from base"
-        - cell "none"
-        - cell "none"
-        - cell
-        - cell "Edit staging":
-          - button "Edit staging": Edit
   - text: "The same on the command line:"
   - code: meridian env list
   - button "Copy command"

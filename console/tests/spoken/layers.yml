@@ -1,7 +1,10 @@
 - main:
   - heading "checkout/limits" [level=1]
   - button "Download…"
-  - text: In
+  - text: Of
+  - link "checkout":
+    - /url: "#/applications?app=checkout&env=prod"
+  - text: in
   - strong: prod
   - text: "protected: 1 approval needed"
   - navigation "Views":

@@ -2,7 +2,16 @@
   - heading "checkout/limits" [level=1]
   - button "Add a value"
   - button "Download…"
-  - text: In
+  - link "Use in code…":
+    - /url: "#/documents?app=checkout&doc=limits&env=prod&path=%2Fmax_items&do=code"
+  - link "Copy…":
+    - /url: "#/documents?app=checkout&doc=limits&env=prod&path=%2Fmax_items&do=duplicate"
+  - link "Rename…":
+    - /url: "#/documents?app=checkout&doc=limits&env=prod&path=%2Fmax_items&do=rename"
+  - text: Of
+  - link "checkout":
+    - /url: "#/applications?app=checkout&env=prod"
+  - text: in
   - strong: prod
   - text: "protected: 1 approval needed"
   - navigation "Views":

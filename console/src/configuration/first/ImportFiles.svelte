@@ -63,7 +63,7 @@
       Documents as YAML, JSON, TOML, properties or env, each with the name of its file; or a directory that <code>meridian export</code> wrote.
     </p>
     <div class="row">
-      <label class="button">Files…<input class="unseen" type="file" multiple accept=".yaml,.yml,.json,.toml,.properties,.env" onchange={select} /></label>
+      <label class="button">Files…<input class="unseen" type="file" multiple accept=".yaml,.yml,.json,.toml,.properties,.env,.txt" onchange={select} /></label>
       <label class="button">A directory…<input class="unseen" type="file" webkitdirectory onchange={select} /></label>
       {#if files.length > 0}<span class="data muted">{plural(files.length, 'file')}: {files.slice(0, 3).map(({ path }) => path).join(', ')}{files.length > 3 ? ', …' : ''}</span>{/if}
     </div>

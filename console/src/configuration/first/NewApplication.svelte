@@ -3,6 +3,7 @@
   import { type Edit, readApplications } from '../../api/configuration';
   import { Resource } from '../../api/resource.svelte';
   import { Fields } from '../../parts/fields.svelte';
+  import { router } from '../../router.svelte';
   import { isNew } from '../application';
   import ChangeDialog from '../ChangeDialog.svelte';
 
@@ -14,9 +15,15 @@
   let isDone = $state(false);
   const exists = $derived(!isDone && !!fields.name && !!applications.data && !isNew(fields.name, applications.data));
   const edits = $derived<Edit[]>(fields.name && !exists ? [{ set_application: { name: fields.name, state: { description: fields.description }, base: 0 } }] : []);
+
+  /** The page of the new application leads to its first value. */
+  function close(): void {
+    onclose();
+    if (isDone && !isNew(fields.name, applications.data)) router.open(router.to('applications', { app: fields.name }));
+  }
 </script>
 
-<ChangeDialog title="New application" {edits} {form} name="application" suggestion="Create {fields.name}" {onclose} ondone={() => (isDone = true)}>
+<ChangeDialog title="New application" {edits} {form} name="application" suggestion="Create {fields.name}" onclose={close} ondone={() => (isDone = true)}>
   <label class="field">
     <span>Name</span>
     <!-- svelte-ignore a11y_autofocus (the user opened the dialog to type a name) -->

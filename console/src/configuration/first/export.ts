@@ -12,10 +12,7 @@ import { ALL_FOLDER, type SourceFile } from './files';
 const REQUESTS = 4;
 
 /** A file whose text needs a request. */
-export interface PlannedFile {
-  path: string;
-  read: () => Promise<string>;
-}
+export type PlannedFile = () => Promise<SourceFile>;
 
 /** Objects by their names, without the fields that have their default. */
 function byName(objects: readonly { name: string; state?: object }[]): object {
@@ -30,18 +27,19 @@ export async function listFiles(signal: AbortSignal): Promise<PlannedFile[]> {
     layer ? [{ document: nameOf(layer), ...(layer.place !== 'defaults' && { layer: layer.place }), schema }] : [],
   );
   const lists = { environments: byName(existing.environments), applications: byName(existing.applications), bindings: bound };
-  const fileOf = (layer: Layer): PlannedFile => ({
-    path: `documents/${layer.application || ALL_FOLDER}/${layer.document}/${layer.place}.yaml`,
-    read: async () => {
-      const address = path`/v1/config/${layer.application || ALL}/${layer.document}/content`;
-      return (await send('GET', address, { query: { place: layer.place, format: 'yaml' }, signal })).text();
-    },
-  });
+  const fileOf = (layer: Layer): PlannedFile => async () => {
+    const address = path`/v1/config/${layer.application || ALL}/${layer.document}/content`;
+    const response = await send('GET', address, { query: { place: layer.place, format: 'source' }, signal });
+    const extension = response.headers.get('Meridian-Extension') ?? 'yaml';
+    // `Response.text` would drop a byte order mark.
+    const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(await response.arrayBuffer());
+    return { path: `documents/${layer.application || ALL_FOLDER}/${layer.document}/${layer.place}.${extension}`, text };
+  };
   return [
     ...Object.entries(lists)
       .filter(([, content]) => Object.keys(content).length > 0)
-      .map(([name, content]) => ({ path: `${name}.yaml`, read: async () => dump(content) })),
-    ...schemas.map(({ name }) => ({ path: `schemas/${name}.json`, read: async () => `${await readSchemaText(name, signal)}\n` })),
+      .map(([name, content]) => async () => ({ path: `${name}.yaml`, text: dump(content) })),
+    ...schemas.map(({ name }) => async () => ({ path: `schemas/${name}.json`, text: `${await readSchemaText(name, signal)}\n` })),
     ...existing.documents.flatMap(({ layers }) => layers.map(({ layer }) => fileOf(layer))),
   ];
 }
@@ -51,7 +49,7 @@ export async function readFiles(planned: readonly PlannedFile[], progress: (done
   const files: SourceFile[] = [];
   const rest = planned.values();
   const work = async () => {
-    for (const file of rest) progress(files.push({ path: file.path, text: await file.read() }));
+    for (const read of rest) progress(files.push(await read()));
   };
   await Promise.all(Array.from({ length: REQUESTS }, work));
   return files.sort((a, b) => (a.path < b.path ? -1 : 1));

@@ -7,7 +7,6 @@
 import { load, YAMLException } from 'js-yaml';
 
 import type { Application, Document, Edit, Environment, Layer } from '../../api/configuration';
-import { RawJson } from '../../api/json';
 
 /** A file that the user selected. Its path begins inside the directory. */
 export interface SourceFile {
@@ -31,7 +30,7 @@ export class FileProblem extends Error {
 
 /** The folder with the documents of all applications. */
 export const ALL_FOLDER = '_all';
-type Format = 'json' | 'yaml' | 'toml' | 'properties' | 'env';
+type Format = 'json' | 'yaml' | 'toml' | 'properties' | 'env' | 'text';
 const FORMATS: Record<string, Format> = {
   json: 'json',
   yaml: 'yaml',
@@ -39,6 +38,7 @@ const FORMATS: Record<string, Format> = {
   toml: 'toml',
   properties: 'properties',
   env: 'env',
+  txt: 'text',
 };
 const LISTS = /^(environments|applications|bindings)\.(ya?ml|json)$/;
 
@@ -50,8 +50,9 @@ export function isDirectory(files: readonly SourceFile[]): boolean {
 /** The name of a file without its extension, and its format. */
 function nameOf(path: string): { name: string; format: Format } {
   const [, name, extension = ''] = /^(.*?)\.([^./]+)$/.exec(path) ?? [];
-  const format = FORMATS[extension.toLowerCase()];
-  if (name === undefined || !format) throw new FileProblem(path, 'the extension must be .yaml, .json, .toml, .properties or .env');
+  // An exported text keeps the extension that it had.
+  const format = FORMATS[extension.toLowerCase()] ?? (path.startsWith('documents/') ? 'text' : undefined);
+  if (name === undefined || !format) throw new FileProblem(path, 'the extension must be .yaml, .json, .toml, .properties, .env or .txt');
   return { name, format };
 }
 
@@ -82,14 +83,13 @@ function setting(layer: Layer, { path, text }: SourceFile, base: number): Edit {
   const { format } = nameOf(path);
   if (format === 'properties') return { set_flat_content: { layer, properties: text, base } };
   if (format === 'env') return { set_flat_content: { layer, env: text, base } };
-  if (format === 'toml') return { set_content: { layer, toml: text, base } };
-  if (format === 'yaml') return { set_content: { layer, yaml: text, base } };
   try {
-    JSON.parse(text);
+    // The server would not name the file. It also accepts comments and last commas.
+    if (format === 'json' && !/\/[/*]|,\s*[\]}]/.test(text)) JSON.parse(text);
   } catch (error) {
     throw new FileProblem(path, error instanceof Error ? error.message : String(error));
   }
-  return { set_content: { layer, document: new RawJson(text), base } };
+  return { set_content: { layer, [format]: text, base } };
 }
 
 const isSame = (one: Layer, other: Layer) => one.application === other.application && one.document === other.document && one.place === other.place;

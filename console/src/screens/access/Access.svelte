@@ -12,6 +12,7 @@
   import Check from './Check.svelte';
   import Dialogs from './Dialogs.svelte';
   import Managed from './Managed.svelte';
+  import Own from './Own.svelte';
   import { mayAssign, QUESTIONS } from './permissions';
   import Roles from './Roles.svelte';
   import { areaOf } from './scope';
@@ -71,7 +72,10 @@
   {:else if view === 'bindings'}<Bindings {may} />
   {:else if view === 'roles'}<Roles {may} />
   {:else if view === 'tokens'}<Tokens {may} />
-  {:else}<Check />{/if}
+  {:else}
+    {#if connection.access.state === 'signed-in' && !router.get('who')}<Own />{/if}
+    <Check />
+  {/if}
 </Screen>
 <Dialogs {may} />
 

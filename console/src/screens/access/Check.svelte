@@ -1,5 +1,6 @@
 <!-- Checks whether somebody has a permission, and shows the grant that decides. -->
 <script lang="ts">
+  import { connection } from '../../api/connection.svelte';
   import type { Api } from '../../api/description';
   import { post } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
@@ -18,7 +19,11 @@
   const who = $derived(router.get('who'));
   const place = $derived(router.get('path'));
 
+  /** Who has not asked yet would be told that they may not read everything. */
+  const isAsked = $derived(connection.access.state === 'open' || ['who', 'verb', 'area', 'path'].some((name) => router.get(name)));
+
   const decision = new Resource(() => {
+    if (!isAsked) return undefined;
     const subject = who ? { subject: subjectOf(who) } : {};
     const question = { ...subject, verb, scope: area.scope(place) };
     return (signal) => post<Decision>('/v1/access/can', question, { signal });

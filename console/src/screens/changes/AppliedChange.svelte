@@ -1,10 +1,11 @@
 <!-- An applied change with its values, and undoing it. -->
 <script lang="ts">
-  import { type Edit, nameOf, readApplied, readEffect } from '../../api/configuration';
+  import { type Edit, nameOf, readApplied, readEffect, REVIEWED_ELSEWHERE } from '../../api/configuration';
   import { exceptionText, readToReview } from '../../api/exceptions';
   import { below, May, onLayer } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
-  import { titleOfChange } from '../../configuration/pending';
+  import Bypassed from '../../configuration/Bypassed.svelte';
+  import { environmentsOf, titleOfChange } from '../../configuration/pending';
   import PlanView from '../../configuration/PlanView.svelte';
   import Review from '../../configuration/Review.svelte';
   import Ticket from '../../configuration/Ticket.svelte';
@@ -15,9 +16,9 @@
   import Loaded from '../../parts/Loaded.svelte';
   import More from '../../parts/More.svelte';
   import Screen from '../../parts/Screen.svelte';
-  import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
+  import Promote from './Promote.svelte';
   import ReviewException from './ReviewException.svelte';
 
   const { id }: { id: string } = $props();
@@ -35,6 +36,8 @@
     return { rollback: onLayer('rollback', layer), propose: onLayer('propose', layer) };
   });
   const mayLabel = new May(() => ({ write: below('write', 'label'), propose: below('propose', 'label') }));
+  const sources = $derived(environmentsOf(found?.items ?? []));
+  const mayPromote = new May(() => ({ write: below('write', 'environment'), propose: below('propose', 'environment') }));
   let shown = $state(50);
   const title = $derived(found ? titleOfChange(found) : id);
   const close = () => router.change({ do: undefined });
@@ -43,6 +46,9 @@
 
 <Screen {title} command={command('change', 'show', id)}>
   {#snippet actions()}
+    {#if sources.length > 0 && mayPromote.is('write', 'propose')}
+      <button class="button" type="button" onclick={() => router.change({ do: 'promote' })}>Promote…</button>
+    {/if}
     {#if found && mayLabel.is('write', 'propose')}
       <a class="button" href={router.to('changes', { view: 'labels', do: 'new', revision: String(found.revision) })}>Label this revision…</a>
     {/if}
@@ -60,8 +66,8 @@
             <div><dt>Author</dt><dd class="data">{personOf(found.author_name || found.author)}</dd></div>
             <div><dt>Applied</dt><dd class="data"><When unixMs={found.unix_ms} />{found.applied_by ? ` by ${personOf(found.applied_by_name || found.applied_by)}` : ''}</dd></div>
             <div><dt>Revision</dt><dd>{count(found.revision)}</dd></div>
-            <div><dt>Approved by</dt><dd class="data">{found.approvals.map((approval) => personOf(approval.who_name || approval.who)).join(', ') || 'nobody'}</dd></div>
-            {#if found.exception}
+            <div><dt>Approved by</dt><dd class="data">{found.approvals.map((approval) => personOf(approval.who_name || approval.who)).join(', ') || (found.exception === REVIEWED_ELSEWHERE ? 'a review elsewhere' : 'nobody')}</dd></div>
+            {#if found.exception && found.exception !== REVIEWED_ELSEWHERE}
               <div><dt>Exception</dt><dd>{exceptionText(found.exception)}</dd></div>
               <div>
                 <dt>Reviewed by</dt>
@@ -72,7 +78,7 @@
             {/if}
             {#if found.ticket}<div><dt>Ticket</dt><dd><Ticket ticket={found.ticket} /></dd></div>{/if}
           </dl>
-          {#if found.bypassed.length > 0}<State tone="warning">Bypassed: {found.bypassed.join(', ')}</State>{/if}
+          <Bypassed change={found} />
           <section class="form">
             <h2>Effect</h2>
             <Loaded of={effect}>
@@ -101,7 +107,9 @@
   </Loaded>
 </Screen>
 
-{#if isReverting}
+{#if router.get('do') === 'promote' && sources.length > 0}
+  <Promote {id} {title} {sources} onclose={close} />
+{:else if isReverting}
   <Dialog title="Undo “{title}”" onclose={close} wide>
     <div class="form">
       <p class="muted">This sets the values back that the change has set. Values that others have changed since then stay.</p>

@@ -1,9 +1,10 @@
 <!-- Changes that wait for approval, and applied changes. -->
 <script lang="ts">
-  import { readHistory } from '../../api/configuration';
+  import { type Applied, readHistory } from '../../api/configuration';
+  import { chosenEnvironment } from '../../api/environment.svelte';
   import { below, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
-  import { type Pending, PLANS_MAX, readPending, readPlans } from '../../configuration/pending';
+  import { concerns, type Pending, PLANS_MAX, readPending, readPlans } from '../../configuration/pending';
   import Timeline from '../../configuration/Timeline.svelte';
   import { command, option } from '../../parts/command';
   import Empty from '../../parts/Empty.svelte';
@@ -30,14 +31,29 @@
   const may = new May(() => ({ label: below('write', 'label'), propose: below('propose', 'label') }));
   const waiting = new Resource(() => readPending, ['changes', 'config']);
   const find = new Settled(() => router.get('find'));
+  const environment = chosenEnvironment();
+  /** The environment of the page with its parents, unless the user asks for all. As text: equal ones are not read again. */
+  const lineage = $derived(router.get('all') ? '' : environment.lineage.join(' '));
   const history = new Resource(() => {
-    const [text, enough] = [find.value, limit];
-    return isHistory ? (signal) => readHistory({ text: text.trim(), limit: enough }, signal) : undefined;
+    const [text, names, enough] = [find.value.trim(), lineage, limit];
+    return isHistory ? (signal) => readChanges(text, names, enough, signal) : undefined;
   }, ['config']);
+
+  /** The applied changes that concern some environments. Few may do so, so the search ends after ten times as many as are wanted. */
+  async function readChanges(text: string, names: string, enough: number, signal: AbortSignal): Promise<{ changes: Applied[]; hasMore: boolean }> {
+    const changes: Applied[] = [];
+    let before: number | undefined;
+    for (let pages = 0; pages < 10 && changes.length < enough && (pages === 0 || before); pages += 1) {
+      const page = await readHistory({ text, limit: enough, before }, signal);
+      changes.push(...page.filter((one) => !names || concerns(one, names.split(' '))));
+      before = page.at(enough - 1)?.revision;
+    }
+    return { changes, hasMore: !!before };
+  }
 
   const matching = $derived.by(() => {
     const words = find.value.toLowerCase().split(/\s+/);
-    return (waiting.data ?? []).filter(({ id, author, reason, ticket }) => words.every((word) => `${id} ${author} ${reason} ${ticket}`.toLowerCase().includes(word)));
+    return (waiting.data ?? []).filter(({ id, author, author_name: name, reason, ticket }) => words.every((word) => `${id} ${author} ${name} ${reason} ${ticket}`.toLowerCase().includes(word)));
   });
   /** Only the newest changes come with their plans. Those that the filter brings to the top need them, too. */
   const unplanned = $derived(JSON.stringify(matching.slice(0, PLANS_MAX).flatMap((one) => (one.plan ? [] : [one.id]))));
@@ -83,19 +99,29 @@
     {#if isLabels}
       <Labels />
     {:else if isHistory}
-      <p class="tools"><Filter name="find" label="Person, reason or document" /></p>
+      <p class="tools row">
+        <Filter name="find" label="Person, reason or document" />
+        {#if environment.current}
+          <label class="row data">
+            <input type="checkbox" checked={!router.get('all')} onchange={(event) => router.change({ all: event.currentTarget.checked ? undefined : 'yes' })} />
+            only those that concern {environment.current.name}
+          </label>
+        {/if}
+      </p>
       <Loaded of={history}>
-        {#snippet children(changes)}
-          {#if changes.length === 0 && find.value}
+        {#snippet children({ changes, hasMore })}
+          {#if changes.length === 0 && lineage}
+            <Empty title="No {hasMore ? 'recent ' : ''}change in {router.environment}{find.value ? ` contains “${find.value}”` : ''}">
+              <p><a href={router.with({ all: 'yes' })}>Look in all environments</a></p>
+            </Empty>
+          {:else if changes.length === 0 && find.value}
             <Empty title="No change contains “{find.value}”" />
           {:else if changes.length === 0}
             <Empty of="change" title="Nothing has been changed yet"><p>Every change of the configuration appears here, with its author and reason.</p></Empty>
           {:else}
             <Timeline {changes} />
-            {#if changes.length >= limit}
-              <button class="button more" type="button" onclick={() => (limit += PAGE)}>Show older changes</button>
-            {/if}
           {/if}
+          {#if hasMore}<button class="button more" type="button" onclick={() => (limit += PAGE)}>Show older changes</button>{/if}
         {/snippet}
       </Loaded>
     {:else}

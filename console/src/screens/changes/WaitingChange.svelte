@@ -1,11 +1,12 @@
 <!-- A change that waits: its plan, comments, and approving, declining, applying or withdrawing it. -->
 <script lang="ts">
   import { awaits, hasDeclined, objectionsOf } from '../../api/approval';
-  import { hashOf, readWaitingPlan } from '../../api/configuration';
+  import { hashOf, readApplied, readWaiting, readWaitingPlan, WHEN_APPROVED } from '../../api/configuration';
   import { connection } from '../../api/connection.svelte';
   import { May, onLayer } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
+  import { ActiveRollouts } from '../../api/rollouts.svelte';
   import AskFor from '../../configuration/AskFor.svelte';
   import { titleOfChange } from '../../configuration/pending';
   import PlanView from '../../configuration/PlanView.svelte';
@@ -28,6 +29,17 @@
   const { id }: { id: string } = $props();
 
   const plan = new Resource(() => (signal) => readWaitingPlan(id, signal), ['changes', 'config']);
+  const isWaiting = $derived(!!plan.data);
+  const isGone = $derived(plan.problem?.status === 404);
+  /** A plan does not say when its change is applied. */
+  const listed = new Resource(() => (isWaiting ? readWaiting : undefined), ['changes']);
+  const isAutomatic = $derived(listed.data?.find((one) => one.id === id)?.not_before_unix_ms === WHEN_APPROVED);
+  const rollouts = new ActiveRollouts();
+  // Links in messages are often opened after the change has been applied.
+  const applied = new Resource(() => (isGone ? (signal) => readApplied(id, signal) : undefined));
+  $effect(() => {
+    if (applied.data) router.change({ waiting: undefined, applied: id, do: undefined });
+  });
   const may = new May(() => {
     // Buttons that follow from an answer about something else would disappear again.
     if (!plan.data) return undefined;
@@ -47,7 +59,7 @@
   const isOther = $derived(!!plan.data && seen !== '' && hashOf(plan.data) !== seen);
   const isOwn = $derived(plan.data?.author === me);
   const isComplete = $derived(!!plan.data && isReady(plan.data, clock.now));
-  const canApply = $derived(isComplete && may.is(...APPLYING));
+  const canApply = $derived(isComplete && !rollouts.has(id) && may.is(...APPLYING));
   const canApprove = $derived(!!plan.data && may.is('approve') && awaits(plan.data, me) && !isOther && plan.data.moved.length === 0);
   const objections = $derived(plan.data ? objectionsOf(plan.data) : []);
   const canDecline = $derived(!!plan.data && may.is('approve') && !isOwn && !isOther && !hasDeclined(plan.data, me));
@@ -126,6 +138,12 @@
             </div>
             {#if data.ticket}<div><dt>Ticket</dt><dd><Ticket ticket={data.ticket} /></dd></div>{/if}
           </dl>
+          {#if rollouts.has(id)}
+            <p><State tone="neutral"><span>This change is being <a href={router.to('rollouts', { change: id })}>rolled out</a>. The rollout applies it at its end.</span></State></p>
+          {:else if isAutomatic}<p><State tone="warning">It is applied as soon as it has all approvals.</State></p>{/if}
+          {#if canApprove && data.effects_hidden > 0}
+            <p><State tone="warning">It also changes documents that you may not see. Where it does, it needs the approval of somebody who may approve those, too.</State></p>
+          {/if}
           {#each objections as one (one.who)}
             <p class="data" role="alert"><State tone="bad"><strong>Declined by <bdi>{personOf(one.who_name || one.who)}</bdi></strong></State>: {one.text}</p>
           {/each}

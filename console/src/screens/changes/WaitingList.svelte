@@ -1,10 +1,11 @@
 <!-- The waiting changes with their effects. Small ones are approved and applied here, larger ones must be opened first. -->
 <script lang="ts">
   import { awaits, hasDeclined, objectionsOf } from '../../api/approval';
-  import { hashOf } from '../../api/configuration';
+  import { hashOf, WHEN_APPROVED } from '../../api/configuration';
   import { connection } from '../../api/connection.svelte';
   import { May, onLayer } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
+  import { ActiveRollouts } from '../../api/rollouts.svelte';
   import { isShort, missingText, needsOf } from '../../configuration/effects';
   import { contentOfChange, type Pending, titleOfChange } from '../../configuration/pending';
   import PlanView from '../../configuration/PlanView.svelte';
@@ -22,6 +23,7 @@
 
   const { changes, ondone }: { changes: readonly Pending[]; ondone: (change: Pending, decision: Decision) => void } = $props();
 
+  const rollouts = new ActiveRollouts();
   let shown = $state(100);
   let isBusy = $state(false);
   let failed = $state.raw<{ id: string; problem: Problem }>();
@@ -39,7 +41,7 @@
     me !== undefined && change.author !== me && may.is(`approve ${change.id}`) && !hasDeclined(change, me);
   /** The change in the dialog. */
   const declined = $derived(router.get('do') === 'decline' ? changes.find((one) => one.id === router.get('of')) : undefined);
-  const canApply = ({ id, plan }: Pending) => !!plan && isReady(plan, clock.now) && may.is(...APPLYING.map((verb) => `${verb} ${id}`));
+  const canApply = ({ id, plan }: Pending) => !!plan && !rollouts.has(id) && isReady(plan, clock.now) && may.is(...APPLYING.map((verb) => `${verb} ${id}`));
   const isSmall = ({ plan }: Pending) => !!plan && isShort(plan);
   const missing = ({ plan }: Pending) => (plan ? needsOf(plan, clock.now).filter((need) => !need.isMet) : []);
 
@@ -80,7 +82,9 @@
         {#each objectionsOf(change) as one (one.who)}
           <p class="data"><State tone="bad">declined by <bdi>{personOf(one.who_name || one.who)}</bdi></State>: {one.text}</p>
         {/each}
-        {#if change.plan && isReady(change.plan, clock.now)}<p><State tone="good">can be applied</State></p>{/if}
+        {#if rollouts.has(change.id)}<p><State tone="neutral"><span>is being <a href={router.to('rollouts', { change: change.id })}>rolled out</a></span></State></p>
+        {:else if change.not_before_unix_ms === WHEN_APPROVED}<p><State tone="neutral">is applied when approved</State></p>
+        {:else if change.plan && isReady(change.plan, clock.now)}<p><State tone="good">can be applied</State></p>{/if}
         {#if missing(change).length > 0}<p class="data"><State tone="warning">needs {missingText(missing(change))}</State></p>{/if}
         {#if change.plan?.moved.length && !isSmall(change)}<p><State tone="warning">others have changed the same values meanwhile</State></p>{/if}
         {#if verb && layer}<WhoCan {layer} {verb} author={change.author} />{/if}

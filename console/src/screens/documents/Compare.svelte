@@ -27,18 +27,15 @@
 
 <div class="form">
   <label class="row">
-    <span>{target.environment || 'No environment'} compared with</span>
+    <span>{target.environment || 'The defaults'} compared with</span>
     <select class="input" value={other} onchange={(event) => router.open(router.with({ with: event.currentTarget.value }))}>
-      <option value="">no environment</option>
+      <option value="">the defaults</option>
       {#each environments as one (one.name)}<option disabled={one.name === target.environment}>{one.name}</option>{/each}
     </select>
   </label>
   {#if other === (target.environment ?? '')}
     <p class="muted">Choose another environment.</p>
   {:else}
-    <p class="muted">
-      <span class="data">− {target.environment || 'no environment'}</span>, <span class="data">+ {other || 'no environment'}</span>
-    </p>
     <p class="row">
       {#each copies as [from, to] (to)}
         {#if may.is(`write ${to}`, `propose ${to}`)}

@@ -3,8 +3,10 @@
   import { ALL, readApplications, readEnvironments, readLayers, type Target } from '../../api/configuration';
   import { editing, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
-  import { command, option } from '../../parts/command';
+  import CodeDialog from '../../configuration/code/CodeDialog.svelte';
+  import TransferDialog from '../../configuration/TransferDialog.svelte';
   import WaitingHere from '../../configuration/WaitingHere.svelte';
+  import { command, option } from '../../parts/command';
   import Icon from '../../parts/Icon.svelte';
   import Screen from '../../parts/Screen.svelte';
   import State from '../../parts/State.svelte';
@@ -66,6 +68,12 @@
     return command('config', 'explain', name, ...options);
   });
 
+  function closeTransfer(renamed: string | undefined): void {
+    const [app, doc] = renamed?.split('/') ?? [];
+    if (doc) router.open(router.to('documents', { app, doc }));
+    else router.change({ do: undefined });
+  }
+
   /** `environment/prod` as an option of the command line. */
   function placeOption(place: string): string[] {
     const [kind = '', ...rest] = place.split('/');
@@ -79,11 +87,19 @@
       <button class="button" type="button" onclick={() => router.change({ do: 'add' })}><Icon name="plus" />Add a value</button>
     {/if}
     <button class="button" type="button" onclick={() => router.change({ do: 'download' })}>Download…</button>
+    {#if !view && document !== 'flags'}<a class="button" href={router.with({ do: 'code' })}>Use in code…</a>{/if}
+    {#if (!view || !application) && may.is('write', 'propose')}
+      <a class="button" href={router.with({ do: 'duplicate' })}>Copy…</a>
+      <a class="button" href={router.with({ do: 'rename' })}>Rename…</a>
+    {/if}
   {/snippet}
   {#snippet tools()}
     <div class="tools">
       <div class="row">
-        <span class="data"><span class="muted">In</span> <strong>{target.environment ?? 'the defaults'}</strong></span>
+        <span class="data">
+          {#if application}<span class="muted">Of</span> <a href={router.to('applications', { app: application })}>{application}</a> <span class="muted">in</span>{:else}<span class="muted">In</span>{/if}
+          <strong>{target.environment ?? 'the defaults'}</strong>
+        </span>
         {#if regions.length > 0}
           <label>
             <span class="muted">Region</span>
@@ -134,6 +150,10 @@
 
 {#if router.get('do') === 'add'}
   <AddValue {application} {document} {target} onclose={() => router.change({ do: undefined })} />
+{:else if router.get('do') === 'code'}
+  <CodeDialog {application} subject={{ document }} onclose={() => router.change({ do: undefined })} />
+{:else if router.get('do') === 'duplicate' || router.get('do') === 'rename'}
+  <TransferDialog kind="document" from={name} isRenaming={router.get('do') === 'rename'} onclose={closeTransfer} />
 {:else if router.get('do') === 'download'}
   <Download {application} {document} {target} places={[...new Set(layers.data ?? [])]} onclose={() => router.change({ do: undefined })} />
 {/if}

@@ -7,7 +7,7 @@
   import FirstSteps from '../../configuration/first/FirstSteps.svelte';
   import { command } from '../../parts/command';
   import Empty from '../../parts/Empty.svelte';
-  import { personOf, plural } from '../../parts/format';
+  import { authorOf, plural } from '../../parts/format';
   import Filter from '../../parts/Filter.svelte';
   import Icon from '../../parts/Icon.svelte';
   import Loaded from '../../parts/Loaded.svelte';
@@ -124,7 +124,8 @@
                   <tbody>
                     <tr class="group">
                       <th colspan="3" scope="rowgroup" class="data">
-                        {group[0]?.application || 'All applications'} <span class="muted">{group[0]?.description}</span>
+                        {#if group[0]?.application}<a href={router.to('applications', { app: group[0].application })}>{group[0].application}</a>{:else}All applications{/if}
+                        <span class="muted">{group[0]?.description}</span>
                       </th>
                     </tr>
                     {#each group as one (one.document)}
@@ -137,7 +138,7 @@
                           {/each}
                           {#if one.layers.length > PLACES_MAX}<span class="muted">and {plural(one.layers.length - PLACES_MAX, 'more place')}</span>{/if}
                         </td>
-                        <td class="data"><When unixMs={last.unix_ms} /> <span class="muted">by {personOf(last.who) || 'unknown'}</span></td>
+                        <td class="data"><When unixMs={last.unix_ms} /> <span class="muted">by {authorOf(last)}</span></td>
                       </tr>
                     {/each}
                   </tbody>

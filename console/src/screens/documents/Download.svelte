@@ -17,7 +17,7 @@
   }
   const { application, document, target, places, onclose }: Props = $props();
 
-  const FORMATS = ['yaml', 'json', 'toml', 'properties', 'env'];
+  const FORMATS = ['yaml', 'json', 'toml', 'properties', 'env', 'text'];
   const form = new Fields('download', { place: '', format: 'yaml' });
   const fields = $derived(form.values);
   const name = $derived(`${application || ALL}/${document}`);
@@ -35,7 +35,7 @@
     const response = place
       ? await send('GET', `${address}/content`, { query: { place, at: target.at, format } })
       : await send('GET', address, { query: { ...target, format } });
-    download(`${document}-${where.replaceAll(/[^\w.-]+/g, '-')}.${format}`, await response.blob());
+    download(`${document}-${where.replaceAll(/[^\w.-]+/g, '-')}.${format === 'text' ? 'txt' : format}`, await response.blob());
     onclose();
   }
 </script>

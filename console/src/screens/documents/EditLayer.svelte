@@ -1,20 +1,19 @@
-<!-- Edits one layer. The plan beside the text shows what would change; nothing is written before it is applied. -->
+<!-- Edits the file of one layer. The plan beside the text shows what would change; nothing is written before it is applied. -->
 <script lang="ts">
   import { type Edit, type Environment, type Layer, type Plan, readApplications } from '../../api/configuration';
-  import { RawJson } from '../../api/json';
   import type { Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import { creating, isNew } from '../../configuration/application';
   import Done, { type Result } from '../../configuration/Done.svelte';
   import Review from '../../configuration/Review.svelte';
   import Editor from '../../editor/Editor.svelte';
-  import type { Format, Mark } from '../../editor/text';
+  import type { Mark } from '../../editor/text';
   import { draftKey, keepDraft, readDraft } from '../../parts/draft';
   import Lines from '../../parts/Lines.svelte';
   import Loaded from '../../parts/Loaded.svelte';
   import State from '../../parts/State.svelte';
   import { router } from '../../router.svelte';
-  import { type Content, type Draft, draftName, readContent, readSchema } from './layer';
+  import { type Content, type Draft, draftName, FORMATS, formatOf, readContent, readSchema } from './layer';
 
   interface Props {
     application: string;
@@ -26,21 +25,22 @@
   const { application, document, environments, used }: Props = $props();
 
   const place = $derived(router.get('place') || (router.get('env') ? `environment/${router.get('env')}` : 'defaults'));
-  const format = $derived<Format>(router.get('format') === 'json' ? 'json' : 'yaml');
+  /** Without one, the layer is shown as it was written. */
+  const wanted = $derived(formatOf(router.get('format')));
   const layer = $derived<Layer>({ application, document, place });
   const places = $derived([...new Set(['defaults', ...used, ...environments.map((one) => `environment/${one.name}`), place])]);
-  const key = $derived(draftKey('layer', draftName(layer, format)));
+  const key = $derived(draftKey('layer', draftName(layer, wanted ?? 'yaml')));
 
   const content = new Resource(() => {
-    const [wanted, written, of] = [layer, format, key];
-    return async (signal) => ({ ...(await readContent(wanted, written, signal)), of });
+    const [which, format, of] = [layer, wanted, `${key} ${wanted}`];
+    return async (signal) => ({ ...(await readContent(which, format, signal)), of });
   }, ['config']);
   /** Not the content of the layer that was selected before. */
-  const current = $derived<Content | undefined>(content.data?.of === key ? content.data : undefined);
+  const current = $derived<Content | undefined>(content.data?.of === `${key} ${wanted}` ? content.data : undefined);
   const applications = new Resource(() => readApplications, ['config']);
   const schema = new Resource(() => {
-    const wanted = layer;
-    return (signal) => readSchema(wanted, signal);
+    const which = layer;
+    return (signal) => readSchema(which, signal);
   }, ['config']);
 
   let text = $state('');
@@ -70,6 +70,7 @@
     text = current.text;
   });
 
+  const format = $derived(base?.format ?? wanted ?? 'yaml');
   const isChanged = $derived(base !== undefined && text !== base.text);
   const moved = $derived(isChanged && current && current.revision !== base?.revision ? current : undefined);
 
@@ -81,20 +82,8 @@
 
   /** The first syntax error of the text. */
   const fault = $derived.by((): Mark | undefined => {
-    if (format === 'yaml' || text.trim() === '') {
-      const [, line, column] = /line (\d+), column (\d+)/.exec(problem?.message ?? '') ?? [];
-      return line ? { at: { line: Number(line), column: Number(column) }, message: problem?.message ?? '' } : undefined;
-    }
-    try {
-      JSON.parse(text);
-      return undefined;
-    } catch (error) {
-      const message = String(error).replace('SyntaxError: ', '');
-      const position = /position (\d+)/.exec(message)?.[1];
-      if (position === undefined) return { at: undefined, message };
-      const before = text.slice(0, Number(position)).split('\n');
-      return { at: { line: before.length, column: (before.at(-1)?.length ?? 0) + 1 }, message };
-    }
+    const [, line, column = 1] = /line (\d+)(?:,? column (\d+))?/.exec(problem?.message ?? '') ?? [];
+    return line ? { at: { line: Number(line), column: Number(column) }, message: problem?.message ?? '' } : undefined;
   });
   const marks = $derived.by((): Mark[] => {
     if (!isChanged) return [];
@@ -105,7 +94,7 @@
   const edits = $derived.by((): Edit[] => {
     const expected = base ? { base: base.revision } : {};
     if (text.trim() === '') return [{ remove_content: { layer, ...expected } }];
-    const written = format === 'json' ? { document: new RawJson(text) } : { yaml: text };
+    const written = { [format]: base?.hasReturns ? text.replaceAll('\n', '\r\n') : text };
     const first = isNew(application, applications.data) ? [creating(application)] : [];
     return [...first, { set_content: { layer, ...written, ...expected } }];
   });
@@ -138,10 +127,12 @@
           class="input"
           value={format}
           disabled={isChanged}
-          onchange={(event) => router.change({ format: event.currentTarget.value === 'json' ? 'json' : undefined })}
+          onchange={(event) => router.change({ format: event.currentTarget.value })}
         >
-          <option value="yaml">YAML</option>
-          <option value="json">JSON</option>
+          {#each Object.entries(FORMATS) as [name, title] (name)}
+            <!-- A text has no fields, and fields are no text. -->
+            {#if !current?.written || (name === 'text') === (current.written === 'text')}<option value={name}>{title}</option>{/if}
+          {/each}
         </select>
       </label>
       {#if isChanged}
@@ -150,11 +141,14 @@
         <button class="button quiet small" type="button" onclick={discard}>Discard</button>
       {/if}
     </div>
+    {#if current?.written && current.written !== format}
+      <p><State tone="warning">This layer is written as {FORMATS[current.written]}. Saving it in another format drops its comments.</State></p>
+    {/if}
     <Loaded of={content}>{#snippet children()}{/snippet}</Loaded>
     <!-- A text that the user has changed stays, also if the content can no longer be read. -->
     {#if current || isChanged}
-      {#key key}
-        <Editor bind:text {format} label="Content of {place}" schema={schema.data} {marks} onreview={() => review?.querySelector('input')?.focus()} />
+      {#key `${key} ${format}`}
+        <Editor bind:text format={format === 'yaml' || format === 'json' ? format : 'text'} label="Content of {place}" schema={schema.data} {marks} onreview={() => review?.querySelector('input')?.focus()} />
       {/key}
     {/if}
     {#if marks.length > 0}
@@ -180,8 +174,6 @@
           <button class="button" type="button" onclick={() => (base = moved)}>Continue with mine and review it against theirs</button>
         </div>
       </div>
-    {:else if fault && format === 'json'}
-      <p class="muted">The review continues when the text is valid JSON.</p>
     {:else if isChanged}
       {#key key}
         <Review {edits} name={key} onplan={(planned, why) => ((plan = planned), (problem = why))} ondone={finish} />

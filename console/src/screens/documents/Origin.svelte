@@ -7,7 +7,7 @@
   import { Resource } from '../../api/resource.svelte';
   import WaitingHere from '../../configuration/WaitingHere.svelte';
   import WhoMayChange from '../../configuration/WhoMayChange.svelte';
-  import { personOf, visible } from '../../parts/format';
+  import { authorOf, visible } from '../../parts/format';
   import Icon from '../../parts/Icon.svelte';
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
@@ -94,7 +94,7 @@
         </span>
         <span class="muted data">
           {#if said.stamp}
-            {personOf(said.stamp.who) || 'unknown'}, <When unixMs={said.stamp.unix_ms} />
+            {authorOf(said.stamp)}, <When unixMs={said.stamp.unix_ms} />
             {#if said.stamp.change}<a href={router.to('changes', { applied: said.stamp.change })}>why?</a>{/if}
           {/if}
         </span>

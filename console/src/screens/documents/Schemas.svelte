@@ -4,7 +4,7 @@
   import { Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
   import Empty from '../../parts/Empty.svelte';
-  import { personOf } from '../../parts/format';
+  import { authorOf } from '../../parts/format';
   import List from '../../parts/List.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
@@ -31,6 +31,6 @@
     <td><a class="strong data" href={router.to('documents', { schema: one.name })}>{one.name}</a></td>
     <td class="number">{one.latest}</td>
     <td class="data">{bound.slice(0, BOUND_MAX).join(', ') || 'nothing yet'}{bound.length > BOUND_MAX ? ` and ${bound.length - BOUND_MAX} more` : ''}</td>
-    <td class="data"><When unixMs={one.stamp?.unix_ms ?? 0} /> <span class="muted">by {personOf(one.stamp?.who ?? '') || 'unknown'}</span></td>
+    <td class="data"><When unixMs={one.stamp?.unix_ms ?? 0} /> <span class="muted">by {authorOf(one.stamp)}</span></td>
   {/snippet}
 </List>

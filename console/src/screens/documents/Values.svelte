@@ -6,7 +6,7 @@
   import { command } from '../../parts/command';
   import Empty from '../../parts/Empty.svelte';
   import Filter from '../../parts/Filter.svelte';
-  import { personOf, visible } from '../../parts/format';
+  import { authorOf, visible } from '../../parts/format';
   import Icon from '../../parts/Icon.svelte';
   import Loaded from '../../parts/Loaded.svelte';
   import More from '../../parts/More.svelte';
@@ -144,7 +144,7 @@
                   </td>
                   <td><span class="tag">{from?.layer.place ?? 'unknown'}</span></td>
                   <td class="data">
-                    {#if from?.stamp}<When unixMs={from.stamp.unix_ms} /> <span class="muted">by {personOf(from.stamp.who) || 'unknown'}</span>{/if}
+                    {#if from?.stamp}<When unixMs={from.stamp.unix_ms} /> <span class="muted">by {authorOf(from.stamp)}</span>{/if}
                   </td>
                 </tr>
                 {#if isOpen}

@@ -4,24 +4,40 @@ import { ALL, type Layer } from '../../api/configuration';
 import type { Api } from '../../api/description';
 import { get, path, Problem, send } from '../../api/request';
 import type { Schema } from '../../editor/schema';
-import type { Format } from '../../editor/text';
 import { pretty } from '../../parts/format';
 
+/** The formats in which a layer can be written, with their names. */
+export const FORMATS = { yaml: 'YAML', json: 'JSON', toml: 'TOML', properties: 'Properties', env: '.env', text: 'Text' } as const;
+export type Format = keyof typeof FORMATS;
+export const formatOf = (name: string | null): Format | undefined => (name && Object.hasOwn(FORMATS, name) ? (name as Format) : undefined);
+
 export interface Content {
+  /** Lines end with `\n`, as in the editor. */
   text: string;
+  /** Absent in drafts of earlier versions. */
+  format?: Format;
+  /** The format of the stored file; absent if the layer has no content. */
+  written?: Format;
+  /** Whether the lines of the file end with `\r\n`. */
+  hasReturns?: boolean;
   /** The revision of its last change; 0 if it has no content. */
   revision: number;
 }
 
-export async function readContent(layer: Layer, format: Format, signal: AbortSignal): Promise<Content> {
+/** The file of a layer as it was written, with its comments, or its values in another format. */
+export async function readContent(layer: Layer, wanted: Format | undefined, signal: AbortSignal): Promise<Content> {
   const address = path`/v1/config/${layer.application || ALL}/${layer.document}/content`;
+  const read = (format: string) => send('GET', address, { query: { place: layer.place, format }, signal });
   try {
-    const response = await send('GET', address, { query: { place: layer.place, format }, signal });
-    const revision = Number(response.headers.get('Meridian-Revision'));
-    const text = (await response.text()).trim();
-    return { text: format === 'json' ? pretty(text) : text, revision };
+    const source = await read('source');
+    const written = formatOf(source.headers.get('Meridian-Format')) ?? 'yaml';
+    const format = wanted ?? written;
+    const response = format === written ? source : await read(format);
+    const text = await response.text();
+    const shown = format === 'json' && !text.trim().includes('\n') ? pretty(text) : text.replaceAll('\r\n', '\n');
+    return { text: shown, format, written, hasReturns: text.includes('\r\n'), revision: Number(response.headers.get('Meridian-Revision')) };
   } catch (error) {
-    if (error instanceof Problem && error.status === 404) return { text: format === 'json' ? '{}' : '', revision: 0 };
+    if (error instanceof Problem && error.status === 404) return { text: wanted === 'json' ? '{}' : '', format: wanted ?? 'yaml', revision: 0 };
     throw error;
   }
 }

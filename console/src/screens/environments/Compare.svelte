@@ -2,6 +2,7 @@
 <script lang="ts">
   import { type Environment, nameOf } from '../../api/configuration';
   import type { Api } from '../../api/description';
+  import { below, May } from '../../api/may.svelte';
   import { get } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import Differences from '../../parts/Differences.svelte';
@@ -9,6 +10,7 @@
   import Loaded from '../../parts/Loaded.svelte';
   import More from '../../parts/More.svelte';
   import { router } from '../../router.svelte';
+  import CopyValues from '../documents/CopyValues.svelte';
 
   const { environments }: { environments: Environment[] } = $props();
 
@@ -20,6 +22,7 @@
     return async (signal) => (await get<Api['CompareEnvironmentsResponse']>('/v1/drift', { query, signal })).report;
   }, ['config']);
 
+  const may = new May(() => ({ write: below('write', 'environment'), propose: below('propose', 'environment') }));
   let shown = $state(50);
   const fields = [
     { name: 'env', label: 'Compare' },
@@ -33,7 +36,7 @@
       <label class="row">
         <span>{label}</span>
         <select class="input" value={router.get(name)} onchange={(event) => router.change({ [name]: event.currentTarget.value })}>
-          <option value="">no environment</option>
+          <option value="">the defaults</option>
           {#each environments as one (one.name)}<option>{one.name}</option>{/each}
         </select>
       </label>
@@ -46,14 +49,20 @@
       {#snippet children(found)}
         <p>
           <strong>{plural(found.documents.length, 'document differs', 'documents differ')}</strong>
-          <span class="muted data">− {environment || 'no environment'}, + {against || 'no environment'}</span>
         </p>
         {#each found.documents.slice(0, shown) as one (nameOf(one))}
           <section class="form">
             <h3 class="data">
               <a href={router.to('documents', { app: one.application || '*', doc: one.document, env: environment, view: 'compare', with: against })}>{nameOf(one)}</a>
             </h3>
-            <Differences of={one.differences} />
+            <Differences of={one.differences} sides={[environment || 'the defaults', against || 'the defaults']} />
+            {#if environment && against && one.application && may.is('write', 'propose')}
+              <div class="row">
+                {#each [[environment, against], [against, environment]] as [from, to] (to)}
+                  <button class="button small" type="button" onclick={() => router.change({ do: 'copy', of: nameOf(one), to })}>Copy from {from} to {to}…</button>
+                {/each}
+              </div>
+            {/if}
           </section>
         {/each}
         <More bind:shown all={found.documents.length} of="documents" />
@@ -63,3 +72,9 @@
     </Loaded>
   {/if}
 </div>
+
+{#if router.get('do') === 'copy' && environment && against}
+  {@const [application = '', document = ''] = router.get('of').split('/')}
+  {@const [from, to] = router.get('to') === against ? [environment, against] : [against, environment]}
+  <CopyValues {application} {document} {from} {to} onclose={() => router.change({ do: undefined, of: undefined, to: undefined })} />
+{/if}

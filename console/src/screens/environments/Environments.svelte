@@ -19,7 +19,6 @@
   import { router } from '../../router.svelte';
   import Compare from './Compare.svelte';
   import Edit from './Edit.svelte';
-  import Freezes from './Freezes.svelte';
 
   const environments = new Resource(() => readEnvironments, ['config']);
   const freezes = new Resource(() => readFreezes, ['config']);
@@ -29,9 +28,8 @@
 
   const view = $derived(router.get('view'));
   const isComparing = $derived(view === 'compare');
-  const isFreezes = $derived(view === 'freezes');
   const shownCommand = $derived(
-    isFreezes ? command('freeze', 'list') : isComparing ? command('drift', '--env', router.get('env') || 'staging', '--against', router.get('with') || 'prod') : command('env', 'list'),
+    isComparing ? command('drift', '--env', router.get('env') || 'staging', '--against', router.get('with') || 'prod') : command('env', 'list'),
   );
 
   interface Row {
@@ -69,7 +67,7 @@
 <Screen title="Environments" command={shownCommand}>
   {#snippet actions()}
     {#if !isComparing && may.is('write')}
-      <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New {isFreezes ? 'freeze window' : 'environment'}</button>
+      <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New environment</button>
     {/if}
   {/snippet}
 
@@ -78,7 +76,6 @@
       label="Environments"
       tabs={[
         { title: 'Inheritance', address: router.to('environments'), isCurrent: !view },
-        { title: 'Freeze windows', address: router.to('environments', { view: 'freezes' }), isCurrent: isFreezes },
         { title: 'Compare', address: router.to('environments', { view: 'compare' }), isCurrent: isComparing },
       ]}
     />
@@ -86,8 +83,6 @@
 
   {#if isComparing}
     <Compare environments={environments.data ?? []} />
-  {:else if isFreezes}
-    <Freezes {freezes} environments={environments.data ?? []} />
   {:else}
     <Loaded of={environments}>
       {#snippet children()}
@@ -116,6 +111,7 @@
                     <td>
                       {#if environment.state?.approvals}<State tone="good">{plural(environment.state.approvals, 'approval')}</State>
                       {:else}<span class="muted">none</span>{/if}
+                      {#if environment.accepted_program}<div class="muted data">or the review of {environment.accepted_program}</div>{/if}
                       {#if freeze?.state}
                         <div><State tone="warning">frozen until {time(freeze.state.until_unix_ms)}</State></div>
                       {/if}

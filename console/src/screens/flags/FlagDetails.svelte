@@ -3,6 +3,7 @@
   import { write } from '../../api/json';
   import { editing, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
+  import CodeDialog from '../../configuration/code/CodeDialog.svelte';
   import WaitingHere from '../../configuration/WaitingHere.svelte';
   import { clock } from '../../parts/clock.svelte';
   import { count, time } from '../../parts/format';
@@ -13,9 +14,11 @@
   import { conditionText } from './condition';
   import EditFlag from './EditFlag.svelte';
   import EditRules from './EditRules.svelte';
-  import { type Flag, isInactive, isOff, nextStep, pathOf, percent, readUsage, type Rule, served, splitOf, summary } from './flag';
+  import { type Flag, isExpired, isForAll, isInactive, isOff, nextStep, pathOf, percent, readUsage, type Rule, served, splitOf, summary } from './flag';
+  import FlagHistory from './FlagHistory.svelte';
   import RollOut from './RollOut.svelte';
   import Switch from './Switch.svelte';
+  import Switcher from './Switcher.svelte';
   import Trial from './Trial.svelte';
 
   interface Props {
@@ -47,7 +50,11 @@
   const evaluations = $derived(used?.variants.reduce((sum, one) => sum + one.count, 0) ?? 0);
 
   const action = $derived(router.get('do'));
-  const onclose = () => router.change({ do: undefined });
+  const onclose = () => router.change({ do: undefined, share: undefined });
+  const isBoolean = $derived(Object.values(flag.variants).includes(true));
+  const isLaunched = $derived(!isInactive(flag) && isForAll(flag));
+  /** Switching it off would change nothing for anybody. */
+  const isDormant = $derived(isInactive(flag) && !isOff(flag));
   const condition = (rule: Rule) => (rule.if === undefined ? 'everybody' : conditionText(rule.if));
 </script>
 
@@ -58,13 +65,22 @@
     {#if flag.killed}
       <span class="muted">It was switched off for all environments.</span>
     {:else if canEdit}
-      <button class="button" type="button" onclick={() => router.change({ do: isOff(flag) ? 'on' : 'off' })}>Switch {isOff(flag) ? 'on' : 'off'} in {environment || 'the defaults'}…</button>
+      {#if !isDormant}
+        <button class="button" type="button" onclick={() => router.change({ do: isOff(flag) ? 'on' : 'off' })}>Switch {isOff(flag) ? 'on' : 'off'} in {environment || 'the defaults'}…</button>
+      {/if}
+      {#if isBoolean && !isOff(flag) && !isLaunched}
+        <button class="button" class:primary={isDormant} type="button" onclick={() => router.change({ do: 'rollout', share: '100' })}>On for everybody…</button>
+      {/if}
       <button class="button" type="button" onclick={() => router.change({ do: 'rollout' })}>Roll out…</button>
     {/if}
     {#if isInDefaults && mayEverywhere.is('write', 'propose')}
       <button class="button" type="button" onclick={() => router.change({ do: flag.killed ? 'on-everywhere' : 'off-everywhere' })}>{flag.killed ? 'Switch on again' : 'Switch off everywhere'}…</button>
     {/if}
   </section>
+  {#if isOff(flag)}<Switcher {application} {environment} {name} {flag} />{/if}
+  {#if isExpired(flag)}<p class="data"><State tone="warning">It expired on {flag.expires}. Remove it from the code, and then here.</State></p>
+  {:else if isLaunched && isBoolean && !!flag.rules?.length}<p class="muted">The rollout is complete here. When that is so everywhere, remove the flag from the code, and then here.</p>
+  {:else if isDormant && usage.data && !used}<p class="muted">No program has asked for this flag here yet. <a href={router.with({ do: 'code' })}>Copy the code</a> for it.</p>{/if}
   {#if flag.description || flag.owner || flag.expires}
     <p class="data muted">{[flag.description, flag.owner && `owner: ${flag.owner}`, flag.expires && `needed until ${flag.expires}`].filter(Boolean).join(', ')}</p>
   {/if}
@@ -74,9 +90,10 @@
       <h2>Rules</h2>
       {#if canEdit}<button class="button small" type="button" onclick={() => router.change({ do: 'rules' })}>Edit the rules…</button>{/if}
     </div>
+    {#if isOff(flag)}<p class="data">While it is switched off, everybody gets <strong>{flag.off ?? 'the default of the program'}</strong>, and no rule applies.</p>{/if}
     <Table>
       <table>
-        <thead><tr><th>Rule</th><th>For</th><th class="wide">Serves now</th></tr></thead>
+        <thead><tr><th>Rule</th><th>For</th><th class="wide">{isOff(flag) ? 'Serves when it is switched on' : 'Serves now'}</th></tr></thead>
         <tbody>
           {#each flag.requires ?? [] as one (one.flag)}
             <tr>
@@ -149,12 +166,15 @@
     </p>
   </section>
 
+  <FlagHistory {application} {name} />
 </div>
 
 {#if /^(on|off)(-everywhere)?$/.test(action)}
   {#key action}<Switch {application} {environment} {name} {flag} isOn={action.startsWith('on')} everywhere={action.endsWith('-everywhere')} {onclose} />{/key}
 {:else if action === 'rollout'}
   <RollOut {application} {place} {name} {flag} {revision} {onclose} />
+{:else if action === 'code'}
+  <CodeDialog {application} subject={{ flag: name, variant: Object.values(flag.variants)[0] }} {onclose} />
 {:else if action === 'rules'}
   <EditRules {application} {environment} {name} {flag} {revision} {segments} {onclose} />
 {:else if action === 'details'}

@@ -31,6 +31,6 @@
   {#each prepared.notices as notice (notice)}<p class="data"><State tone="warning">{sentence(notice)}</State></p>{/each}
 {/snippet}
 
-<ChangeDialog {...others} {edits} {notes} isOutdated={prepared.isOutdated} ondone={() => ((isDone = true), ondone?.())}>
+<ChangeDialog {...others} {edits} {notes} isOutdated={prepared.isOutdated} ondone={(result) => ((isDone = true), ondone?.(result))}>
   {@render fields(edits)}
 </ChangeDialog>

@@ -57,8 +57,8 @@
     Which flags are unused is not known yet. This needs evaluations of 30 days from all environments (at most {USAGE_ENVIRONMENTS_MAX - 1}), the
     permission to see them, and no program that requests all flags at once.
   </p>
-{:else if found.length === 0 && names.length > 0}
-  <Empty title="No flag matches" />
+{:else if found.length === 0}
+  <Empty title={names.length > 0 ? 'No flag matches' : `${application} has no flags`} />
 {:else}
   <Table pinned>
     <table style:min-width="{200 + 108 * (all.length + (usage.data ? 2 : 1))}px">
@@ -81,7 +81,7 @@
             </td>
             {#each all as one (one.name)}
               {@const here = one.flags[name]}
-              <td class="data">
+              <td class="data" class:minor={one.name !== router.environment}>
                 {#if here}
                   <a class="plain" href={address(name, one.name, canRollOut(here) ? 'rollout' : undefined)}>
                     <State tone={isInactive(here) ? 'neutral' : 'good'}>{summary(here)}</State>
@@ -91,13 +91,13 @@
             {/each}
             {#if usage.data}
               {@const last = usage.data.last.get(name)}
-              <td>
+              <td class="minor">
                 {#if last}<When unixMs={last} />
                 {:else if !usage.data.isComplete}<span class="muted">not known</span>
                 {:else}<span class="muted">{usage.data.sinceMs > 0 ? `not since ${date(usage.data.sinceMs)}` : 'never'}</span>{/if}
               </td>
             {/if}
-            <td class="data">{any?.owner || 'nobody'}</td>
+            <td class="data minor">{any?.owner || 'nobody'}</td>
           </tr>
         {/each}
       </tbody>
@@ -125,5 +125,12 @@
 
   .plain {
     color: inherit;
+  }
+
+  /* A card with all environments would fill a phone. */
+  @media (width < 640px) {
+    table tbody td.minor {
+      display: none;
+    }
   }
 </style>

@@ -1,14 +1,16 @@
-<!-- The feature flags and segments of an application. -->
+<!-- The feature flags of all applications, and the flags and segments of one. -->
 <script lang="ts">
   import { untrack } from 'svelte';
 
   import { readEnvironments, readFlagApplications } from '../../api/configuration';
   import { write } from '../../api/json';
-  import { below, May } from '../../api/may.svelte';
+  import { below, editing, May } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import ApplicationSwitch from '../../configuration/ApplicationSwitch.svelte';
+  import TransferDialog from '../../configuration/TransferDialog.svelte';
   import Choices, { choicesOf } from '../../parts/Choices.svelte';
+  import { usualColumns } from '../../parts/columns';
   import { command, option } from '../../parts/command';
   import Empty from '../../parts/Empty.svelte';
   import Filter from '../../parts/Filter.svelte';
@@ -18,32 +20,31 @@
   import Screen from '../../parts/Screen.svelte';
   import Tabs from '../../parts/Tabs.svelte';
   import { router } from '../../router.svelte';
-  import { type Definitions, readDefinitions, STATES } from './flag';
+  import AllFlags from './AllFlags.svelte';
+  import { type Definitions, readDefinitions, STATES, UNUSED } from './flag';
   import FlagDetails from './FlagDetails.svelte';
+  import FlagHistory from './FlagHistory.svelte';
   import FlagTable from './FlagTable.svelte';
   import NewFlag from './NewFlag.svelte';
+  import RemovedFlags from './RemovedFlags.svelte';
+  import RemoveFlag from './RemoveFlag.svelte';
   import Segments from './Segments.svelte';
   import { peopleOf } from './trial';
-
-  /** Columns of the table, unless the user chooses others. */
-  const ENVIRONMENTS_MAX = 5;
 
   const applications = new Resource(() => readFlagApplications, ['config']);
   const environments = new Resource(() => async (signal) => (await readEnvironments(signal)).map((one) => one.name), ['config']);
   const may = new May(() => ({ write: below('write'), propose: below('propose') }));
 
-  const application = $derived(router.get('app') || applications.data?.[0] || '');
   const environment = $derived(router.get('env'));
   const chosen = $derived(router.get('flag'));
   const isSegments = $derived(router.get('view') === 'segments');
+  const isRemoved = $derived(!chosen && router.get('view') === 'removed');
   const isList = $derived(!chosen && !isSegments);
+  const isAll = $derived(!router.get('app') && isList && !isRemoved && (applications.data?.length ?? 0) > 1);
+  const application = $derived(router.get('app') || (isAll ? '' : (applications.data?.[0] ?? '')));
 
-  /** The environment of the page is always among them. */
-  const usual = $derived.by(() => {
-    const all = environments.data ?? [];
-    const first = all.slice(0, ENVIRONMENTS_MAX);
-    return first.includes(environment) || !all.includes(environment) ? first : [environment, ...first.slice(0, -1)];
-  });
+  const mayEdit = new May(() => editing({ application, document: 'flags', place: environment ? `environment/${environment}` : 'defaults' }));
+  const usual = $derived(usualColumns(environments.data ?? [], environment));
   /** The environments whose definitions are read, as text: equal ones are not read again. */
   const wanted = $derived.by(() => {
     if (!isList) return JSON.stringify([...new Set(['', environment])]);
@@ -85,6 +86,12 @@
   const obstacle = $derived((application ? undefined : applications.problem) ?? (environments.data ? undefined : environments.problem));
   const names = $derived([...new Set((definitions.data ?? []).flatMap((one) => Object.keys(one.flags)))].sort());
   const [person] = $derived(peopleOf(router.get('person'), ''));
+  const action = $derived(router.get('do'));
+  const close = () => router.change({ do: undefined });
+  function open(name: string): void {
+    const [app, ...rest] = name.split('/');
+    router.open(router.to('flags', { app, flag: rest.join('/') }));
+  }
   const shownCommand = $derived.by(() => {
     if (isSegments) return command('flag', 'segment', 'show', application || 'checkout', ...option('env', environment));
     if (!chosen) return command('flag', 'list', application || 'checkout', ...option('env', environment));
@@ -94,31 +101,40 @@
 
 <Screen title={chosen || 'Flags'} command={shownCommand}>
   {#snippet actions()}
+    {#if chosen && here?.flags[chosen]}
+      <a class="button" href={router.with({ do: 'code' })}>Use in code…</a>
+      {#if mayEdit.is('write', 'propose')}
+        <a class="button" href={router.with({ do: 'copy' })}>Copy…</a>
+        <a class="button" href={router.with({ do: 'rename' })}>Rename…</a>
+        <a class="button danger" href={router.with({ do: 'remove' })}>Remove…</a>
+      {/if}
+    {/if}
     {#if !chosen && may.is('write', 'propose')}
       <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New {isSegments ? 'segment' : 'flag'}</button>
     {/if}
   {/snippet}
   {#snippet tools()}
-    {#if application}
+    {#if application || isAll}
       <div class="form">
         <div class="row">
           <ApplicationSwitch value={application} names={applications.data ?? []} address={(app) => router.to('flags', { app })} />
-          {#if isList}
+          {#if isList && !isRemoved}
             <Filter name="find" label="Filter flags and owners" />
             <select class="input" aria-label="State" value={router.get('state')} onchange={(event) => router.change({ state: event.currentTarget.value })}>
               <option value="">all states</option>
-              {#each STATES as one (one)}<option>{one}</option>{/each}
+              {#each STATES.filter((one) => !isAll || one !== UNUSED) as one (one)}<option>{one}</option>{/each}
             </select>
-            {#if (environments.data?.length ?? 0) > 1}<Choices name="in" label="Environments" options={environments.data ?? []} otherwise={usual} />{/if}
+            {#if !isAll && (environments.data?.length ?? 0) > 1}<span class="columns"><Choices name="in" label="Environments" options={environments.data ?? []} otherwise={usual} /></span>{/if}
           {/if}
           {#if chosen}<a href={router.with({ flag: undefined })}>All flags</a>{/if}
         </div>
-        {#if !chosen}
+        {#if !chosen && !isAll}
           <Tabs
             label="Definitions"
             tabs={[
-              { title: 'Flags', address: router.with({ view: undefined }), isCurrent: !isSegments },
+              { title: 'Flags', address: router.with({ view: undefined }), isCurrent: !isSegments && !isRemoved },
               { title: 'Segments', address: router.with({ view: 'segments' }), isCurrent: isSegments },
+              { title: 'Removed', address: router.with({ view: 'removed' }), isCurrent: isRemoved },
             ]}
           />
         {/if}
@@ -126,7 +142,7 @@
     {/if}
   {/snippet}
 
-  {#if applications.data?.length === 0}
+  {#if applications.data?.length === 0 && !isRemoved && !chosen}
     <Empty of="flag" title="No flags yet" command={command('flag', 'create', 'checkout', 'new-basket')}>
       <p>The flags of an application are its document <code>flags</code>. This command creates the first one.</p>
       {#if may.is('write', 'propose')}
@@ -135,10 +151,14 @@
     </Empty>
   {:else if obstacle}
     <ProblemNote problem={obstacle} />
+  {:else if isAll}
+    <AllFlags applications={applications.data ?? []} />
   {:else}
     <Loaded of={definitions}>
       {#snippet children(all)}
-        {#if isList}
+        {#if isRemoved}
+          <RemovedFlags {application} present={names} />
+        {:else if isList}
           {@const hidden = (JSON.parse(wanted) as string[]).filter((name) => !all.some((one) => one.name === name))}
           {#if hidden.length > 0}<p class="tools muted data">You may not read the flags of {hidden.map((name) => name || 'the defaults').join(', ')}.</p>{/if}
           <FlagTable {application} {all} {names} environments={environments.data ?? []} />
@@ -161,12 +181,29 @@
         {:else if !here}
           <p class="muted data">You may not read the flags of {environment || 'the defaults'}.</p>
         {:else}
-          <p class="muted">This flag does not exist {environment ? `in ${environment}` : 'in the defaults, but possibly in environments'}.</p>
+          <div class="stack">
+            <p class="muted">This flag does not exist {environment ? `in ${environment}` : 'in the defaults, but possibly in environments'}.</p>
+            <FlagHistory {application} name={chosen} />
+          </div>
         {/if}
       {/snippet}
     </Loaded>
   {/if}
 </Screen>
-{#if isList && router.get('do') === 'new'}
-  <NewFlag {application} environments={environments.data ?? []} onclose={() => router.change({ do: undefined })} />
+{#if isList && action === 'new'}
+  <NewFlag {application} environments={environments.data ?? []} onclose={close} />
+{:else if chosen && application && action === 'remove'}
+  <!-- Here and not with the flag, because these dialogs outlive it. -->
+  <RemoveFlag {application} name={chosen} onclose={close} />
+{:else if chosen && application && (action === 'copy' || action === 'rename')}
+  <TransferDialog kind="flag" from="{application}/{chosen}" isRenaming={action === 'rename'} onclose={(renamed) => (renamed ? open(renamed) : close())} />
 {/if}
+
+<style>
+  /* A phone shows only the environment of the page. */
+  @media (width < 640px) {
+    .columns {
+      display: none;
+    }
+  }
+</style>

@@ -17,6 +17,8 @@
 
   const draft = (() => `rollout ${application} ${place} ${name}`)();
   const form = new Fields(draft, () => ({ ...rolloutOf(flag), others: '', isSwitchedOn: true }), { revision: () => revision });
+  // The address can suggest a share.
+  if (router.get('share')) form.values.percent = router.get('share');
   const fields = $derived(form.values);
   const percent = $derived(fields.percent.replace('%', '').trim());
   const isOff = $derived(flag.enabled === false);

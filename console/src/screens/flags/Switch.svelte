@@ -4,7 +4,7 @@
   import { Resource } from '../../api/resource.svelte';
   import Review from '../../configuration/Review.svelte';
   import Dialog from '../../parts/Dialog.svelte';
-  import { personOf } from '../../parts/format';
+  import { authorOf } from '../../parts/format';
   import ProblemNote from '../../parts/ProblemNote.svelte';
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
@@ -52,7 +52,7 @@
       {@const stamp = switcher.data}
       <p class="data" role="status">
         <State tone="good"><strong>Already {isOn ? 'on' : 'off'} in {everywhere && isOn ? 'all environments without a switch of their own' : where}</strong></State>{#if stamp}, by
-          <bdi>{personOf(stamp.who)}</bdi>, <When unixMs={stamp.unix_ms} />. <a href={router.to('changes', { applied: stamp.change })}>Show why</a>{/if}
+          <bdi>{authorOf(stamp)}</bdi>, <When unixMs={stamp.unix_ms} />. <a href={router.to('changes', { applied: stamp.change })}>Show why</a>{/if}
       </p>
       {#each stillOn.data ?? [] as one (one)}
         <p class="row data"><State tone="warning"><strong>It is still on in {one}.</strong></State><a class="button small" href={router.with({ env: one })}>Switch off in {one}…</a></p>

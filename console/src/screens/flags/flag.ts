@@ -133,7 +133,7 @@ export const isOff = ({ enabled, killed }: Flag): boolean => killed === true || 
 export const isSwitched = (flag: Flag, isOn: boolean, everywhere: boolean): boolean => (everywhere ? flag.killed === true : isOff(flag)) !== isOn;
 
 /** Who has switched a flag off, and when. */
-export async function readSwitcher(application: string, environment: string, name: string, flag: Flag, signal: AbortSignal): Promise<Stamp | undefined> {
+export async function readSwitcher(application: string, environment: string, name: string, flag: Pick<Flag, 'killed'>, signal: AbortSignal): Promise<Stamp | undefined> {
   const find = pathOf(name, flag.killed ? 'killed' : 'enabled');
   const { leaves } = await readExplained(application, 'flags', { environment }, signal, { find });
   return leaves.find((leaf) => leaf.path === find)?.said.findLast((said) => said.counts)?.stamp ?? undefined;
@@ -202,7 +202,8 @@ export function summary(flag: Flag, now = Date.now()): string {
   const text = served(only, now);
   if (only.if !== undefined) {
     const condition = conditionText(only.if);
-    return `${text} for ${condition.length > CONDITION_CHARS || condition.startsWith('{') ? 'some' : condition}, else ${otherwise}`;
+    const who = /^in the /.test(condition) ? `for users ${condition}` : `if ${condition}`;
+    return `${text} ${condition.length > CONDITION_CHARS || condition.startsWith('{') ? 'for some' : who}, else ${otherwise}`;
   }
   const isComplete = splitOf(only, now).reduce((sum, one) => sum + one.share, 0) > 0.9999;
   if (isComplete) return exceptions > 0 ? `${text}, with exceptions` : `${text}${text.includes('%') ? '' : ' for everybody'}`;
@@ -225,6 +226,29 @@ export function hasState(flag: Flag, state: string): boolean {
   if (state === 'expired') return isExpired(flag);
   if (isOff(flag)) return state === 'switched off';
   if (isInactive(flag)) return state === 'off for everybody';
-  const isForAll = !flag.rules?.length && !Object.keys(flag.users ?? {}).length && !flag.requires?.length;
-  return state === (isForAll ? 'on for everybody' : 'on for some');
+  return state === (isForAll(flag) ? 'on for everybody' : 'on for some');
+}
+
+/** Whether all users get the same variant: by default, or from a complete rollout. */
+export function isForAll(flag: Flag): boolean {
+  const [first] = (flag.rules ?? []).filter((rule) => rule.enabled !== false);
+  const isComplete = !first || (first.if === undefined && first.serve !== undefined && reachOf(first, Date.now()) === 1);
+  return isComplete && !Object.keys(flag.users ?? {}).length && !flag.requires?.length;
+}
+
+export type FlagChange = Api['FlagChange'];
+
+/** Requests for one part of a history. The server examines a limited amount of changes for each. */
+const HISTORY_PAGES_MAX = 20;
+
+/** The changes of a flag, newest first; without a name, the changes that removed one. */
+export async function readFlagHistory(application: string, flag: string, enough: number, signal: AbortSignal): Promise<{ changes: FlagChange[]; hasMore: boolean }> {
+  const changes: FlagChange[] = [];
+  let before = 0;
+  for (let pages = 0; pages < HISTORY_PAGES_MAX && changes.length < enough && (pages === 0 || before > 0); pages += 1) {
+    const page = await get<Api['FlagHistoryResponse']>(path`/v1/applications/${application}/flag-history`, { query: { flag, before: before || undefined }, signal });
+    changes.push(...page.changes);
+    before = page.next;
+  }
+  return { changes: changes.slice(0, enough), hasMore: before > 0 || changes.length > enough };
 }

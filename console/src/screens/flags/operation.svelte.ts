@@ -11,6 +11,7 @@ export type Operation =
   | { create: { description: string; owner: string } }
   | { rollout: { percent: string; variant: string; others?: string; enable: boolean } }
   | { switch: { on: boolean; everywhere: boolean } }
+  | { remove: Record<string, never> }
   /** The fields of a flag or a segment, as JSON. */
   | { replace: string }
   | { segment: string };

@@ -49,7 +49,7 @@
         <section class="form">
           <p class="data"><State {tone}><strong>{text}</strong></State>{#if forecast.problem}: {forecast.problem}{/if}</p>
           <p class="data">
-            Wanted value: <strong>{forecast.value}</strong>{#if forecast.present != null}, present value: {forecast.present}{/if}.
+            The expected load needs <strong>{forecast.value}</strong> {forecast.value === 1 ? 'replica' : 'replicas'}{#if forecast.present != null}; the configuration has {forecast.present}{/if}.
             The cluster may {permissionOf(forecast)}{#if forecast.grant}, as <bdi>{personOf(forecast.grant.author)}</bdi> has allowed{/if}.
             {#if forecast.change}<a href={router.to('changes', forecast.grant?.propose ? { waiting: forecast.change } : { view: 'applied', applied: forecast.change })}>Last change</a>{/if}
           </p>
@@ -81,7 +81,7 @@
               <table>
                 <thead><tr><th>Measure</th><th class="number">Value</th></tr></thead>
                 <tbody>
-                  <tr><td>Mean error</td><td class="number">{qualityOf(forecast)}</td></tr>
+                  <tr><td>The forecast</td><td class="number">{qualityOf(forecast)}</td></tr>
                   <tr><td>Values above the upper forecast</td><td class="number">{percent(forecast.accuracy.exceeded)}</td></tr>
                   <tr><td>Upper forecast above the values, on average</td><td class="number">{percent(forecast.accuracy.slack)}</td></tr>
                   <tr><td>Compared values</td><td class="number">{count(forecast.accuracy.values)}</td></tr>

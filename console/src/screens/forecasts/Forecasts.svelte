@@ -26,7 +26,7 @@
           <p>The document <code>{SCALING}</code> of an application names a metric, and the value that follows its forecast, such as the number of replicas.</p>
         </Empty>
       {/snippet}
-      {#snippet head()}<th>Forecast</th><th>State</th><th class="wide">Error</th><th class="number">Wanted</th><th class="number">Present</th><th>The cluster may</th>{/snippet}
+      {#snippet head()}<th>Forecast</th><th>State</th><th class="wide">Accuracy</th><th class="number">Replicas needed</th><th class="number">Configured</th><th>The cluster may</th>{/snippet}
       {#snippet row(one)}
         {@const [tone, text] = stateOf(one)}
         <td class="data"><a class="strong" href={router.with({ of: one.name })}>{one.name}</a></td>

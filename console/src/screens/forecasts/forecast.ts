@@ -32,7 +32,7 @@ export const permissionOf = ({ grant }: Forecast): string => (grant ? `${grant.p
 export function qualityOf({ accuracy }: Forecast): string {
   if (!accuracy || accuracy.values === 0) return 'not known yet';
   const share = Math.round(100 * accuracy.relative_error);
-  return `${share} % of the error of last week's value`;
+  return `errs ${share === 100 ? 'as much as' : `${Math.abs(100 - share)} % ${share < 100 ? 'less' : 'more'} than`} assuming the load of a week earlier`;
 }
 
 /** The lines of the chart. */

@@ -1,17 +1,16 @@
 <!-- What needs the user, what happened lately, and the ways to begin. It contains only what the user may see. -->
 <script lang="ts">
   import { readCluster } from '../../api/cluster';
-  import { ALL, type Applied, type Document, findDocuments, nameOf, readApplied, readHistory } from '../../api/configuration';
+  import { type Applied, readApplications, readApplied, readHistory } from '../../api/configuration';
   import { chosenEnvironment } from '../../api/environment.svelte';
   import { exceptionText, readToReview } from '../../api/exceptions';
   import { below, everywhere, May, onLayer } from '../../api/may.svelte';
   import { probe } from '../../api/probe.svelte';
   import { readVisits } from '../../api/recent';
   import { Resource } from '../../api/resource.svelte';
-  import { Tasks } from '../../api/tasks.svelte';
   import FirstDialog from '../../configuration/first/FirstDialog.svelte';
   import FirstSteps from '../../configuration/first/FirstSteps.svelte';
-  import { contentOfChange, type Pending, readPending } from '../../configuration/pending';
+  import { contentOfChange, type Pending } from '../../configuration/pending';
   import { clock } from '../../parts/clock.svelte';
   import { command } from '../../parts/command';
   import { personOf, plural } from '../../parts/format';
@@ -21,14 +20,13 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
+  import { Tasks } from '../../shell/tasks.svelte';
   import { shortId, summaryOf } from '../alerts/alert';
   import Decided from '../changes/Decided.svelte';
   import { APPLYING, type Decision, isReady } from '../changes/decision';
   import WaitingList from '../changes/WaitingList.svelte';
 
-  /** For users who have not opened any document yet. */
-  const DOCUMENTS_SHOWN = 8;
-  const FLAGS = 'flags';
+  const APPLICATIONS_SHOWN = 12;
   const CHANGES_SHOWN = 10;
   /** Of each kind of task. The others are on the screen of that kind. */
   const TASKS_SHOWN = 5;
@@ -46,6 +44,7 @@
     propose: below('propose'),
     approve: below('approve'),
     apply: below('apply'),
+    compliance: { verb: 'compliance.read' },
     cluster: { verb: 'cluster.read', scope: { cluster: true } },
   }));
   const environment = chosenEnvironment();
@@ -53,9 +52,7 @@
   const mayList = $derived(may.is('list'));
   const mayRead = $derived(may.is('read', 'approve'));
   const maySeeCluster = $derived(may.is('cluster'));
-  const waits = $derived(tasks.waiting.length > 0);
-  const pending = new Resource(() => (waits ? readPending : undefined), ['changes', 'config']);
-  const documents = new Resource(() => (mayList ? (signal) => findDocuments(signal, { enough: DOCUMENTS_SHOWN }) : undefined), ['config']);
+  const applications = new Resource(() => (mayList ? readApplications : undefined), ['config']);
   /** As text: equal ones are not read again. */
   const places = $derived(['defaults', ...(environment.all ?? []).map(({ name }) => `environment/${name}`)].filter((place) => environment.isProtected(place)).join(' '));
   const history = new Resource(() => {
@@ -82,7 +79,7 @@
   const toApprove = $derived(new Set(tasks.toApprove.map(({ id }) => id)));
   /** The user's own changes, and those of others that the user can approve or apply. */
   const mine = $derived(
-    (pending.data ?? []).filter((one) => isOwn(one.author) || toApprove.has(one.id) || (may.is(...APPLYING) && !!one.plan && isReady(one.plan, clock.now))),
+    tasks.waiting.filter((one) => isOwn(one.author) || toApprove.has(one.id) || (may.is(...APPLYING) && !!one.plan && isReady(one.plan, clock.now))),
   );
   const mayReview = $derived(may.is('approve'));
   const exceptions = new Resource(() => (mayReview ? readToReview : undefined), ['changes', 'config']);
@@ -102,11 +99,9 @@
   let decided = $state.raw<{ change: Pending; decision: Decision }>();
   function finish(change: Pending, decision: Decision): void {
     decided = { change, decision };
-    pending.refresh();
+    tasks.refresh();
   }
   const visits = readVisits();
-  const addressOf = ({ application, document }: Document) =>
-    document === FLAGS && application ? router.to('flags', { app: application }) : router.to('documents', { app: application || ALL, doc: document });
   const needsUser = $derived(mine.length + toReview.length + tasks.firing.length + tasks.rollouts.length > 0);
   const isNothing = $derived(may.isKnown && !may.is('list', 'read', 'write', 'propose', 'approve', 'cluster') && !needsUser);
 </script>
@@ -137,7 +132,7 @@
         <ul>
           {#each tasks.firing.slice(0, TASKS_SHOWN) as alert (alert.id)}
             <li class="data line">
-              <State tone="bad">firing</State>
+              <State tone={['warning', 'info'].includes(alert.severity) ? 'warning' : 'bad'}>firing</State>
               <a href={router.to('alerts', { alert: shortId(alert.id) })}>{summaryOf(alert)}</a>
               <span class="muted">{alert.application}{alert.environment ? ` in ${alert.environment}` : ''}</span>
             </li>
@@ -167,18 +162,18 @@
           {/if}
         </ul>
       </section>
-    {:else if may.isKnown && !isNothing && documents.data?.documents.length !== 0}
+    {:else if may.isKnown && !isNothing && applications.data?.length !== 0}
       <p class="muted">Nothing needs you now.</p>
     {/if}
 
-    {#if documents.data?.documents.length === 0 && may.is('write', 'propose')}
+    {#if applications.data?.length === 0 && may.is('write', 'propose')}
       <section class="first">
-        <h2>{may.is('all') ? 'The store is empty' : 'There are no documents that you may see'}</h2>
+        <h2>{may.is('all') ? 'The store is empty' : 'There are no applications that you may see'}</h2>
         <p class="muted">Everything here works in the browser, and shows its effect before it is written.</p>
         <FirstSteps />
       </section>
-    {:else if documents.data?.documents.length === 0 && !isNothing}
-      <p class="muted">No document that you may see. There may be others. <a href={router.to('access')}>Access</a> shows what you may do.</p>
+    {:else if applications.data?.length === 0 && !isNothing}
+      <p class="muted">No application that you may see. There may be others. <a href={router.to('access')}>Access</a> shows what you may do.</p>
     {/if}
 
     {#if visits.length > 0}
@@ -192,16 +187,20 @@
       </section>
     {/if}
 
-    {#if documents.data && documents.data.documents.length > 0 && visits.length === 0 && may.is('read')}
+    {#if applications.data?.length}
       <section class="form">
-        <h2>Documents</h2>
+        <h2>Applications</h2>
         <ul class="visits">
-          {#each documents.data.documents.slice(0, DOCUMENTS_SHOWN) as one (nameOf(one))}
-            <li><a class="button data" href={addressOf(one)}><Icon name={one.document === FLAGS ? 'flags' : 'documents'} />{nameOf(one)}</a></li>
+          {#each applications.data.slice(0, APPLICATIONS_SHOWN) as { name } (name)}
+            <li><a class="button data" href={router.to('applications', { app: name })}><Icon name="applications" />{name}</a></li>
           {/each}
         </ul>
-        <p class="muted"><a href={router.to('documents')}>All documents</a>. <kbd>Ctrl</kbd> <kbd>K</kbd> finds values, flags and everything else.</p>
+        <p class="muted"><a href={router.to('applications')}>All applications</a>. <kbd>Ctrl</kbd> <kbd>K</kbd> finds values, flags and everything else.</p>
       </section>
+    {/if}
+
+    {#if tasks.failingControls > 0 && may.is('compliance')}
+      <p><State tone="neutral"><span><a href={router.to('compliance')}>{plural(tasks.failingControls, 'compliance control fails', 'compliance controls fail')}</a>. This does not affect programs.</span></State></p>
     {/if}
 
     {#if changes.data && changes.data.length > 0}

@@ -57,7 +57,7 @@
         <td><State tone={toneOf(one.status)}>{one.status}</State></td>
         <td class="data">{progress(one)}</td>
         <td class="data">{one.explanation || one.waits_for || (one.ended_unix_ms > 0 ? 'nothing' : 'the end of the step')}</td>
-        <td class="data"><When unixMs={one.started_unix_ms} /> by {personOf(one.started_by)}</td>
+        <td class="data"><When unixMs={one.started_unix_ms} /> by {personOf(one.started_by_name || one.started_by)}</td>
       {/snippet}
     </List>
   </Screen>

@@ -18,8 +18,10 @@
   const secrets = new Resource(() => readSecrets, ['secrets', 'config']);
   const environment = chosenEnvironment();
   const [named, own] = (() => parts(name))();
-  let application = $state('');
-  let key = $state('');
+  /** The address can suggest a name, or an application with a slash. */
+  const [suggested = '', ...rest] = router.get('of').split('/');
+  let application = $state(suggested);
+  let key = $state(rest.join('/'));
   let chosen = $state<string>();
   /** The environment that gets the value; empty for all. The secret of another environment than that of the page stays one of that. */
   const place = $derived(chosen ?? (own && !environment.lineage.includes(own) ? own : router.environment));

@@ -4,6 +4,7 @@
   import { May } from '../../api/may.svelte';
   import { post, Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
+  import TransferDialog from '../../configuration/TransferDialog.svelte';
   import Action from '../../parts/Action.svelte';
   import Copy from '../../parts/Copy.svelte';
   import Loaded from '../../parts/Loaded.svelte';
@@ -16,7 +17,7 @@
   import PutSecret from './PutSecret.svelte';
   import EditRotation from './EditRotation.svelte';
   import { intervalText, readRotations, rotationCommand } from './rotation';
-  import { questions, reveal, secretCommand } from './secret';
+  import { parts, questions, reveal, secretCommand } from './secret';
   import SecretAction from './SecretAction.svelte';
 
   const { name }: { name: string } = $props();
@@ -63,6 +64,8 @@
     {#if may.is('write')}
       <button class="button" type="button" onclick={() => ask('put')}>New value</button>
       <button class="button" type="button" onclick={() => ask('rotate')}>Rotate</button>
+      <button class="button" type="button" onclick={() => ask('copy')}>Copy…</button>
+      {#if may.is('delete')}<button class="button" type="button" onclick={() => ask('rename')}>Rename…</button>{/if}
     {/if}
     {#if may.is('delete')}
       <button class="button danger" type="button" onclick={() => ask('delete')}>Delete</button>
@@ -145,6 +148,15 @@
 
 {#if asked === 'put' && secret.data}
   <PutSecret {name} onclose={finish} />
+{:else if asked === 'copy' || asked === 'rename'}
+  {@const [from, place] = parts(name)}
+  <TransferDialog
+    kind="secret"
+    {from}
+    isRenaming={asked === 'rename'}
+    place={place ? `environment/${place}` : 'defaults'}
+    onclose={(renamed) => (renamed ? router.open(router.to('secrets', { name: name.replace(from, () => renamed) })) : close())}
+  />
 {:else if asked === 'rotate'}
   <!-- A rotation also changes the credential in the system that checks it. -->
   <SecretAction

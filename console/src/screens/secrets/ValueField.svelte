@@ -20,6 +20,9 @@
   const bytes = $derived(exact?.bytes ?? fromText(typed));
   const text = $derived(toText(bytes));
   const lines = $derived(text?.replace(/\r?\n$/, '').split('\n').length ?? 0);
+  /** Characters that chats and documents add to a copied value: controls, formats, and spaces other than the usual one. */
+  const unseen = $derived(text?.match(/(?![\t\n\r ])[\p{Cc}\p{Cf}\p{Z}]/gu) ?? []);
+  const codeOf = (character: string) => `U+${character.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0')}`;
   $effect(() => onchange(bytes.length > 0 || isEmptyMeant ? bytes : undefined));
 
   function paste(event: ClipboardEvent & { currentTarget: HTMLTextAreaElement }): void {
@@ -58,6 +61,9 @@
 {#if fault}<p class="data" role="alert">{fault}</p>{/if}
 {#if text && lines === 1 && text !== text.trim()}
   <p><State tone="warning">It {text.endsWith('\n') ? 'ends with a line break' : 'begins or ends with a space'}, which is stored, too.</State></p>
+{/if}
+{#if unseen[0]}
+  <p><State tone="warning">It contains {plural(unseen.length, 'invisible character')} ({codeOf(unseen[0])}{unseen.length > 1 ? ', …' : ''}), stored like the others.</State></p>
 {/if}
 {#if bytes.length === 0}<label class="row"><input type="checkbox" bind:checked={isEmptyMeant} />Store an empty secret</label>{/if}
 

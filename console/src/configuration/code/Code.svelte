@@ -1,0 +1,74 @@
+<!-- The steps from an empty program to its first value or flag, to be copied. -->
+<script lang="ts">
+  import { connection } from '../../api/connection.svelte';
+  import { PREFIX } from '../../hub/base';
+  import { command, program } from '../../parts/command';
+  import Copy from '../../parts/Copy.svelte';
+  import { DEFAULT_TENANT, router } from '../../router.svelte';
+  import { LANGUAGES, programOf, type Subject } from './snippets';
+
+  const { application, subject }: { application: string; subject: Subject } = $props();
+
+  const KEY = 'language';
+  let name = $state(localStorage.getItem(KEY));
+  const language = $derived(LANGUAGES.find((one) => one.name === name) ?? LANGUAGES[0]);
+  const { environment } = $derived(router);
+
+  const variables = $derived(
+    [
+      program('export', `MERIDIAN_ENDPOINTS=${location.origin}${PREFIX}`),
+      ...(router.tenant === DEFAULT_TENANT ? [] : [program('export', `MERIDIAN_TENANT=${router.tenant}`)]),
+      ...(connection.access.state === 'open' ? [] : ['export MERIDIAN_TOKEN=…']),
+    ].join('\n'),
+  );
+  const roles = $derived(['reader', 'flag-client'].flatMap((role) => ['--role', `meridian:${role}/${application}`]));
+  const token = $derived(command('access', 'token', 'issue', `program:${application}`, ...roles, '--config', '--path', environment ? `environment/${environment}` : 'defaults', '--ttl', '30d'));
+
+  function choose(chosen: string): void {
+    name = chosen;
+    localStorage.setItem(KEY, chosen);
+  }
+</script>
+
+{#snippet step(title: string, text: string, what: string)}
+  <div class="step">
+    <div class="row"><h3>{title}</h3><Copy {text} {what} /></div>
+    <pre class="data" data-step={what}>{text}</pre>
+  </div>
+{/snippet}
+
+<div class="form">
+  <div class="row" role="group" aria-label="Language">
+    {#each LANGUAGES as one (one.name)}
+      <button class="button" class:primary={one === language} type="button" aria-pressed={one === language} onclick={() => choose(one.name)}>{one.name}</button>
+    {/each}
+  </div>
+  {@render step('Install the SDK from a clone of Meridian', language.install, 'installation')}
+  {#if connection.access.state !== 'open'}{@render step('Ask an administrator for a token', token, 'command for a token')}{/if}
+  {@render step('Say where Meridian is', variables, 'variables')}
+  {@render step(`Read ${'flag' in subject ? subject.flag : subject.document} in ${environment || 'the defaults'}`, programOf(language, { application, environment }, subject), 'program')}
+</div>
+
+<style>
+  .form {
+    max-width: 860px;
+  }
+
+  .step {
+    display: grid;
+    gap: 4px;
+  }
+
+  h3 {
+    overflow-wrap: anywhere;
+  }
+
+  pre {
+    padding: 10px 12px;
+    border: 1px solid var(--line);
+    border-radius: 6px;
+    background: var(--page);
+    line-height: 18px;
+    tab-size: 4;
+  }
+</style>

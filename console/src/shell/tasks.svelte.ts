@@ -1,0 +1,103 @@
+// What waits for the user: changes to approve or to apply, firing alerts, and rollouts that need a decision.
+
+import { awaits, hasDeclined } from '../api/approval';
+import { connection } from '../api/connection.svelte';
+import type { Api } from '../api/description';
+import { below, May, onLayer } from '../api/may.svelte';
+import { get, Problem } from '../api/request';
+import { Resource } from '../api/resource.svelte';
+import { ActiveRollouts } from '../api/rollouts.svelte';
+import { needsApproval } from '../configuration/effects';
+import { type Pending, PLANS_MAX, readPending } from '../configuration/pending';
+import { UNUSED_MS_MAX } from '../hub/hub';
+import { isReady } from '../screens/changes/decision';
+
+type Firing = Api['Alert'];
+
+/** A rollout of the user that does not continue by itself. */
+type Stopped = Api['Rollout'];
+
+/** Hidden pages get no events. */
+const BACKGROUND_MS = 30_000;
+
+/** A part that the user may not see is empty. Other problems are those of the request. */
+async function ifAllowed<T>(request: Promise<T[]>): Promise<T[]> {
+  try {
+    return await request;
+  } catch (error) {
+    if (error instanceof Problem && error.status === 403) return [];
+    throw error;
+  }
+}
+
+const readFiring = (signal: AbortSignal) => ifAllowed(get<Api['ListAlertsResponse']>('/v1/alerts', { query: { state: 'firing' }, signal }).then((list) => list.alerts));
+
+/** A failing compliance control is a finding for auditors, and no outage. */
+const isControl = ({ name }: Firing) => name === 'ControlFails';
+
+/** Must be created while a component begins. */
+export class Tasks {
+  readonly #may = new May(() => ({ approve: below('approve'), alerts: below('read'), changes: below('read_meta') }));
+  readonly #asksAlerts = $derived(this.#may.isWorthAsking('alerts'));
+  readonly #asksChanges = $derived(this.#may.isWorthAsking('changes') || this.#may.is('approve'));
+  readonly #waiting = new Resource(() => (this.#asksChanges ? (signal) => ifAllowed(readPending(signal)) : undefined), ['changes', 'config']);
+  readonly #firing = new Resource(() => (this.#asksAlerts ? readFiring : undefined), ['config', 'changes']);
+  readonly #rollouts = new ActiveRollouts();
+  readonly #mayApprove = new May<string>(() => {
+    const planned = this.waiting.filter((one) => one.plan);
+    return planned.length > 0 && this.#may.is('approve') ? Object.fromEntries(planned.map(({ id, items }) => [id, onLayer('approve', items[0]?.layer)])) : undefined;
+  });
+
+  /** Newest first. */
+  get waiting(): readonly Pending[] {
+    return this.#waiting.data ?? [];
+  }
+
+  refresh(): void {
+    this.#waiting.refresh();
+  }
+
+  /** Keeps the waiting changes current while the page is hidden, but not so long that this would prolong the sign-in. */
+  followInBackground(): void {
+    $effect(() => {
+      if (connection.isVisible) return;
+      const end = Date.now() + UNUSED_MS_MAX;
+      const timer = setInterval(() => Date.now() < end && this.refresh(), BACKGROUND_MS);
+      return () => clearInterval(timer);
+    });
+  }
+
+  /** The name of the user; `undefined` while authentication is off. */
+  get me(): string | undefined {
+    const { access } = connection;
+    return access.state === 'signed-in' ? access.actor : undefined;
+  }
+
+  /** Changes of others that lack an approval which the user can give. Older ones come without a plan, so they count in any case. */
+  get toApprove(): readonly Pending[] {
+    const { me } = this;
+    if (!me || !this.#may.is('approve')) return [];
+    const isOpen = ({ id, plan }: Pending, place: number) => (plan ? needsApproval(plan) && plan.effects_hidden === 0 && !this.#mayApprove.isForbidden(id) : place >= PLANS_MAX);
+    return this.waiting.filter((one, place) => isOpen(one, place) && awaits(one, me) && !hasDeclined(one, me));
+  }
+
+  /** The user's own changes that others have approved, and that nothing applies by itself. */
+  get toApply(): readonly Pending[] {
+    const isLeft = ({ id, not_before_unix_ms: due }: Pending) => due === 0 && !this.#rollouts.has(id);
+    return this.waiting.filter((one) => one.author === this.me && one.approvals.length > 0 && isLeft(one) && !!one.plan && isReady(one.plan, Date.now()));
+  }
+
+  /** Rollouts of the user that are paused until a person decides. */
+  get rollouts(): readonly Stopped[] {
+    return this.#rollouts.all.filter((one) => one.status === 'paused' && (!this.me || one.started_by === this.me));
+  }
+
+  get firing(): readonly Firing[] {
+    return (this.#firing.data ?? []).filter((one) => !isControl(one));
+  }
+
+  /** The number of compliance controls that fail. */
+  get failingControls(): number {
+    return (this.#firing.data ?? []).filter(isControl).length;
+  }
+}
