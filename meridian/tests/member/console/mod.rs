@@ -1,5 +1,6 @@
 //! The web console as its page uses it: files, sign-ins, the stream of changes, and the accidents of other consoles.
 
+mod command_line;
 mod oidc;
 
 use std::collections::BTreeMap;
@@ -97,13 +98,13 @@ async fn the_page_is_served_with_its_protections_and_never_in_place_of_a_script(
     let page = get("/ui/", &[]).await;
     assert_eq!((page.status, get("/ui", &[]).await.status), (200, 308));
     let first = get("/", &[]).await;
-    assert_eq!((first.status, first.headers["location"].as_str()), (307, "/ui/"));
+    assert_eq!((first.status, first.headers["location"].as_str()), (307, "ui/"));
     let policy = &page.headers["content-security-policy"];
     for part in ["default-src 'none'", "script-src 'self';", "frame-ancestors 'none'"] {
         assert!(policy.contains(part), "{policy}");
     }
     assert_eq!(page.headers["x-content-type-options"], "nosniff");
-    let script = page.body.split('"').nth(1).unwrap();
+    let script = &format!("/ui/{}", page.body.split('"').nth(1).unwrap());
     let app = get(script, &[]).await;
     assert_eq!((app.status, &*app.body), (200, "start()"));
     assert!(app.headers["cache-control"].contains("immutable"));
@@ -116,6 +117,12 @@ async fn the_page_is_served_with_its_protections_and_never_in_place_of_a_script(
     // Scripts of other sites cannot load anything, and a rebound host name is not served.
     let embedded = ["Sec-Fetch-Site: cross-site", "Sec-Fetch-Mode: no-cors"];
     assert_eq!(get(script, &embedded).await.status, 403);
+    let refused = get("/ui/", &["Origin: http://other", "Accept: text/html,*/*"]).await;
+    assert_eq!(
+        (refused.status, &*refused.headers["content-type"]),
+        (403, "text/html; charset=utf-8")
+    );
+    assert!(refused.body.contains("must pass the Host header"), "{}", refused.body);
     served.stop().await;
 
     let without = TestMember::with(&[("console", "false")]).await;

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! `<build>` is a hash of all files, so a new version has new paths. The page refers to its files by relative paths
-//! (`src="./app.js"`), which are replaced here. The other files find each other by relative paths.
+//! (`src="./app.js"`), which get the build here. They stay relative, for proxies with a path prefix. The other files find each other by relative paths.
 
 use std::collections::HashMap;
 use std::io;
@@ -120,7 +120,7 @@ impl ConsoleFiles {
 fn link(page: &[u8], build: &str) -> Option<Bytes> {
     let page = gzip::decompress(page, FILE_BYTES_MAX).ok()?;
     let page = String::from_utf8(page).ok()?;
-    let linked = page.replace("=\"./", &format!("=\"/ui/a/{build}/"));
+    let linked = page.replace("=\"./", &format!("=\"a/{build}/"));
     Some(gzip::compress(linked.as_bytes(), Compression::best()).into())
 }
 
@@ -206,7 +206,7 @@ mod tests {
         let page = files.page(&none).unwrap();
         assert_eq!(page.headers()["cache-control"], "no-cache");
         let tag = page.headers()["etag"].clone();
-        let script = format!("/ui/a/{}/a/app.js", files.build());
+        let script = format!("a/{}/a/app.js", files.build());
         assert_eq!(text(page).await, format!("<script src=\"{script}\"></script>"));
 
         let known = HeaderMap::from_iter([(header::IF_NONE_MATCH, tag)]);

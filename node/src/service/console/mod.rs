@@ -10,14 +10,20 @@
 //!   POST /ui/session/end            ends the sign-ins on all members, and deletes the cookie
 //!   POST /ui/session/oidc           -> the URL of the identity provider
 //!   GET  /ui/session/callback       from the identity provider, back to the page
+//!   POST /ui/session/command-line   cookie and code          -> confirms a login of the command line
+//!   POST /ui/login, /ui/logout      for the command line     -> its code, then its session; the end of the session
 //! ```
+//!
+//! All addresses in responses are relative, so that a proxy can serve the member below a path of its own.
 //!
 //! The page uses the public API like any client, with a session in the header `Authorization`. The cookie only opens the paths
 //! below `/ui/session`, and only for the page itself, so no foreign page can use the sign-in of a user.
 
+mod command_line;
 mod cookie;
 pub mod files;
 mod oidc;
+mod refusal;
 mod session;
 
 use std::path::Path;
@@ -34,6 +40,7 @@ use meridian_data_plane::service::rest::answer::{error_response, rejection};
 
 use self::files::ConsoleFiles;
 use self::oidc::Providers;
+use self::refusal::problem as foreign_page;
 use crate::authn::credentials::Peer;
 use crate::pipeline::Pipeline;
 use crate::status::problem::{HttpError, Problem};
@@ -77,8 +84,8 @@ impl Console {
 pub fn router(console: Console) -> Router {
     Router::new()
         // Not permanent, because the console can be turned off.
-        .route("/", get(async || Redirect::temporary("/ui/")))
-        .route("/ui", get(async || Redirect::permanent("/ui/")))
+        .route("/", get(async || Redirect::temporary("ui/")))
+        .route("/ui", get(async || Redirect::permanent("ui/")))
         .route("/ui/", get(page))
         .route("/ui/a/{build}/{*path}", get(file))
         .route("/ui/session", get(session::options).post(session::sign_in))
@@ -86,6 +93,9 @@ pub fn router(console: Console) -> Router {
         .route("/ui/session/end", post(session::end))
         .route("/ui/session/oidc", post(oidc::begin))
         .route("/ui/session/callback", get(oidc::finish))
+        .route("/ui/session/command-line", post(command_line::confirm))
+        .route("/ui/login", post(command_line::log_in))
+        .route("/ui/logout", post(command_line::log_out))
         .method_not_allowed_fallback(async || rejection(HttpError::MethodNotAllowed))
         .route("/ui/{*path}", any(async || not_found()))
         .layer(from_fn(protect))
@@ -126,7 +136,7 @@ fn not_found() -> Response<Body> {
 async fn protect(request: Request, next: Next) -> Response<Body> {
     let peer = request.extensions().get::<Arc<Peer>>();
     let mut response = if peer.is_some_and(|peer| peer.is_foreign_page) {
-        error_response(&foreign_page())
+        refusal::response(request.headers())
     } else {
         next.run(request).await
     };
@@ -141,17 +151,4 @@ async fn protect(request: Request, next: Next) -> Response<Body> {
     headers.insert("cross-origin-opener-policy", isolated.clone());
     headers.insert("cross-origin-resource-policy", isolated);
     response
-}
-
-fn foreign_page() -> Problem {
-    Problem {
-        status: StatusCode::FORBIDDEN,
-        code: "FOREIGN_PAGE".into(),
-        message: "meridian: the console does not serve this host name or page".into(),
-        missing: None,
-        hint: Some(
-            "open the console with HTTPS, by a local name, or add the host name to --host-whitelist"
-                .into(),
-        ),
-    }
 }
