@@ -191,7 +191,7 @@ export function again(visit) {
   });
 
   test('a write without an answer says that its result is not known, and is applied once if it is repeated', async () => {
-    await cli('flag create checkout away', ...UNAPPROVED);
+    await cli('flag create checkout away --default on', ...UNAPPROVED);
     const page = await visit.open('flags?app=checkout&env=prod&flag=away&do=off');
     const dialog = page.getByRole('dialog');
     const unknown = dialog.getByRole('alert').filter({ hasText: 'Not known whether this was done' });

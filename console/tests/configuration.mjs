@@ -24,8 +24,8 @@ export function configuration(visit) {
   test('a newcomer finds out why a value applies, who set it, what another one would change, and who may change it', async () => {
     const page = await visit.open();
     const dialog = page.getByRole('dialog');
-    await page.getByRole('link', { name: 'Documents', exact: true }).click();
-    await page.getByRole('row', { name: /^limits/ }).getByRole('link', { name: 'environment/prod', exact: true }).click();
+    await page.getByRole('link', { name: 'checkout', exact: true }).click();
+    await page.getByRole('link', { name: 'limits', exact: true }).click();
     await page.getByRole('cell', { name: '100', exact: true }).click();
     await page.locator('li', { hasText: 'in force' }).filter({ hasText: 'anonymous' }).waitFor();
     await page.locator('li', { hasText: 'overridden' }).filter({ hasText: 'defaults' }).waitFor();

@@ -164,7 +164,11 @@ export function daily(visit) {
         writeFileSync(join(directory, name), content);
       }
       assert.match(await context.member.cli(['plan', '-f', directory]), /no differences/);
-      const names = () => readdirSync(directory, { recursive: true }).sort();
+      // The first edit of an exported file needs no `--overwrite`.
+      writeFileSync(join(directory, 'documents/checkout/limits/environment/staging.yaml'), 'max_items: 11\n');
+      assert.match(await context.member.cli(['plan', '-f', directory]), /11/);
+      await context.member.cli(['apply', '-f', directory]);
+      const names = () => readdirSync(directory, { recursive: true }).filter((name) => name !== '.meridian-export').sort();
       const exported = names();
       await context.member.cli(['export', directory]);
       assert.deepEqual(exported, names());

@@ -21,7 +21,7 @@ export function hostile(visit) {
     await member.cli(['env', 'create', 'hostile', '--description', HTML]);
     await member.cli(['access', 'user', 'create', HTML, '--no-password']);
     await member.cli(['access', 'role', 'put', HTML]);
-    await member.cli(['access', 'bind', 'add', `group:${HTML}`, HTML]);
+    await member.cli(['access', 'bind', 'add', `certificate:${HTML}`, HTML]);
     await member.cli(['access', 'token', 'issue', HTML, '--role', HTML, '--ttl', '1d']);
     const flag = JSON.stringify({ variants: { on: true, off: false }, default: 'off', off: 'off', description: HTML, owner: HTML });
     await member.cli(['config', 'set', 'storefront/flags', '/flags/hostile', flag, '--break-glass', '-m', 'test']);

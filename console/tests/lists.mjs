@@ -27,8 +27,8 @@ export function lists(visit) {
     await page.getByRole('combobox', { name: 'Tenant' }).fill('bare');
     await page.keyboard.press('Enter');
     await page.getByRole('button', { name: 'Tenant: bare' }).waitFor();
-    await page.getByRole('link', { name: 'Documents' }).click();
-    await page.getByText('No documents yet').waitFor();
+    await page.getByRole('link', { name: 'Applications' }).click();
+    await page.getByText('No applications yet').waitFor();
     assert.doesNotMatch(page.url(), /env=/);
     await page.unroute('**/v1/tenants');
     await page.reload();

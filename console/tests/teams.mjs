@@ -3,10 +3,12 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 
 import { eventually, go, settled, violations } from './browser.mjs';
-import { context } from './context.mjs';
+import { context, UNAPPROVED } from './context.mjs';
 
 const PASSWORD = 'correct horse battery';
 const ROLES = { pia: 'meridian:flag-editor', ed: 'meridian:editor/checkout', cat: 'meridian:approver/checkout' };
@@ -21,6 +23,8 @@ export function teams() {
       await member.post('/v1/access/user/create', { name, password: PASSWORD });
       await member.post('/v1/access/bind', { subject: { kind: 'SUBJECT_KIND_USER', name }, assignment: { role } });
     }
+    await member.cli(['env', 'change', 'prod', '--accept-reviews-of', 'program:ci', ...UNAPPROVED]);
+    await member.cli(['env', 'change', 'prod-eu', '--accept-reviews-of', 'program:ci', ...UNAPPROVED]);
     await member.cli(['auth', 'enable'], { input: PASSWORD });
   });
   after(async () => {
@@ -91,6 +95,19 @@ export function teams() {
     // The link in a message still leads to the change.
     await go(author, link);
     await author.getByRole('button', { name: 'Undo this change…' }).waitFor();
+  });
+
+  test('a change that was reviewed in a pull request names it, and is no emergency', async () => {
+    const files = join(member.directory, 'files');
+    mkdirSync(join(files, 'documents/checkout/merged/environment'), { recursive: true });
+    writeFileSync(join(files, 'documents/checkout/merged/environment/prod.yaml'), 'size: 1\n');
+    const { secret } = JSON.parse(await as('root', 'access token issue program:ci --role meridian:editor --ttl 1h -o json'));
+    const address = 'https://git.example.com/shop/pull/7';
+    await member.cli(['apply', '-f', files, '--reviewed-at', address, '--commit', '4f2a9c1'], { env: { MERIDIAN_TOKEN: secret } });
+    const page = await pageOf('ed', 'changes?view=applied&env=prod');
+    const row = page.getByRole('listitem').filter({ hasText: 'commit 4f2a9c1' });
+    assert.equal(await row.getByRole('link', { name: address }).last().getAttribute('href'), address);
+    assert.equal(await row.getByText('bypassed').count(), 0);
   });
 
   test('the command line is logged in only after a click on the page of its code', async () => {

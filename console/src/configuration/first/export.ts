@@ -2,7 +2,7 @@
 
 import { dump } from 'js-yaml';
 
-import { ALL, type Layer, nameOf } from '../../api/configuration';
+import { ALL, type Layer, nameOf, readHistory } from '../../api/configuration';
 import { path, send } from '../../api/request';
 import { readBindings, readSchemas, readSchemaText } from '../../screens/documents/schemas';
 import { readExisting } from './existing';
@@ -22,6 +22,8 @@ function byName(objects: readonly { name: string; state?: object }[]): object {
 
 /** All files of the directory. */
 export async function listFiles(signal: AbortSignal): Promise<PlannedFile[]> {
+  // Read first: the files then contain at least this change.
+  const [last] = await readHistory({ limit: 1 }, signal);
   const [existing, schemas, bindings] = await Promise.all([readExisting(signal), readSchemas(signal), readBindings(signal)]);
   const bound = bindings.flatMap(({ layer, schema }) =>
     layer ? [{ document: nameOf(layer), ...(layer.place !== 'defaults' && { layer: layer.place }), schema }] : [],
@@ -35,7 +37,9 @@ export async function listFiles(signal: AbortSignal): Promise<PlannedFile[]> {
     const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(await response.arrayBuffer());
     return { path: `documents/${layer.application || ALL_FOLDER}/${layer.document}/${layer.place}.${extension}`, text };
   };
+  const note = '# The last change before the export. `meridian apply` tells edits of the files from later edits of the store by it.';
   return [
+    ...(last ? [async () => ({ path: '.meridian-export', text: `${note}\n${last.revision} ${last.id}\n` })] : []),
     ...Object.entries(lists)
       .filter(([, content]) => Object.keys(content).length > 0)
       .map(([name, content]) => async () => ({ path: `${name}.yaml`, text: dump(content) })),

@@ -219,7 +219,7 @@
             </li>
           {/each}
         </ul>
-        <p class="more"><a href={router.to('changes', { view: 'applied' })}>All changes</a></p>
+        <p class="more"><a href={router.to('changes', { view: 'applied', all: 'yes' })}>All changes</a></p>
       </section>
     {/if}
 

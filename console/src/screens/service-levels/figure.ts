@@ -24,7 +24,7 @@ const CHANGES = ['changes-per-week', 'approval-to-effect', 'change-failure-rate'
 
 /** What the value was computed from: changes, incidents, or the query of the document. */
 export function evidenceOf({ application, environment, key }: KeyFigure): { text: string; address: string } {
-  if (CHANGES.includes(key)) return { text: 'Changes', address: router.to('changes', { view: 'applied', find: application }) };
+  if (CHANGES.includes(key)) return { text: 'Changes', address: router.to('changes', { view: 'applied', find: application, all: 'yes' }) };
   // Incidents belong to no application: the figure of an application has a query of its own.
   if (key === 'time-to-mitigate' && !application) return { text: 'Incidents', address: router.to('incidents') };
   return { text: 'Query', address: router.to('documents', { app: application, doc: FIGURES, env: environment }) };
