@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use meridian_client::config::api;
-use meridian_client::{Client, Error};
+use meridian_client::{Client, Error, Kind};
 use meridian_domain::config::source::{Content, Source};
+use meridian_domain::config::value::Value;
 use meridian_proto::api::config::SOURCE;
 
 use super::commands::parse_document;
@@ -45,4 +46,26 @@ pub(crate) fn content(found: &api::GetContentResponse) -> Result<Content, Failur
     let format = file.as_ref().map_or("json", |file| file.format().name());
     let value = parse_document(&found.body, format)?;
     Ok(Content { value, source: file.filter(|_| found.is_source) })
+}
+
+/// Fails if a file that is text only by its extension would replace values: `limits.conf` may well be YAML.
+pub(crate) async fn reject_text_over_values(
+    client: &Client,
+    edit: &api::Edit,
+) -> Result<(), Failure> {
+    let api::Edit::SetContent(set) = edit else { return Ok(()) };
+    let extension = set.format.strip_prefix('.').filter(|it| TEXT_EXTENSIONS.contains(it));
+    let (Some(extension), Some(layer)) = (extension, &set.layer) else { return Ok(()) };
+    let may_have_values = match request(client, layer).await {
+        Ok(found) => !matches!(content(&found)?.value, Value::Text(_)),
+        Err(error) if *error.kind() == Kind::NotFound => false,
+        Err(error) if *error.kind() == Kind::Denied => true,
+        Err(error) => return Err(error.into()),
+    };
+    if !may_have_values {
+        return Ok(());
+    }
+    let text =
+        format!("a .{extension} file is one text, and would replace the values of the layer");
+    Err(Failure::general(text).hint("name its format: --format text, or for example --format yaml"))
 }

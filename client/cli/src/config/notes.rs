@@ -18,7 +18,7 @@ pub(crate) fn report(file: &str, body: &[u8], format: &str) {
     let scalars = ambiguous_scalars(body, format);
     if !scalars.is_empty() {
         eprintln!(
-            "meridian: {file}: stored as text, but booleans or numbers in YAML 1.1 (PyYAML, Ruby, Helm, Ansible): {}; write true, \
+            "meridian: {file}: these have another type here than in YAML 1.1 (PyYAML, Ruby, Helm, Ansible): {}; write true, \
              false or a decimal number, or put text and names in quotes",
             scalars.join(", ")
         );

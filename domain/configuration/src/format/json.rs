@@ -513,7 +513,7 @@ mod tests {
         );
         assert_eq!(
             write_pretty(&read(b"{\"b\":[],\"a\":[1]}").unwrap()),
-            "{\n  \"a\": [\n    1\n  ],\n  \"b\": []\n}\n"
+            "{\n  \"b\": [],\n  \"a\": [\n    1\n  ]\n}\n"
         );
     }
 

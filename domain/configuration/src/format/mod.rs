@@ -24,6 +24,7 @@ pub mod json;
 mod names;
 mod position;
 pub mod properties;
+mod py_yaml;
 mod snake_yaml;
 pub mod toml;
 pub mod variables;

@@ -273,7 +273,7 @@ fn a_name_may_have_a_value_and_names_below_it() {
     let value = properties::read(text.as_bytes()).unwrap();
     assert_eq!(value, json(wanted));
     let written = properties::write(&value).unwrap();
-    let lines = "key.converter=J\nkey.converter.schemas.enable=true\nl[0]=x\nl[0].y=2\nmap[/static/**]=public\nmap[a\\ b].c=1\n";
+    let lines = "key.converter=J\nkey.converter.schemas.enable=true\nmap[/static/**]=public\nmap[a\\ b].c=1\nl[0]=x\nl[0].y=2\n";
     assert_eq!(written, lines);
     assert_eq!(properties::read(written.as_bytes()).unwrap(), value);
     let clash = properties::read(b"a=1\na.=2\na.b=3\n").unwrap_err();

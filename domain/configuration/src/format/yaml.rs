@@ -44,7 +44,7 @@ pub fn read_for_spring(bytes: &[u8]) -> Result<Value, ParseError> {
     Ok(builder.read(bytes)?.unwrap_or_else(Value::empty))
 }
 
-/// The texts and names without quotes that YAML 1.1 reads as booleans or numbers, such as `no`, `0644` and the name `404`, each
+/// The values and names without quotes that have another type in YAML 1.1, such as `no`, `0644`, dates and the name `404`, each
 /// with its line.
 pub fn ambiguous_scalars(bytes: &[u8]) -> Vec<(usize, String)> {
     let mut builder = Builder { ambiguous: Some(vec![]), ..Builder::default() };
@@ -137,14 +137,15 @@ impl Builder {
         Ok(self.root.take())
     }
 
-    /// Remembers a plain scalar that is text here, but not in YAML 1.1.
+    /// Remembers a plain scalar that has another type in YAML 1.1.
     fn note_ambiguous(&mut self, span: Span, text: &str) {
         let is_name = self.wants_name();
         let Some(found) = &mut self.ambiguous else { return };
         let is_typed = |value: &Value| matches!(value, Value::Bool(_) | Value::Number(_));
         let is_typed_now = plain(text).is_ok_and(|value| is_typed(&value));
         let was_typed = snake_yaml::resolve(text).map_or(is_typed_now, |value| is_typed(&value));
-        if was_typed && (is_name || !is_typed_now) {
+        let is_other = super::py_yaml::has_other_type(text, is_name);
+        if is_other || (was_typed && (is_name || !is_typed_now)) {
             found.push((span.start.line(), text.to_owned()));
         }
     }
