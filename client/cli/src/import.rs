@@ -104,6 +104,7 @@ impl Import {
             Source { consul: Some(file), .. } => values(&consul(file)?, true),
             Source { .. } => return Err(Failure::usage("specify --file, --etcd or --consul")),
         };
+        crate::config::layer_file::reject_text_over_values(client, &edit).await?;
         let change = self.options.change_set_of(vec![edit]);
         submit_files(client, out, self.options.mode(), change, ("", &sources)).await?;
         Ok(ExitCode::SUCCESS)

@@ -44,7 +44,7 @@ async fn a_promotion_repeats_only_the_edits_and_passes_the_guard() {
         (editor, "change promote raise --to staging", "no was made in staging"),
         (editor, "change promote raise", "no approval"),
         (editor, "change promote raise --propose=next", "ok"),
-        (approver, "change plan next", "ok promote raise from staging to prod"),
+        (approver, "change plan next -o json", "ok promote raise from staging to prod"),
         (approver, "change approve next", "ok"),
         (editor, "change apply next", "ok"),
         (editor, "config get shop/limits --env prod", "ok host: p\nmax: 5\n"),

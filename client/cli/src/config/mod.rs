@@ -17,8 +17,10 @@ pub(crate) mod profiles;
 mod replacement;
 mod search;
 mod secret_files;
+pub(crate) mod secret_value;
 mod show;
 mod source;
+pub(crate) mod transfer;
 mod value;
 
 pub(super) use self::arguments::{
@@ -39,7 +41,7 @@ pub(super) use self::show::{
 };
 pub(super) use self::source::Sources;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -52,9 +54,9 @@ use self::commands::{
     compare, edit, format_of_member, is_document_missing, list, show_content, show_document, watch,
 };
 use self::edits::{KeepArgs, RollbackArgs, SetArgs, UnsetArgs};
+use self::transfer::{Named, Operation};
 use super::failure::Failure;
 use super::out::Out;
-use super::transfer::{Named, Operation};
 
 #[derive(Debug, Args)]
 pub(super) struct Config {
@@ -231,7 +233,7 @@ impl Config {
             }
             Verb::Set(set) => {
                 let (edit, sources) = set.edit()?;
-                set.reject_empty_input(client, &edit).await?;
+                set.check_input(client, &edit).await?;
                 let change = set.options.change_set_of(vec![edit]);
                 let submitted =
                     submit_files(client, out, set.options.mode(), change, ("", &sources)).await;
@@ -269,11 +271,8 @@ impl Config {
                 submit_edits(client, out, &keep.options, vec![keep.edit()]).await?;
             }
             Verb::Validate { path, file, format, layer } => {
-                let (body, format_name) = read_content(file, format.as_deref())?;
-                let layer = layer.wire(path);
-                let sources = Sources::of(file, &body, &format_name, &layer);
-                let edit = set_content(layer, body, format_name, None);
-                let validated = validate(client, out, edit, &sources).await;
+                let validated =
+                    validate(client, out, file, format.as_deref(), layer.wire(path)).await;
                 return validated
                     .map_err(|failure| name_invalid_file(failure, [&**file], format.as_deref()));
             }
@@ -341,13 +340,17 @@ async fn explain(client: &Client, out: &mut Out, query: &DocumentQuery) -> Resul
     out.show(&json, |out| show::leaves(out, &found.leaves))
 }
 
-/// Shows the effect of an edit without writing it. The exit code is 1 if a schema rejects it.
+/// Shows the effect of a file as the content of a layer, without writing it. The exit code is 1 if a schema rejects it.
 async fn validate(
     client: &Client,
     out: &mut Out,
-    edit: api::Edit,
-    sources: &Sources,
+    file: &Path,
+    format: Option<&str>,
+    layer: api::ConfigLayer,
 ) -> Result<ExitCode, Failure> {
+    let (body, format) = read_content(file, format)?;
+    let sources = Sources::of(file, &body, &format, &layer);
+    let edit = set_content(layer, body, format, None);
     let set = ChangeOptions::default().change_set("", vec![edit]);
     let change = Some(api::Planned::Set(set));
     let mut found = client.change_plan(api::PlanChangeRequest { change }).await?;

@@ -5,8 +5,8 @@ use std::path::Path;
 use clap::Args;
 use meridian_client::config::api;
 
+use super::secret_value::read_value;
 use crate::failure::Failure;
-use crate::secret::value::read_value;
 
 /// New versions of secrets in a change.
 #[derive(Clone, Debug, Default, Args)]

@@ -211,7 +211,7 @@ mod tests {
             ("a.csv", b"id,name", Some("mail"), "the columns are id, name"),
             ("a.csv", b"Id,ID\n1,2", Some("id"), "the columns are Id, ID"),
             ("a.csv", b"id\n\"a\nb", Some("id"), "line 2"),
-            ("a.csv", b"sep=;\nid\n\"a\nb\"\n\"c\nd", Some("id"), "line 5"),
+            ("a.csv", b"sep=;\nid;x\na;\"1\n2\"\n\"c\nd", Some("id"), "line 5"),
             ("a.txt", b"a\n\xff", None, "line 2"),
             ("a.txt", b"\n \r\n", None, "no keys"),
         ];

@@ -31,10 +31,10 @@ use self::query::{FlagQuery, find, read};
 use self::rule::{Rollout, RuleCommand};
 use self::segment::SegmentCommand;
 use self::usage::UsageByFlag;
+use super::config::transfer::{NamedFlag, Operation};
 use super::config::{ChangeOptions, LayerOptions, Target, submit_edits};
 use super::failure::Failure;
 use super::out::Out;
-use super::transfer::{NamedFlag, Operation};
 
 #[derive(Debug, Args)]
 pub(super) struct Flag {

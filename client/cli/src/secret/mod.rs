@@ -4,7 +4,6 @@ mod deletion;
 mod import;
 mod keys;
 mod tokens;
-pub(crate) mod value;
 
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
@@ -22,12 +21,12 @@ use serde_json::{Map, Value, json};
 use self::import::SecretImport;
 use self::keys::KeyVerb;
 use self::tokens::{GivenTokens, Kind};
-use self::value::{read_exact_value, read_value};
+use crate::config::secret_value::{read_exact_value, read_value};
+use crate::config::transfer::{Named, Operation};
 use crate::failure::Failure;
 use crate::guard::DirectOptions;
 use crate::out::Out;
 use crate::time::rfc3339;
-use crate::transfer::{Named, Operation};
 
 #[derive(Debug, Args)]
 pub(super) struct Secrets {

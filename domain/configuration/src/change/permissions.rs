@@ -43,7 +43,7 @@ use crate::change::set::{ChangeSet, Edit};
 use crate::change::{ChangeOperation, draft, history, outside, parent_secrets, waiting};
 use crate::key::Key;
 use crate::layer::{Layer, Place};
-use crate::name::{ChangeId, Environment, Profile};
+use crate::name::{Application, ChangeId, Environment, Profile};
 use crate::paths::{
     any_key, below, binding_path, everything, keys_path, layer_path, path, row_path, secret_path,
 };
@@ -320,10 +320,7 @@ fn edits(
             Edit::SetApplication { name, state, .. } => {
                 required.push(path(verb_or(Verb::Write), format!("application/{name}")));
                 if part.is_author() {
-                    let before =
-                        reader.state::<ApplicationState>(&Key::Application(name.clone()))?;
-                    let before = before.unwrap_or_default().profiles;
-                    included_profiles(&before, &state.profiles, required);
+                    application_profiles(reader, name, state, required)?;
                 }
             }
             // Deletes the application's documents in all places.
@@ -528,6 +525,17 @@ fn inheritance(
         required.push(below(Verb::Read, format!("environment/{parent}/")));
     }
     included_profiles(&before.profiles, &state.profiles, required);
+    Ok(())
+}
+
+fn application_profiles(
+    reader: &RowReader<'_>,
+    name: &Application,
+    state: &ApplicationState,
+    required: &mut Requirements,
+) -> Result<(), Rejection> {
+    let before = reader.state::<ApplicationState>(&Key::Application(name.clone()))?;
+    included_profiles(&before.unwrap_or_default().profiles, &state.profiles, required);
     Ok(())
 }
 

@@ -40,6 +40,10 @@ const KINDS: &[(u32, (&str, Generator))] = &[
     (2, ("copy", transfer)),
     (1, ("rename", transfer)),
     (1, ("owner", |_| "files".into())),
+    // No environment accepts reviews here, so the claim must never help.
+    (3, ("reviewed", |_| json!({"commit": "0a1b2c3", "url": "https://git.example/pull/7"}))),
+    // The key of the environment `prod`, in Base64.
+    (1, ("applied_file", |_| json!({"object": "ZXByb2Q=", "digest": "AQ=="}))),
 ];
 
 /// Enough for all records between two views.

@@ -12,6 +12,7 @@ use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::Call;
 use meridian_access::token::Token;
 use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
 
 use crate::change::standing::Mandate;
@@ -58,7 +59,7 @@ pub(super) fn check(
         let gains = |rights: &CompiledRights| {
             reveals_copy(rights) && !(is_known && reveals(rights, source))
         };
-        let mandate = Mandate { author: &credential, since: call.view.revision() };
+        let mandate = Mandate { author: &credential, since: Revision::MAX };
         if mandate.has_rights(call.view, &gains, call.now_ms)? {
             return denied(
                 "another credential of you, or of the issuer of your token, could reveal the copy",

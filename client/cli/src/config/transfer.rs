@@ -4,7 +4,7 @@ use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
 
-use crate::config::{ChangeOptions, submit_edits};
+use super::{ChangeOptions, submit_edits};
 use crate::failure::Failure;
 use crate::out::Out;
 

@@ -34,7 +34,7 @@ pub(crate) fn read_value(file: Option<&Path>) -> Result<Vec<u8>, Failure> {
 }
 
 /// Reads all bytes of a file or of standard input.
-pub(super) fn read_exact_value(file: Option<&Path>) -> Result<Vec<u8>, Failure> {
+pub(crate) fn read_exact_value(file: Option<&Path>) -> Result<Vec<u8>, Failure> {
     check_size(read_exactly(file)?)
 }
 
