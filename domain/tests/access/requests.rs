@@ -384,6 +384,13 @@ fn built_in_roles_have_the_documented_permissions() {
             subject: Subject::User("eve".into()),
             assignment: Assignment::of(&role),
         };
+        // Older members would allow nothing for a role that they do not know.
+        let needed = builtin::level_of(&role);
+        if tenant.level < needed {
+            let too_low = Rejection::LevelTooLow { level: tenant.level, needed };
+            assert_eq!(tenant.change("root", assign.clone()), Err(too_low), "{role}");
+            tenant.level = needed;
+        }
         assert_eq!(tenant.change("root", assign), Ok(true), "{role}");
         let found: String = columns
             .iter()
