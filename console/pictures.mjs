@@ -32,7 +32,7 @@ async function startExample(member) {
 
 /** `shows` is a text that appears last. */
 const PICTURES = [
-  { name: 'document', address: 'documents?app=checkout&doc=limits&env=prod', shows: 'max_items', height: 440 },
+  { name: 'document', address: 'documents?app=checkout&doc=limits&env=prod', shows: 'max_items', height: 480 },
   { name: 'change', address: 'changes?tenant=tutorial&waiting=sale', shows: 'prod-eu', height: 500 },
 ];
 
