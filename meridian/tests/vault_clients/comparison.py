@@ -62,6 +62,12 @@ def request(chance: random.Random, folder: str) -> Request:
     return chance.choices([one for _, one in weighted], [weight for weight, _ in weighted])[0]
 
 
+def has_only_metadata(vault: Server, path: str) -> bool:
+    """Vault checks `cas` of a patch even then."""
+    status, found = vault.send("GET", f"meta{path}", None)
+    return bool(status == 200 and found["data"]["current_version"] == 0)
+
+
 def compare(member: Server, vault: Server) -> None:
     gone = 0
     for seed in range(SEQUENCES):
@@ -72,7 +78,7 @@ def compare(member: Server, vault: Server) -> None:
             if (status, expected_status) == (400, 200) and "cannot be read any more" in str(found):
                 gone += 1
                 continue
-            if status == expected_status == 404 and sent[-1][0] == "PATCH":
+            if status == 404 and sent[-1][0] == "PATCH" and (expected_status == 404 or has_only_metadata(vault, sent[-1][1])):
                 continue
             same_path = [one for one in sent if one[0] != "GET" and one[1].partition("/")[2] == sent[-1][1].partition("/")[2].partition("?")[0]]
             assert (status, comparable(found.get("data"))) == (expected_status, comparable(expected.get("data"))), (
