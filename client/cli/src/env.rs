@@ -66,6 +66,9 @@ struct EnvironmentOptions {
     /// An exception that it refuses, so that such writes need its approvals; `none` accepts all again
     #[arg(long, value_name = "EXCEPTION", value_parser = ["secret-replacement", "none"])]
     refuse: Option<String>,
+    /// The program whose `apply --reviewed-at` replaces its approvals: program:NAME, jwt:ISSUER|SUBJECT or group:ISSUER|NAME; or `none`
+    #[arg(long, value_name = "PROGRAM")]
+    accept_reviews_of: Option<String>,
 }
 
 /// The selected profiles, or the current ones if the option is omitted.
@@ -79,18 +82,22 @@ fn selected_profiles(selected: Option<&Vec<String>>, current: Vec<String>) -> Ve
 
 impl EnvironmentOptions {
     /// The edits that set the properties; omitted options keep their current value.
-    fn edits(&self, name: &str, current: api::EnvironmentState, base: i64) -> Vec<api::Edit> {
-        let (state, base) = (Some(self.merged_with(current)), Some(base));
+    fn edits(&self, name: &str, current: api::ListedEnvironment) -> Vec<api::Edit> {
+        let state = Some(self.merged_with(current.state.unwrap_or_default()));
+        let base = Some(current.revision);
         let set = api::Edit::SetEnvironment(api::SetEnvironment { name: name.into(), state, base });
-        let refuse = self.refuse.iter().map(|exception| {
-            let exceptions =
-                Some(exception).filter(|name| *name != "none").into_iter().cloned().collect();
-            api::Edit::RefuseExceptions(api::RefuseExceptions {
-                environment: name.into(),
-                exceptions,
-            })
-        });
-        [set].into_iter().chain(refuse).collect()
+        if self.refuse.is_none() && self.accept_reviews_of.is_none() {
+            return vec![set];
+        }
+        let named = |given: &String| Some(given.clone()).filter(|name| name != "none");
+        let refused = self.refuse.as_ref().map(|given| named(given).into_iter().collect());
+        let program = self.accept_reviews_of.as_ref().map(|given| named(given).unwrap_or_default());
+        let exceptions = api::RefuseExceptions {
+            environment: name.into(),
+            exceptions: refused.unwrap_or(current.refused_exceptions),
+            accepted_program: program.unwrap_or(current.accepted_program),
+        };
+        vec![set, api::Edit::RefuseExceptions(exceptions)]
     }
 
     fn merged_with(&self, current: api::EnvironmentState) -> api::EnvironmentState {
@@ -110,21 +117,30 @@ impl Env {
                 let all = client.config_environments(api::ListEnvironmentsRequest {}).await?;
                 let rows = all.environments.into_iter().map(|environment| {
                     let state = environment.state.unwrap_or_default();
-                    (environment.name, state, environment.refused_exceptions)
+                    (
+                        environment.name,
+                        state,
+                        environment.refused_exceptions,
+                        environment.accepted_program,
+                    )
                 });
-                let rows: Vec<(String, api::EnvironmentState, Vec<String>)> = rows.collect();
-                let each = rows.iter().map(|(name, state, refused)| {
+                let rows: Vec<_> = rows.collect();
+                let each = rows.iter().map(|(name, state, refused, program)| {
                     json!({"name": name, "parent": state.parent, "profiles": state.profiles,
-                        "approvals": state.approvals, "description": state.description, "refuses": refused})
+                        "approvals": state.approvals, "description": state.description, "refuses": refused,
+                        "accepts_reviews_of": program})
                 });
                 let json = json!({"environments": each.collect::<Vec<_>>()});
                 let lines: Vec<String> = rows.iter().map(|(name, ..)| name.clone()).collect();
-                let rows = rows.into_iter().map(|(name, state, refused)| {
+                let rows = rows.into_iter().map(|(name, state, refused, program)| {
                     let mut protection = match state.approvals {
                         0 => String::new(),
                         1 => "1 approval".into(),
                         approvals => format!("{approvals} approvals"),
                     };
+                    if !program.is_empty() {
+                        protection += &format!(" or a review by {program}");
+                    }
                     for exception in refused {
                         protection += &format!(" (refuses {exception})");
                     }
@@ -136,7 +152,7 @@ impl Env {
             }
             EnvVerb::Create { name, state, options } => {
                 // Base revision 0: the name must not exist yet.
-                let edits = state.edits(name, api::EnvironmentState::default(), 0);
+                let edits = state.edits(name, api::ListedEnvironment::default());
                 submit_edits(client, out, options, edits).await?;
             }
             EnvVerb::Change { name, state, options } => {
@@ -147,7 +163,7 @@ impl Env {
                     Failure::not_found(format!("environment {name:?} does not exist"))
                         .hint("see `meridian env list`")
                 })?;
-                let edits = state.edits(name, found.state.unwrap_or_default(), found.revision);
+                let edits = state.edits(name, found);
                 submit_edits(client, out, options, edits).await?;
             }
             EnvVerb::Delete { name, options } => {

@@ -60,7 +60,8 @@ pub struct GuardOptions<'a> {
     pub break_glass: bool,
 }
 
-/// A way to change a protected or frozen environment without its approvals. Each use is recorded, and waits for a review.
+/// A way to change a protected or frozen environment without its approvals. Each use is recorded, and waits for a review
+/// unless it names one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exception {
     /// Any change with `break_glass` and a reason.
@@ -81,6 +82,8 @@ pub enum Exception {
     TenantExchange,
     /// The leader disables the rule of an experiment that harms users. Somebody with `bypass` has allowed that when creating it.
     ExperimentGuardrail,
+    /// A program that the environment has declared applies what people have reviewed elsewhere, such as a merged pull request.
+    ReviewedElsewhere,
 }
 
 encoding! {
@@ -94,6 +97,7 @@ encoding! {
         6 => SecretRestore,
         7 => TenantExchange,
         8 => ExperimentGuardrail,
+        9 => ReviewedElsewhere,
     }
 }
 
@@ -110,7 +114,7 @@ pub struct ExceptionRule {
 }
 
 impl Exception {
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::EmergencyChange,
         Self::KillSwitch,
         Self::SecretReplacement,
@@ -120,6 +124,7 @@ impl Exception {
         Self::SecretRestore,
         Self::TenantExchange,
         Self::ExperimentGuardrail,
+        Self::ReviewedElsewhere,
     ];
 
     /// The table of exceptions.
@@ -134,6 +139,7 @@ impl Exception {
             Self::SecretRestore => ("secret-restore", Verb::BackupRestore, false),
             Self::TenantExchange => ("tenant-exchange", Verb::BackupRestore, false),
             Self::ExperimentGuardrail => ("experiment-guardrail", Verb::Bypass, false),
+            Self::ReviewedElsewhere => ("reviewed-elsewhere", Verb::Write, false),
         };
         ExceptionRule { name, permission, is_refusable }
     }

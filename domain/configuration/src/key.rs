@@ -8,6 +8,7 @@
 //!                                                    environment: all environments without a setting
 //!   e <environment>                                  an environment
 //!   f <name>                                         a freeze window
+//!   g <owner> 0 <key of an object>                   what a directory of files has applied last
 //!   h <unix ms, 8 bytes> <change>                    the history record of a change, ordered by time
 //!   k <0 one key, 1 prefix> <key>                    the binding of raw keys to a schema
 //!   l                                                the retention of history
@@ -57,6 +58,11 @@ pub enum Key {
     Environment(Environment),
     /// A freeze window.
     Freeze(FreezeName),
+    /// What a directory of files has applied last for the object with this key.
+    Applied {
+        owner: Box<str>,
+        object: Bytes,
+    },
     /// The history record of a change.
     History {
         /// In milliseconds since 1970-01-01T00:00:00Z.
@@ -128,6 +134,9 @@ impl Key {
             Self::Freeze(name) => write_named(&mut bytes, b'f', name.as_str()),
             Self::History { at_ms, change } => write_timed(&mut bytes, b'h', *at_ms, change),
             Self::EndedRollout { at_ms, change } => write_timed(&mut bytes, b'q', *at_ms, change),
+            Self::Applied { owner, object } => {
+                bytes.extend([applied_by(owner), object.clone()].concat());
+            }
             Self::Retention => bytes.push(b'l'),
             Self::Exchange => bytes.push(b'y'),
             Self::Refusals(name) => write_named(&mut bytes, b'n', name.as_str()),
@@ -179,6 +188,7 @@ impl Key {
             b'd' => Self::Detection(Some(Environment::new(text()?).ok()?)),
             b'e' => Self::Environment(Environment::new(text()?).ok()?),
             b'f' => Self::Freeze(FreezeName::new(text()?).ok()?),
+            b'g' => read_applied(rest)?,
             b'h' => {
                 let (at_ms, change) = read_timed(rest)?;
                 Self::History { at_ms, change }
@@ -251,6 +261,7 @@ impl std::fmt::Display for Key {
             Self::Environment(name) => write!(f, "environment {name}"),
             Self::Freeze(name) => write!(f, "freeze {name}"),
             Self::History { change, .. } => write!(f, "history of change {change}"),
+            Self::Applied { owner, .. } => write!(f, "files of {owner}"),
             Self::Retention => f.write_str("history retention"),
             Self::RawBinding(keys) => write!(f, "schema of keys {keys}"),
             Self::Label(name) => write!(f, "label {name}"),
@@ -284,6 +295,7 @@ pub enum RowKind {
     Detection = b'd',
     Environment = b'e',
     Freeze = b'f',
+    Applied = b'g',
     History = b'h',
     RawBinding = b'k',
     Retention = b'l',
@@ -376,6 +388,16 @@ pub fn references(application: Option<&Application>, document: &Document) -> Byt
 pub fn exceptions(is_reviewed: bool, change: &ChangeId) -> Bytes {
     let kind = if is_reviewed { RowKind::ReviewedException } else { RowKind::OpenException };
     [&[kind as u8], change.as_str().as_bytes(), b"\0"].concat().into()
+}
+
+/// The prefix of everything that an owner has applied.
+pub fn applied_by(owner: &str) -> Bytes {
+    format!("g{owner}\0").into()
+}
+
+fn read_applied(bytes: &[u8]) -> Option<Key> {
+    let (owner, object) = split_part(bytes)?;
+    Some(Key::Applied { owner: owner.into(), object: Bytes::copy_from_slice(object) })
 }
 
 fn write_named(bytes: &mut Vec<u8>, letter: u8, name: &str) {

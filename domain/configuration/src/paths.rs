@@ -57,6 +57,7 @@ pub fn row_path(key: &Key) -> Option<String> {
         Key::Detection(None) => "credentials/defaults".into(),
         Key::Detection(Some(name)) => format!("credentials/environment/{name}"),
         Key::History { .. }
+        | Key::Applied { .. }
         | Key::Exception { .. }
         | Key::Waiting(_)
         | Key::Rollout(_)

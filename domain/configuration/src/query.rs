@@ -28,6 +28,7 @@ use crate::pointer::Pointer;
 use crate::rejection::Violation;
 use crate::row::WriteStamp;
 use crate::secret::resolve::DocumentSecrets;
+use crate::source::Source;
 pub use crate::time::When;
 use crate::value::Value;
 pub use crate::visibility::Disclosure;
@@ -133,6 +134,8 @@ pub struct Content {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LayerContent {
     pub value: Arc<Value>,
+    /// The file with these values, if it is stored.
+    pub source: Option<Source>,
     /// The revision of the row.
     pub revision: Revision,
     /// The latest write.

@@ -3,6 +3,7 @@
 use chrono::Local;
 use clap::Args;
 use meridian_client::config::api;
+use meridian_domain::change::set::ChangeSet;
 use meridian_proto::timestamp;
 
 use crate::failure::Failure;
@@ -171,6 +172,9 @@ pub(crate) struct ChangeOptions {
     #[arg(long, value_name = "CHANGE", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "", conflicts_with = "dry_run")]
     propose: Option<String>,
+    /// Like --propose, and let the cluster apply the change as soon as it has its approvals
+    #[arg(long, conflicts_with_all = ["dry_run", "break_glass"])]
+    apply_when_approved: bool,
     /// Show the effect without writing anything
     #[arg(long)]
     dry_run: bool,
@@ -196,6 +200,7 @@ impl ChangeOptions {
     pub(crate) fn mode(&self) -> ChangeMode {
         match self.propose {
             Some(_) => ChangeMode::Propose,
+            None if self.apply_when_approved => ChangeMode::Propose,
             None if self.dry_run => ChangeMode::DryRun,
             None => ChangeMode::Commit,
         }
@@ -219,7 +224,7 @@ impl ChangeOptions {
             edits: edits.map(|edit| api::ConfigEdit { edit: Some(edit) }).collect(),
             reason: self.reason.clone(),
             ticket: self.ticket.clone(),
-            not_before_unix_ms: 0,
+            not_before_unix_ms: if self.apply_when_approved { ChangeSet::WHEN_APPROVED } else { 0 },
             break_glass: self.break_glass,
         }
     }

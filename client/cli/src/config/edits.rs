@@ -49,7 +49,7 @@ impl SetArgs {
             (Some(pointer), Some(value), _) => {
                 let edit = api::Edit::SetPath(api::SetPath {
                     layer: Some(layer),
-                    path: pointer.clone(),
+                    path: super::typed_path(pointer)?,
                     value: json_or_text(value),
                 });
                 Ok((edit, Sources::default()))
@@ -67,12 +67,18 @@ impl SetArgs {
         }
     }
 
-    /// Fails if an empty file would replace content.
-    pub(super) async fn reject_empty_input(
+    /// Fails if a file would replace content by mistake.
+    pub(super) async fn check_input(
         &self,
         client: &Client,
         edit: &api::Edit,
     ) -> Result<(), Failure> {
+        super::layer_file::reject_text_over_values(client, edit).await?;
+        self.reject_empty_input(client, edit).await
+    }
+
+    /// Fails if an empty file would replace content.
+    async fn reject_empty_input(&self, client: &Client, edit: &api::Edit) -> Result<(), Failure> {
         let api::Edit::SetContent(set) = edit else { return Ok(()) };
         // A text is sent as a string of JSON.
         let is_empty_text = self.format.as_deref().is_some_and(is_text) && *set.body == *b"\"\"";

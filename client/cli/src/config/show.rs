@@ -311,7 +311,11 @@ async fn submit(
     set: api::ChangeSet,
     (more, sources): (&str, &Sources),
 ) -> Result<(), Failure> {
-    let edits = set.edits.len();
+    let is_property = |edit: &api::Edit| {
+        matches!(edit, api::Edit::Owner(_) | api::Edit::Reviewed(_) | api::Edit::AppliedFile(_))
+    };
+    let edits =
+        set.edits.iter().filter(|edit| !edit.edit.as_ref().is_some_and(is_property)).count();
     let replacement = replacement::of(&set);
     let (mut lost, mut notes) = (vec![], vec![]);
     let (mut shown, line, warnings) = match mode {

@@ -5,146 +5,15 @@
 //! that was changed in another way since is neither replaced nor deleted, and the error names its author. Each edit
 //! contains the revision on which it is based, so the cluster rejects it if the object changes in between.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use futures::stream::{self, StreamExt as _};
-use meridian_client::Client;
 use meridian_client::config::api;
-use serde_json::Value;
+use meridian_domain::config::source::Source;
+use meridian_domain::config::value::Value;
 
-use super::tree::{Application, Environment, LayerKey, Tree, api_layer, layer_key};
-use crate::config::{document_json, set_json_content};
-use crate::failure::Failure;
+pub(super) use super::state::ClusterState;
 
-/// An object of configuration in a directory.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ConfigObject {
-    Environment(String),
-    Application(String),
-    Schema(String),
-    Binding(LayerKey),
-    Document(LayerKey),
-}
-
-impl std::fmt::Display for ConfigObject {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let layer_name = |(application, document, place): &LayerKey| {
-            let application = if application.is_empty() { "*" } else { application };
-            format!("{application}/{document} at {place}")
-        };
-        match self {
-            Self::Environment(name) => write!(f, "environment {name}"),
-            Self::Application(name) => write!(f, "application {name}"),
-            Self::Schema(name) => write!(f, "schema {name}"),
-            Self::Binding(layer_key) => write!(f, "the schema of {}", layer_name(layer_key)),
-            Self::Document(layer_key) => f.write_str(&layer_name(layer_key)),
-        }
-    }
-}
-
-/// The configuration of a cluster, with the author and change that last wrote each object.
-#[derive(Debug, Default)]
-pub(super) struct ClusterState {
-    pub(super) tree: Tree,
-    pub(super) stamps: BTreeMap<ConfigObject, api::ConfigStamp>,
-    /// Changes of the directory whose names do not say so.
-    owned: BTreeSet<String>,
-}
-
-impl ClusterState {
-    /// Reads the configuration of a cluster. Content and schemas are only read if `desired` contains them; without
-    /// `desired`, all are read.
-    pub(super) async fn fetch(client: &Client, desired: Option<&Tree>) -> Result<Self, Failure> {
-        let mut current = Self::default();
-        let all = client.config_environments(api::ListEnvironmentsRequest {}).await?;
-        for listed in all.environments {
-            let environment = Environment::from(listed.state.unwrap_or_default());
-            current.insert_stamp(ConfigObject::Environment(listed.name.clone()), listed.stamp);
-            current.tree.environments.insert(listed.name, environment);
-        }
-        let all = client.config_applications(api::ListApplicationsRequest {}).await?;
-        for listed in all.applications {
-            let application = Application::from(listed.state.unwrap_or_default());
-            current.insert_stamp(ConfigObject::Application(listed.name.clone()), listed.stamp);
-            current.tree.applications.insert(listed.name, application);
-        }
-        current.schemas(client, desired).await?;
-        current.documents(client, desired).await?;
-        Ok(current)
-    }
-
-    /// Finds the changes of a directory that got a name from a user. Without the permission to read a change, it belongs to
-    /// somebody else.
-    pub(super) async fn find_owned(&mut self, client: &Client, owner: &str) {
-        /// Maximum number of concurrent requests.
-        const AT_ONCE: usize = 8;
-        let is_generated = |name: &str| name.starts_with("c-") || name.starts_with("apply-");
-        let named = self.stamps.values().map(|stamp| stamp.change.clone());
-        let named: BTreeSet<String> = named.filter(|name| !is_generated(name)).collect();
-        let requests = stream::iter(named).map(|id| async move {
-            let request = api::ChangeHistoryRequest { id, ..api::ChangeHistoryRequest::default() };
-            client.change_history(request).await.map(|found| found.changes).unwrap_or_default()
-        });
-        let changes: Vec<_> = requests.buffer_unordered(AT_ONCE).collect().await;
-        let owned = changes.into_iter().flatten().filter(|change| change.owner == owner);
-        self.owned = owned.map(|change| change.id).collect();
-    }
-
-    fn insert_stamp(&mut self, row: ConfigObject, stamp: Option<api::ConfigStamp>) {
-        self.stamps.insert(row, stamp.unwrap_or_default());
-    }
-
-    async fn schemas(&mut self, client: &Client, desired: Option<&Tree>) -> Result<(), Failure> {
-        let request = api::ListSchemasRequest { catalogue: false };
-        for listed in client.schema_list(request).await?.schemas {
-            let stamp =
-                listed.stamp.map(|stamp| api::ConfigStamp { revision: listed.revision, ..stamp });
-            self.insert_stamp(ConfigObject::Schema(listed.name.clone()), stamp);
-            if desired.is_none_or(|desired| desired.schemas.contains_key(&listed.name)) {
-                let schema = listed.name.clone();
-                let found = client.schema_get(api::GetSchemaRequest { schema }).await?;
-                let text = String::from_utf8_lossy(&found.body).into_owned();
-                self.tree.schemas.insert(listed.name, text);
-            }
-        }
-        let all = client.schema_bindings(api::ListBoundRequest {}).await?;
-        for binding in all.bindings {
-            // Bindings of raw keys are not part of a directory.
-            if let Some(api::Bound::Layer(at)) = &binding.bound {
-                self.insert_stamp(ConfigObject::Binding(layer_key(at)), binding.stamp);
-                self.tree.bindings.insert(layer_key(at), binding.schema);
-            }
-        }
-        Ok(())
-    }
-
-    async fn documents(&mut self, client: &Client, desired: Option<&Tree>) -> Result<(), Failure> {
-        let mut applications = vec![String::new()];
-        applications.extend(self.tree.applications.keys().cloned());
-        for application in applications {
-            let request = api::ListDocumentsRequest { application: application.clone() };
-            for listed in client.config_documents(request).await?.layers {
-                let layer = listed.layer.unwrap_or_default();
-                if layer.application != application {
-                    continue;
-                }
-                let layer_key = layer_key(&layer);
-                self.insert_stamp(ConfigObject::Document(layer_key.clone()), listed.stamp);
-                if desired.is_none_or(|desired| desired.documents.contains_key(&layer_key)) {
-                    let request = api::GetContentRequest {
-                        layer: Some(layer),
-                        when: None,
-                        format: "json".into(),
-                    };
-                    let body = client.config_content(request).await?.body;
-                    let text = document_json(&body, "json")?;
-                    self.tree.documents.insert(layer_key, text);
-                }
-            }
-        }
-        Ok(())
-    }
-}
+use super::state::ConfigObject;
+use super::tree::{Application, Environment, LayerKey, Tree, api_layer};
+use crate::config::{parse_document, set_content, set_json_content};
 
 /// The edits to make, and the objects that were changed in another way.
 #[derive(Debug, Default)]
@@ -183,7 +52,7 @@ pub(super) fn compare(
         comparison.set(&ConfigObject::Application(name.clone()), is_equal, edit);
     }
     for (name, source) in &desired.schemas {
-        let parsed = |text: &str| serde_json::from_str::<Value>(text).ok();
+        let parsed = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
         let before = current.tree.schemas.get(name);
         let is_equal = before.is_some_and(|before| parsed(before) == parsed(source));
         let edit = |base| {
@@ -209,16 +78,22 @@ pub(super) fn compare(
         comparison.set(&ConfigObject::Binding(layer_key.clone()), is_equal, edit);
     }
     for (layer_key, body) in &desired.documents {
-        let before = current.tree.documents.get(layer_key);
-        let is_equal = before.is_some_and(|before| without_mark(before) == without_mark(body));
-        let edit = |base| {
-            let flat_names = desired.flat_names.contains(layer_key);
-            set_json_content(api_layer(layer_key), body.clone(), flat_names, Some(base))
+        let is_equal = is_stored(desired, current, layer_key);
+        let edit = |base| match desired.originals.get(layer_key).filter(|_| current.keeps_files) {
+            Some(file) => {
+                let format = file.name_in_request(current.tree.originals.get(layer_key));
+                set_content(api_layer(layer_key), file.bytes().to_vec(), format, Some(base))
+            }
+            None => {
+                let flat_names = desired.flat_names.contains(layer_key);
+                set_json_content(api_layer(layer_key), body.clone(), flat_names, Some(base))
+            }
         };
         comparison.set(&ConfigObject::Document(layer_key.clone()), is_equal, edit);
     }
     if options.prune {
-        comparison.prune(desired);
+        let is_own = |_: &ConfigObject, stamp: &_| current.is_written_by(options.owner, stamp);
+        comparison.difference.edits.extend(removals(desired, current, &is_own));
     }
     comparison.difference
 }
@@ -247,12 +122,26 @@ fn set_application(name: &str, application: &Application, base: i64) -> api::Edi
     })
 }
 
-/// A document for comparison: its text after the opening brace and the mark of flat names, which the cluster adds and removes.
-fn without_mark(json: &str) -> &str {
-    match json.strip_prefix(r#"{"":{}"#) {
-        Some(rest) => rest.strip_prefix(',').unwrap_or(rest),
-        None => json.strip_prefix('{').unwrap_or(json),
+/// The values of a layer for a comparison: without the mark of flat names, which the cluster adds and removes.
+pub(super) fn values(json: &str) -> Option<Value> {
+    let mut value = parse_document(json.as_bytes(), "json").ok()?;
+    value.unmark_flat_names();
+    Some(value)
+}
+
+/// Whether the cluster has a layer of the directory, with all that it can keep of it.
+fn is_stored(desired: &Tree, current: &ClusterState, key: &LayerKey) -> bool {
+    let of = |tree: &Tree| values(tree.documents.get(key)?);
+    let Some((wanted, stored)) = of(desired).zip(of(&current.tree)) else { return false };
+    let is_same_file = |file: &Source| match current.tree.originals.get(key) {
+        Some(stored) => stored == file,
+        // Otherwise each exported file would be a difference.
+        None => file.comments().is_empty(),
+    };
+    if !current.keeps_files {
+        return wanted == stored;
     }
+    wanted.is_identical(&stored) && desired.originals.get(key).is_none_or(is_same_file)
 }
 
 struct Comparison<'c> {
@@ -262,11 +151,6 @@ struct Comparison<'c> {
 }
 
 impl Comparison<'_> {
-    /// Whether the directory has written an object.
-    fn is_own(&self, stamp: &api::ConfigStamp) -> bool {
-        stamp.change.starts_with(self.options.owner) || self.current.owned.contains(&stamp.change)
-    }
-
     fn set(&mut self, row: &ConfigObject, is_equal: bool, edit: impl Fn(i64) -> api::Edit) {
         if is_equal {
             return;
@@ -274,52 +158,56 @@ impl Comparison<'_> {
         let stamp = self.current.stamps.get(row);
         if let Some(stamp) = stamp
             && !self.options.overwrite
-            && !self.is_own(stamp)
+            && !self.current.is_written_by(self.options.owner, stamp)
         {
-            let text = format!(
-                "{row} (by {} at revision {}, in change {})",
-                stamp.who, stamp.revision, stamp.change
-            );
-            self.difference.conflicts.push(text);
+            self.difference.conflicts.push(format!("{row} ({})", last_write(stamp)));
             return;
         }
         let base = stamp.map_or(0, |stamp| stamp.revision);
         self.difference.edits.push(edit(base));
     }
+}
 
-    /// Deletes what the directory created and no longer contains. Content is deleted before the objects it depends on.
-    fn prune(&mut self, desired: &Tree) {
-        let mut removals = vec![];
-        for (row, stamp) in &self.current.stamps {
-            if !self.is_own(stamp) {
-                continue;
-            }
-            let (order, edit) = match row {
-                ConfigObject::Document(layer_key) if !desired.documents.contains_key(layer_key) => {
-                    let base = Some(stamp.revision);
-                    let layer = Some(api_layer(layer_key));
-                    (0, api::Edit::RemoveContent(api::RemoveContent { layer, base }))
-                }
-                ConfigObject::Binding(layer_key) if !desired.bindings.contains_key(layer_key) => {
-                    (1, api::Edit::UnbindSchema(api_layer(layer_key)))
-                }
-                ConfigObject::Application(name) if !desired.applications.contains_key(name) => {
-                    (2, api::Edit::RemoveApplication(name.clone()))
-                }
-                ConfigObject::Environment(name) if !desired.environments.contains_key(name) => {
-                    (3, api::Edit::RemoveEnvironment(name.clone()))
-                }
-                ConfigObject::Schema(name) if !desired.schemas.contains_key(name) => {
-                    (4, api::Edit::RemoveSchema(name.clone()))
-                }
-                _ => continue,
-            };
-            removals.push((order, edit));
+/// Who has written an object last, for people.
+pub(super) fn last_write(stamp: &api::ConfigStamp) -> String {
+    format!("by {} at revision {}, in change {}", stamp.who, stamp.revision, stamp.change)
+}
+
+/// Deletes what belongs to the directory and is no longer in it. Content is deleted before the objects it depends on.
+pub(super) fn removals(
+    desired: &Tree,
+    current: &ClusterState,
+    is_own: &dyn Fn(&ConfigObject, &api::ConfigStamp) -> bool,
+) -> Vec<api::Edit> {
+    let mut removals = vec![];
+    for (row, stamp) in &current.stamps {
+        if !is_own(row, stamp) {
+            continue;
         }
-        removals.sort_by_key(|(order, _)| *order);
-        let removals = removals.into_iter().map(|(_, edit)| edit);
-        self.difference.edits.extend(removals);
+        let (order, edit) = match row {
+            ConfigObject::Document(layer_key) if !desired.documents.contains_key(layer_key) => {
+                let base = Some(stamp.revision);
+                let layer = Some(api_layer(layer_key));
+                (0, api::Edit::RemoveContent(api::RemoveContent { layer, base }))
+            }
+            ConfigObject::Binding(layer_key) if !desired.bindings.contains_key(layer_key) => {
+                (1, api::Edit::UnbindSchema(api_layer(layer_key)))
+            }
+            ConfigObject::Application(name) if !desired.applications.contains_key(name) => {
+                (2, api::Edit::RemoveApplication(name.clone()))
+            }
+            ConfigObject::Environment(name) if !desired.environments.contains_key(name) => {
+                (3, api::Edit::RemoveEnvironment(name.clone()))
+            }
+            ConfigObject::Schema(name) if !desired.schemas.contains_key(name) => {
+                (4, api::Edit::RemoveSchema(name.clone()))
+            }
+            _ => continue,
+        };
+        removals.push((order, edit));
     }
+    removals.sort_by_key(|(order, _)| *order);
+    removals.into_iter().map(|(_, edit)| edit).collect()
 }
 
 #[cfg(test)]

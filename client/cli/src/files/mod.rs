@@ -1,18 +1,26 @@
 //! `meridian plan`, `apply`, `export` and `validate`: configuration as a directory of files.
 //!
 //! ```text
-//!   directory --read--> tree --compare--> edits of one change --> planned, committed or proposed
-//!                         |                  ^
-//!                         |               configuration of the cluster
+//!   directory --read--> tree --reconcile--> edits of one change --> planned, committed or proposed
+//!                         |        ^    ^
+//!                         |        |    '-- what the directory applied last
+//!                         |        '------- configuration of the cluster
 //!                         '--> validated in an empty tenant, without a cluster
 //! ```
 
+mod apply;
+mod base;
 mod compare;
+mod digest;
 mod empty_tenant;
 mod import;
+mod markdown;
+mod merge;
 mod outdated;
+mod reconcile;
 mod restored;
 mod settings_file;
+mod state;
 mod tree;
 
 use std::path::{Path, PathBuf};
@@ -29,14 +37,14 @@ use serde_json::json;
 
 pub(super) use self::import::{ImportFrom, exported, is_folder};
 
-pub(super) use self::compare::ConfigObject;
+pub(super) use self::apply::{Apply, Plan};
+pub(super) use self::state::ConfigObject;
 pub(super) use self::tree::Tree;
 
-use self::compare::{ClusterState, CompareOptions, Difference, compare};
+use self::base::Recorded;
+use self::compare::{ClusterState, CompareOptions, compare};
 use self::empty_tenant::EmptyTenant;
-use super::config::{
-    ChangeMode, ChangeOptions, SecretFiles, plan, submit_files, violations as show_violations,
-};
+use super::config::{ChangeOptions, violations as show_violations};
 use super::failure::Failure;
 use super::out::Out;
 
@@ -51,43 +59,13 @@ The directory contains:
                                      labels/tier=canary.yaml; or .json, .toml, .properties
   documents/_all/DOCUMENT/           the same for all applications";
 
-/// A directory, and the options of its comparison with the cluster.
-#[derive(Debug, Args)]
-pub(super) struct Files {
-    /// The directory with the configuration
-    #[arg(long, short, value_name = "DIR")]
-    file: PathBuf,
-    /// Identifies the directory: content from other sources is neither replaced nor pruned
-    #[arg(long, value_name = "NAME", default_value = "files")]
-    owner: String,
-    /// Delete what this directory created earlier and no longer contains
-    #[arg(long)]
-    prune: bool,
-    /// Replace content that was changed in another way
-    #[arg(long)]
-    overwrite: bool,
-    #[command(flatten)]
-    secrets: SecretFiles,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct Plan {
-    #[command(flatten)]
-    files: Files,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct Apply {
-    #[command(flatten)]
-    files: Files,
-    #[command(flatten)]
-    options: ChangeOptions,
-}
-
 #[derive(Debug, Args)]
 pub(super) struct Export {
     /// The directory; created if it does not exist
     directory: PathBuf,
+    /// The --owner with which the directory is applied
+    #[arg(long, value_name = "NAME", default_value = "files")]
+    owner: String,
 }
 
 #[derive(Debug, Args)]
@@ -105,7 +83,8 @@ pub(super) async fn read_configuration(client: &Client) -> Result<Tree, Failure>
 /// The edits that create a configuration in an empty tenant.
 pub(super) fn edits_for_empty_tenant(desired: &Tree) -> Vec<api::Edit> {
     let compare_options = CompareOptions { owner: "", prune: false, overwrite: true };
-    compare(desired, &ClusterState::default(), compare_options).edits
+    let empty = ClusterState { keeps_files: true, ..ClusterState::default() };
+    compare(desired, &empty, compare_options).edits
 }
 
 /// The edits that would make the cluster equal to a directory. Content from other sources is only included if the directory
@@ -115,119 +94,14 @@ pub(super) async fn edits_for_directory(
     directory: &Path,
     owner: &str,
 ) -> Result<Vec<api::Edit>, Failure> {
-    let files = Files {
-        file: directory.to_owned(),
-        owner: owner.into(),
-        prune: true,
-        overwrite: true,
-        secrets: SecretFiles::default(),
-    };
-    Ok(files.difference(client).await?.edits)
-}
-
-impl Files {
-    async fn difference(&self, client: &Client) -> Result<Difference, Failure> {
-        self.difference_of(client, &Tree::read(&self.file)?).await
-    }
-
-    async fn difference_of(&self, client: &Client, desired: &Tree) -> Result<Difference, Failure> {
-        let mut current = ClusterState::fetch(client, Some(desired)).await?;
-        current.find_owned(client, &self.owner).await;
-        let owner = format!("apply-{}-", self.owner);
-        let compare_options =
-            CompareOptions { owner: &owner, prune: self.prune, overwrite: self.overwrite };
-        let mut found = compare(desired, &current, compare_options);
-        if found.conflicts.is_empty() {
-            found.edits.extend(self.secrets.edits()?);
-            return Ok(found);
-        }
-        Err(Failure::general(format!(
-            "content was changed in another way and differs from this directory: {}",
-            found.conflicts.join("; ")
-        ))
-        .hint("update the directory with `meridian export`, or use --overwrite"))
-    }
-
-    fn set(&self, options: &ChangeOptions, edits: Vec<api::Edit>) -> api::ChangeSet {
-        match options.proposal_name() {
-            // The name does not say to which directory the change belongs.
-            Some(name) => {
-                let owner = api::Edit::Owner(self.owner.clone());
-                options.change_set(name, edits.into_iter().chain([owner]).collect())
-            }
-            None => {
-                let name = format!("apply-{}-{:08x}", self.owner, rand::random::<u32>());
-                options.change_set(&name, edits)
-            }
-        }
-    }
-}
-
-impl Plan {
-    pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
-        let desired = Tree::read(&self.files.file)?;
-        let found = self.files.difference_of(client, &desired).await?;
-        if found.edits.is_empty() {
-            report_no_differences(out, &desired)?;
-            return Ok(ExitCode::SUCCESS);
-        }
-        let set = self.files.set(&ChangeOptions::default(), found.edits);
-        show(client, out, set, &desired).await
-    }
-}
-
-fn report_no_differences(out: &mut Out, desired: &Tree) -> Result<(), Failure> {
-    let secrets = desired.secrets().len();
-    let json = json!({"edits": 0, "secrets_not_compared": secrets});
-    out.show(&json, |out| {
-        out.line("no differences")?;
-        if secrets > 0 {
-            let s = if secrets == 1 { "" } else { "s" };
-            out.line(format!(
-                "{secrets} secret{s} not compared: a directory contains references, not values"
-            ))?;
-        }
-        Ok(())
-    })
-}
-
-async fn show(
-    client: &Client,
-    out: &mut Out,
-    set: api::ChangeSet,
-    desired: &Tree,
-) -> Result<ExitCode, Failure> {
-    let change = Some(api::Planned::Set(set));
-    let request = api::PlanChangeRequest { change };
-    let found = client.change_plan(request).await;
-    let mut found = found.map_err(|error| desired.name_in_error(error.into()))?;
-    desired.sources.name_in_plan(out, &mut found);
-    plan(out, &found)?;
-    Ok(if found.violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(1) })
-}
-
-impl Apply {
-    pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
-        let desired = Tree::read(&self.files.file)?;
-        let found = self.files.difference_of(client, &desired).await?;
-        if found.edits.is_empty() {
-            report_no_differences(out, &desired)?;
-            return Ok(ExitCode::SUCCESS);
-        }
-        let edits = found.edits.len();
-        let set = self.files.set(&self.options, found.edits);
-        match self.options.mode() {
-            ChangeMode::DryRun => show(client, out, set, &desired).await,
-            mode => {
-                let s = if edits == 1 { "" } else { "s" };
-                let more = format!(", {edits} edit{s}");
-                let submitted =
-                    submit_files(client, out, mode, set, (&more, &desired.sources)).await;
-                submitted.map_err(|failure| desired.name_in_error(failure))?;
-                Ok(ExitCode::SUCCESS)
-            }
-        }
-    }
+    let desired = Tree::read(directory)?;
+    let mut current = ClusterState::fetch(client, Some(&desired)).await?;
+    current.find_owned(client, owner).await;
+    // Comments are no drift.
+    current.keeps_files = false;
+    let owner = format!("apply-{owner}-");
+    Ok(compare(&desired, &current, CompareOptions { owner: &owner, prune: true, overwrite: true })
+        .edits)
 }
 
 impl Export {
@@ -235,6 +109,7 @@ impl Export {
         let current = ClusterState::fetch(client, None).await?;
         let files = current.tree.write(&self.directory)?;
         let outdated = outdated::remove(client, &current.tree, &self.directory).await?;
+        base::note_export(&self.directory, &current, &Recorded::fetch(client, &self.owner).await?)?;
         let secrets = current.tree.secrets();
         let json = json!({
             "files": files.count,

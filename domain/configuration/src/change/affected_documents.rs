@@ -199,6 +199,7 @@ impl Search<'_, '_> {
                 self.add_documents(name, &environments)?;
             }
             Key::Freeze(_)
+            | Key::Applied { .. }
             | Key::History { .. }
             | Key::Retention
             | Key::Label(_)

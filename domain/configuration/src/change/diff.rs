@@ -150,17 +150,14 @@ pub fn state_as_value(key: &Key, state: &[u8]) -> Result<Option<Value>, ConfigRe
         }
         Key::Secret(_) => drop(found.set("value", current_version(state)?)),
         Key::Detection(_) => drop(found.set("mode", DetectionMode::decode(state)?.name().into())),
-        Key::Refusals(_) => {
-            let refused = RefusalState::decode(state)?.exceptions.into_iter();
-            let names = refused.map(|exception| Value::text(exception.name()));
-            found.set("refuses", Value::List(names.collect()));
-        }
+        Key::Refusals(_) => add_exceptions(RefusalState::decode(state)?, &mut found),
         Key::Exchange => {
             let state = ExchangeState::decode(state)?;
             found.set("tenant", Value::text(&state.tenant));
             found.set("until_unix_ms", Value::Number(state.until_ms.into()));
         }
         Key::History { .. }
+        | Key::Applied { .. }
         | Key::Exception { .. }
         | Key::Waiting(_)
         | Key::Rollout(_)
@@ -168,6 +165,14 @@ pub fn state_as_value(key: &Key, state: &[u8]) -> Result<Option<Value>, ConfigRe
         | Key::Reference { .. } => return Ok(None),
     }
     Ok(Some(Value::Object(found)))
+}
+
+fn add_exceptions(state: RefusalState, found: &mut Object) {
+    if !state.accepted_program.is_empty() {
+        found.set("accepts_reviews_of", Value::text(&state.accepted_program));
+    }
+    let names = state.exceptions.into_iter().map(|exception| Value::text(exception.name()));
+    found.set("refuses", Value::List(names.collect()));
 }
 
 /// The mask of the current version of a secret.

@@ -24,14 +24,13 @@ use meridian_core::view::View;
 use crate::change::guard::uses::ExceptionUse;
 use crate::change::history_index::HistoryIndex;
 use crate::change::reapply::has_same_parents;
-use crate::change::set::encoding::owner;
 use crate::change::{Approval, WaitingChange};
 use crate::key::{Key, RowKind};
 use crate::name::ChangeId;
 use crate::pointer::Pointer;
 use crate::reader::{DecodedRow, RowReader, Rows};
 use crate::rejection::ConfigRejection;
-use crate::row::{LabelState, RetentionState, Row, RowState, WriteStamp};
+use crate::row::{LabelState, RetentionState, Row, RowState, WriteStamp, last_text};
 use crate::time::When;
 use crate::value::Value;
 
@@ -82,7 +81,7 @@ impl Encoding for Record {
         self.bypassed.write(row);
         self.items.write(row);
         if self.not_before_ms == 0 {
-            owner::write(&self.owner, row);
+            last_text::write(&self.owner, row);
         } else {
             row.text(&self.owner);
             row.number(self.not_before_ms);
@@ -145,6 +144,18 @@ pub fn page(
         }
     }
     Ok(found)
+}
+
+/// Up to `limit` records after a revision, oldest first.
+pub fn after(
+    rows: &impl Rows,
+    revision: Revision,
+    limit: usize,
+) -> Result<Vec<HistoryEntry>, Rejection> {
+    let index = HistoryIndex::of(rows)?;
+    let positions = index.after(revision, limit).into_iter();
+    let records = positions.filter_map(|position| index.record(position).transpose());
+    records.map(|found| found.and_then(|(key, held)| decode_entry(&key, &held))).collect()
 }
 
 /// The keys of all rows that were changed after a time, in milliseconds since 1970-01-01T00:00:00Z.

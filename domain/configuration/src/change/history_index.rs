@@ -153,6 +153,13 @@ impl<'v> HistoryIndex<'v> {
         (all.len(), all.iter().take(limit).copied().collect())
     }
 
+    /// The positions of the first records after a revision.
+    pub(super) fn after(&self, revision: Revision, limit: usize) -> Vec<Position> {
+        let all = &self.positions().by_revision;
+        let first = all.partition_point(|position| position.revision <= revision);
+        all.range(first..).take(limit).copied().collect()
+    }
+
     /// The revision of the oldest record.
     pub(super) fn begins(&self) -> Option<Revision> {
         self.positions().by_revision.front().map(|oldest| oldest.revision)

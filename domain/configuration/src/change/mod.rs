@@ -21,6 +21,7 @@
 //! | [`reached`] | the environments that it reaches by secrets and settings |
 //! | [`notes`] | where it does not arrive, and what becomes empty |
 //! | [`diff`], [`lines`], `rule_words` | the comparison of two values, and how people read it |
+//! | [`files`] | the same for the order of members and for the files of layers |
 //! | `applied` | the same effect for a change of the history |
 //! | [`affected`] | the live instances that would receive another value |
 //! | `inherited` | single values below an inherited list |
@@ -35,8 +36,11 @@
 //! | [`persons`] | authors, and who counts as somebody else |
 //! | [`standing`] | whether authors and approvers still have their permissions |
 //! | [`history`], `history_index`, `record` | records of applied changes |
+//! | [`owned`] | what directories of files have applied last |
+//! | [`news`], [`summary`] | what has happened since a revision, and its effect for a message |
 //! | [`clean`] | removing secrets from these records |
 //! | [`secret`] | new versions of secrets |
+//! | [`transfer`] | the edits that promote, copy and rename |
 //! | [`plan`] | all steps in order, for dry runs and for commits |
 //! | [`problems`] | why a waiting change cannot take effect |
 //!
@@ -56,14 +60,17 @@ mod consistency;
 pub mod credentials;
 pub mod diff;
 pub mod draft;
+pub mod files;
 mod flat_names;
 pub mod guard;
 pub mod history;
 mod history_index;
 mod inherited;
 pub mod lines;
+pub mod news;
 pub mod notes;
 pub mod outside;
+pub mod owned;
 mod parent_secrets;
 pub mod permissions;
 pub mod persons;
@@ -79,6 +86,8 @@ mod rule_words;
 mod schema_edit;
 pub mod secret;
 pub mod standing;
+pub mod summary;
+pub mod transfer;
 pub(crate) mod waiting;
 
 use meridian_core::codec::{Encoding, Reader, Writer};

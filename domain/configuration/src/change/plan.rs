@@ -27,8 +27,8 @@ use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
 use crate::change::standing::{self, Mandate};
 use crate::change::{
-    Approval, ChangeOperation, ConfigIntent, WaitingChange, credentials, draft, inherited, revert,
-    review, secret, waiting,
+    Approval, ChangeOperation, ConfigIntent, WaitingChange, credentials, draft, inherited, owned,
+    revert, review, secret, waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -105,11 +105,12 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
                 now_ms,
                 may_see: &may_see,
             };
-            Ok(commit(&reader, set, &by, None)?.txn)
+            Ok(commit(&reader, &owned::permitted(set, principal, Verb::Write), &by, None)?.txn)
         }
         ChangeOperation::Propose(set) => {
             check_no_rollout(&reader, &set.id)?;
-            propose(&reader, (&*caller, now_ms), set, false, &may_see)
+            let set = owned::permitted(set, principal, Verb::Propose);
+            propose(&reader, (&*caller, now_ms), &set, false, &may_see)
         }
         ChangeOperation::Rebase { change } => {
             check_no_rollout(&reader, change)?;
@@ -352,15 +353,7 @@ fn commit(
         let all = blast.violations;
         return Err(ConfigRejection::Violations { all }.into());
     }
-    let exception = set.break_glass.then_some(by.exception);
-    let claim = Claim {
-        principal: by.principal,
-        mandate: by.mandate,
-        waiting,
-        exception,
-        now_ms: by.now_ms,
-    };
-    let passage = guard::decide(&draft, &blast, &claim)?;
+    let passage = pass_guard((&draft, &blast), set, by, waiting)?;
     let items = changed_rows(&draft)?;
     let mut ops = row_ops(reader, &draft)?;
     let (more_guards, more_ops) = match set.prepared() {
@@ -368,6 +361,7 @@ fn commit(
         None => (key_guards, secret::value_ops(reader, &draft, set)?),
     };
     ops.extend(more_ops);
+    let files = owned::ops(set, &now);
     if waiting.is_some() {
         ops.push(delete(&Key::Waiting(set.id.clone())));
     } else if reader.get(&Key::Waiting(set.id.clone()))?.is_some()
@@ -378,8 +372,10 @@ fn commit(
     }
     if items.is_empty() && waiting.is_none() {
         // The configuration already has the requested state.
-        return Ok(PlannedCommit { txn: Txn::default(), effects: blast.effects, exception: None });
+        let txn = if files.is_empty() { Txn::default() } else { Txn::guarded(vec![], files) };
+        return Ok(PlannedCommit { txn, effects: blast.effects, exception: None });
     }
+    ops.extend(files);
     let has_schedule =
         waiting.is_some() && reader.view().cluster().level() >= level::SCHEDULES_IN_HISTORY;
     let record = Record {
@@ -387,7 +383,7 @@ fn commit(
         reason: set.reason.clone(),
         ticket: set.ticket.clone(),
         owner: set.owner.clone(),
-        not_before_ms: if has_schedule { set.not_before_ms } else { 0 },
+        not_before_ms: set.scheduled_ms().filter(|_| has_schedule).unwrap_or(0),
         ..Record::of(by.author, &passage, items)
     };
     let exception = uses::put(reader.view(), &record, &passage, &now);
@@ -399,6 +395,27 @@ fn commit(
     txn.compares.extend(more_guards);
     segment::mark_used(&draft, by.now_ms, &mut txn)?;
     Ok(PlannedCommit { txn, effects: blast.effects, exception })
+}
+
+/// Asks the guard, with the exception that the change claims.
+fn pass_guard(
+    (draft, blast): (&Draft<'_, '_>, &Blast),
+    set: &ChangeSet,
+    by: &CommitContext<'_>,
+    waiting: Option<(&DecodedRow, &WaitingChange)>,
+) -> Result<guard::Passage, Rejection> {
+    let review = set.review.as_ref().filter(|_| !set.break_glass);
+    let exception = match review {
+        Some(_) => Some(Exception::ReviewedElsewhere),
+        None => set.break_glass.then_some(by.exception),
+    };
+    let CommitContext { principal, mandate, now_ms, .. } = *by;
+    let claim = Claim { principal, mandate, waiting, exception, now_ms };
+    let passage = guard::decide(draft, blast, &claim)?;
+    Ok(guard::Passage {
+        review: review.filter(|_| passage.exception.is_some()).cloned(),
+        ..passage
+    })
 }
 
 /// The operations that write the rows of a draft.
@@ -454,6 +471,9 @@ fn propose(
     may_see: MaySee<'_>,
 ) -> Result<Txn, Rejection> {
     set.check()?;
+    if set.edits.is_empty() {
+        return Err(ConfigRejection::Incomplete { what: "edits" }.into());
+    }
     set.check_level(reader.view().cluster().level(), true)?;
     let set = &revert::with_revisions(reader, set)?;
     let key_guards = secret::key_guards(reader.view(), set, is_rebased)?;

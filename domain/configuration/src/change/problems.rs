@@ -1,7 +1,7 @@
 //! Problems of waiting changes: why a change cannot take effect, or who behind it does not count any more.
 //!
 //! A scheduled change that is due is planned like the leader does, so that the reason is that of its rejection. Conflicts and
-//! people who have left are known earlier. Missing approvals are a problem only when the change is due.
+//! people who have left are known earlier. Missing approvals are a problem only when the time of the change has come.
 
 use meridian_access::principal::Principal;
 use meridian_access::request::Call;
@@ -9,9 +9,11 @@ use meridian_core::actor;
 use meridian_core::rejection::Rejection;
 
 use crate::change::plan::{apply_rolled_out, read_waiting_row};
+use crate::change::set::ChangeSet;
 use crate::change::{review, standing, waiting};
 use crate::name::ChangeId;
 use crate::reader::RowReader;
+use crate::rejection::ConfigRejection;
 
 /// The problems of a waiting change, as sentences. Values that the caller may not see are hidden. `is_visible`: the caller may see
 /// all rows of the change, so that reasons can name them.
@@ -44,7 +46,8 @@ pub(crate) fn problems(
     }
     if (1..=now_ms).contains(&scheduled_ms) {
         let planned = apply_rolled_out(call, change, Principal::System.name());
-        found.extend(planned.err().map(|rejection| {
+        let rejection = planned.err().filter(|why| !awaits_approval(&waiting.set, why));
+        found.extend(rejection.map(|rejection| {
             if is_visible {
                 sentence(&rejection.to_string())
             } else {
@@ -62,6 +65,12 @@ pub(crate) fn problems(
         }
     }
     Ok(found)
+}
+
+/// Whether the rejection only says that a change which is applied when approved is not approved yet.
+fn awaits_approval(set: &ChangeSet, rejection: &Rejection) -> bool {
+    set.not_before_ms == ChangeSet::WHEN_APPROVED
+        && matches!(rejection.feature(), Some(ConfigRejection::ApprovalNeeded { .. }))
 }
 
 /// The text of a rejection without the name of the product.

@@ -85,6 +85,7 @@ pub(super) fn by_rows(
             | Key::Reference { .. }
             | Key::Freeze(_)
             | Key::Label(_)
+            | Key::Applied { .. }
             | Key::History { .. }
             | Key::Exception { .. }
             | Key::Waiting(_)

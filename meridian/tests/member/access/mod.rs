@@ -9,12 +9,14 @@ pub mod configuration;
 pub mod credentials;
 mod etcdctl;
 mod guard;
+mod issuer_rules;
 pub mod jwt;
 mod logins;
 mod methods;
 mod permissions;
 mod persons;
 mod protocols;
+mod pull_requests;
 mod table;
 pub mod team;
 

@@ -415,6 +415,7 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
     ("meridian.v1.AccessService/SetSecondPerson", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.AccessService/GetPolicy", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.AccessService/SetPolicy", AllowedCallers::Permitted, r#"{"policy":{}}"#),
+    ("meridian.v1.AccessService/ExplainToken", AllowedCallers::Permitted, r#"{"token":"none"}"#),
     ("meridian.v1.AccessService/GetTrust", AllowedCallers::Permitted, "{}"),
     (
         "meridian.v1.AccessService/SetTrust",
@@ -500,6 +501,7 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
     ("meridian.v1.ChangeService/Comment", AllowedCallers::Permitted, r#"{"id":"none","text":"x"}"#),
     ("meridian.v1.ChangeService/Apply", AllowedCallers::Permitted, r#"{"id":"none"}"#),
     ("meridian.v1.ChangeService/Withdraw", AllowedCallers::Permitted, r#"{"id":"none"}"#),
+    ("meridian.v1.ChangeService/ListAppliedFiles", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.ChangeService/Exceptions", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.ChangeService/Review", AllowedCallers::Permitted, r#"{"id":"none"}"#),
     ("meridian.v1.ChangeService/Waiting", AllowedCallers::Permitted, "{}"),
@@ -538,6 +540,7 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
         AllowedCallers::Permitted,
         r#"{"application":"shop","name":"basket","create":{}}"#,
     ),
+    ("meridian.v1.FlagService/History", AllowedCallers::Permitted, r#"{"application":"shop"}"#),
     ("meridian.v1.FlagUsageService/Report", AllowedCallers::Permitted, r#"{"application":"shop"}"#),
     ("meridian.v1.FlagUsageService/List", AllowedCallers::Permitted, r#"{"application":"shop"}"#),
     (

@@ -5,7 +5,7 @@ use crate::live::member::wait_until;
 
 impl Member {
     /// Writes a file below the directory `conf`.
-    fn conf(&self, name: &str, text: &str) {
+    pub(super) fn conf(&self, name: &str, text: &str) {
         let path = self.dir.path().join("conf").join(name);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, text).unwrap();
@@ -47,14 +47,14 @@ fn a_directory_is_applied_and_pruned_without_overwriting_other_changes() {
 
     // A layer that another author changed is only replaced with --overwrite.
     member.run_ok("bob", "config set checkout/limits /max 60 --env prod");
-    let arguments = format!("apply -f {folder}");
-    member.assert_rejected("ann", &arguments, "as:bob");
+    let kept = member.run_ok("ann", &format!("apply -f {folder}"));
+    assert!(kept.contains("as:bob") && member.shows("prod").contains("60"), "{kept}");
     let copy = member.dir.path().join("copy");
     let arguments = format!("export {}", copy.display());
     member.run_ok("ann", &arguments);
     let text =
-        std::fs::read_to_string(copy.join("documents/checkout/limits/environment/prod.yaml"));
-    assert!(text.unwrap().contains("max: 60"));
+        std::fs::read_to_string(copy.join("documents/checkout/limits/environment/prod.toml"));
+    assert_eq!(text.unwrap(), "max = 60\n");
     let arguments = format!("apply -f {}", copy.display());
     assert!(member.run_ok("ann", &arguments).contains("no differences"));
     member.run_ok("ann", &format!("apply -f {folder} --overwrite"));
@@ -88,13 +88,13 @@ fn configuration_of_other_tools_is_imported_to_a_layer() {
         r#"[{"key":"a/","flags":0,"value":""},{"key":"a/b","flags":0,"value":"MS41MA=="}]"#;
     let file = member.file("consul.json", consul);
     member.run_ok("ann", &format!("import checkout/limits --consul {file} --env prod"));
-    assert!(shown(&member).starts_with(r#"{"a":{"b":"1.50"},"limits""#));
+    assert!(shown(&member).ends_with(r#""some-text","a":{"b":"1.50"}}"#));
     let file = member.file("app.properties", "a.c=true\n");
     member.run_ok("ann", &format!("import checkout/limits --file {file} --env prod"));
-    assert!(shown(&member).starts_with(r#"{"a":{"c":true},"limits""#));
+    assert!(shown(&member).ends_with(r#""some-text","a":{"c":true}}"#));
     let file = member.file("app.env", "export X='y z'\nN=1\n");
     member.run_ok("ann", &format!("import checkout/limits --file {file}"));
-    assert_eq!(shown(&member), r#"{"N":1,"X":"yz","a":{"c":true}}"#);
+    assert_eq!(shown(&member), r#"{"X":"yz","N":1,"a":{"c":true}}"#);
     member.assert_rejected("ann", "import checkout/limits --etcd nothing/", "nothing to import");
     // `config layer` shows the content of one layer.
     assert!(member.run_ok("ann", "config layer checkout/limits --env prod").contains("c: true"));
@@ -130,7 +130,7 @@ fn files_keep_their_text_and_errors_name_them() {
     member.run_ok("ann", &format!("config set checkout/web --file {file} --env prod"));
     let get = "config get checkout/web --env prod --format";
     let found = member.run_ok("ann", &format!("{get} properties"));
-    assert_eq!(found, "server.port=9090\nserver\\.name=shop\n");
+    assert_eq!(found, "server\\.name=shop\nserver.port=9090\n");
     let found = member.run_ok("ann", &format!("{get} env"));
     assert_eq!(found, "SERVER_NAME=\"shop\"\nSERVER_PORT=\"9090\"\n");
     let found = member.run_ok("ann", "run checkout/web --env prod --pristine -- env");
@@ -148,7 +148,7 @@ fn files_keep_their_text_and_errors_name_them() {
     let plan = member.file("agent.toml", &plan);
     member.run_ok("ann", &format!("agent --config {plan} --once"));
     let written = |name| std::fs::read_to_string(to(name)).unwrap();
-    assert_eq!(written("web.properties"), "server.port=9090\nserver\\.name=shop\n");
+    assert_eq!(written("web.properties"), "server\\.name=shop\nserver.port=9090\n");
     assert!(written("web.json").contains("8080"));
     assert_eq!(written("ca.crt"), certificate);
 }
@@ -166,7 +166,7 @@ fn repositories_and_trees_are_imported_after_a_plan() {
         "application.yml -> */application at defaults",
         "checkout.yml, document 2 -> checkout/application at environment/prod",
         "+ /max 2",
-        "readme.md: it is neither YAML nor properties",
+        "readme.md: it does not look like a file of a service",
         "use --apply",
     ] {
         assert!(plan.contains(part), "{part}: {plan}");

@@ -5,6 +5,7 @@ mod edits;
 mod files;
 mod http;
 mod interfaces;
+mod merges;
 mod releases;
 mod rest;
 mod schemas;

@@ -230,7 +230,7 @@ fn is_scheduled_value(set: &ChangeSet, effect: &Effect, at: &Pointer) -> bool {
         }
         _ => false,
     };
-    set.not_before_ms != 0 && set.edits.iter().any(names_it)
+    set.scheduled_ms().is_some() && set.edits.iter().any(names_it)
 }
 
 /// Removes the numbers from `******** (version 3)`.

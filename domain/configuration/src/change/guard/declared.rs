@@ -48,7 +48,8 @@ pub fn enforce(call: Call<'_>, reach: Reach, txn: Txn) -> Result<Txn, Rejection>
 /// Whether an operation changes a row that decides what environments get, or removes history.
 fn has_effect(op: &Op) -> bool {
     /// Rows that only describe changes.
-    const WITHOUT_EFFECT: [RowKind; 5] = [
+    const WITHOUT_EFFECT: [RowKind; 6] = [
+        RowKind::Applied,
         RowKind::Waiting,
         RowKind::Rollout,
         RowKind::EndedRollout,

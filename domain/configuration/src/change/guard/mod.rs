@@ -10,6 +10,7 @@
 //! |---|---|
 //! | [`approvals`] | which approvals count for an environment |
 //! | `declared` | checks the [`Reach`](meridian_access::reach::Reach) of every write, and passes direct writes to [`decide`] |
+//! | [`elsewhere`] | reviews that a declared program reports |
 //! | [`prepared`] | a direct write that waits for approvals |
 //! | [`refusals`] | exceptions that an environment refuses |
 //! | [`uses`] | the records of used exceptions, and their review |
@@ -19,6 +20,7 @@
 
 pub mod approvals;
 mod declared;
+pub mod elsewhere;
 pub mod exchange;
 pub mod prepared;
 pub mod refusals;
@@ -40,7 +42,7 @@ use crate::change::diff::Difference;
 use crate::change::protection::{self, Restrictions};
 use crate::change::{Approval, WaitingChange, review, standing};
 use crate::key::Key;
-use crate::name::Environment;
+use crate::name::{Document, Environment};
 use crate::reader::{DecodedRow, Draft};
 use crate::rejection::ConfigRejection;
 use crate::value::Value;
@@ -69,6 +71,8 @@ pub struct Passage {
     pub bypassed: Vec<Box<str>>,
     /// The protected or frozen environments for which the exception was needed.
     pub environments: BTreeSet<Environment>,
+    /// The review that [`Exception::ReviewedElsewhere`] has accepted.
+    pub review: Option<elsewhere::ExternalReview>,
 }
 
 /// A reason why a write cannot take effect without an exception.
@@ -99,6 +103,10 @@ pub fn decide(
         Some(Exception::EmergencyChange) if only_disables_flags(draft, blast) => {
             Exception::KillSwitch
         }
+        Some(Exception::ReviewedElsewhere) => {
+            elsewhere::check(draft, claim.principal, &found)?;
+            Exception::ReviewedElsewhere
+        }
         Some(exception) => exception,
     };
     let mut environments = BTreeSet::new();
@@ -116,7 +124,8 @@ pub fn decide(
     }
     environments.extend(found.iter().filter_map(|obstacle| obstacle.environment.clone()));
     let bypassed = found.into_iter().map(|obstacle| obstacle.description.into()).collect();
-    Ok(Passage { approvals: tally.approvals, exception: Some(exception), bypassed, environments })
+    let (approvals, exception) = (tally.approvals, Some(exception));
+    Ok(Passage { approvals, exception, bypassed, environments, review: None })
 }
 
 fn objections(waiting: &WaitingChange) -> Vec<Obstacle> {
@@ -188,8 +197,15 @@ fn check_not_denied(
     Err(ConfigRejection::ExceptionDenied { exception: exception.name(), verb, environment }.into())
 }
 
-/// Whether all that programs notice of a change is that feature flags are off.
+/// Whether a change edits only feature flags, and switches them off.
 fn only_disables_flags(draft: &Draft<'_, '_>, blast: &Blast) -> bool {
+    let mut rows = draft.changed().map(|(key, _)| Key::decode(key));
+    rows.all(|key| matches!(key, Some(Key::Content(layer)) if is_flags(&layer.document)))
+        && is_kill_switch(blast)
+}
+
+/// Whether all that programs notice of a change is that feature flags are off.
+pub fn is_kill_switch(blast: &Blast) -> bool {
     let disables = |difference: &Difference| {
         let steps: Vec<&str> = difference.pointer.steps().iter().map(|step| &**step).collect();
         matches!(
@@ -198,11 +214,11 @@ fn only_disables_flags(draft: &Draft<'_, '_>, blast: &Blast) -> bool {
                 | (["flags", _, "killed"], Some(Value::Bool(true)))
         )
     };
-    let is_flags = |document: &str| document == meridian_flags::DOCUMENT;
-    let mut rows = draft.changed().map(|(key, _)| Key::decode(key));
     !blast.effects.is_empty()
-        && rows.all(
-            |key| matches!(key, Some(Key::Content(layer)) if is_flags(layer.document.as_str())),
-        )
+        && blast.effects.iter().any(|effect| is_flags(&effect.document))
         && blast.effects.iter().all(|effect| effect.differences().iter().all(disables))
+}
+
+fn is_flags(document: &Document) -> bool {
+    document.as_str() == meridian_flags::DOCUMENT
 }

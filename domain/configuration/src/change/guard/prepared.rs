@@ -151,6 +151,7 @@ mod tests {
             setting: None,
         };
         let state = RefusalState {
+            accepted_program: "".into(),
             exceptions: [meridian_access::reach::Exception::SecretReplacement].into(),
         };
         let edits = vec![

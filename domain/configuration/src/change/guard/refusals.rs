@@ -1,4 +1,5 @@
 //! Exceptions that an environment refuses, for itself and its descendants. A write that would use one needs the approvals instead.
+//! The same row names the program whose reviews the environment [accepts](super::elsewhere).
 
 use meridian_access::reach::Exception;
 use meridian_core::rejection::Rejection;
@@ -21,7 +22,8 @@ pub(in crate::change) fn edit(
     if let Some(exception) = state.exceptions.iter().find(|one| !one.rule().is_refusable) {
         return Err(ConfigRejection::NotRefusable { name: exception.name().into() }.into());
     }
-    let state = (!state.exceptions.is_empty()).then(|| state.encode());
+    super::elsewhere::check_program(&state.accepted_program)?;
+    let state = (*state != RefusalState::default()).then(|| state.encode());
     set(draft, &Key::Refusals(environment.clone()), state, now)
 }
 

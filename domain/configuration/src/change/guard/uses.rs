@@ -109,10 +109,14 @@ pub(in crate::change) fn put(
         environments: passage.environments.clone(),
         bypassed: passage.bypassed.clone(),
         paths: if paths.len() > PATHS_MAX { BTreeSet::new() } else { paths },
-        review: None,
+        review: passage.review.as_ref().map(|review| Review {
+            reviewer: record.author.clone(),
+            at_ms: stamp.at_ms,
+            text: review.to_string().into(),
+        }),
     };
-    let key =
-        Key::Exception { is_reviewed: false, change: stamp.change.clone(), at_ms: stamp.at_ms };
+    let is_reviewed = used.review.is_some();
+    let key = Key::Exception { is_reviewed, change: stamp.change.clone(), at_ms: stamp.at_ms };
     let row = Row { state: used.encode(), stamps: vec![stamp.clone()], blame: vec![] };
     Some(Space::CONFIG.put(key.encode(), row.encode()))
 }

@@ -6,16 +6,21 @@ use meridian_core::codec::{Encoding, Reader, Writer};
 use meridian_core::{encoding, text_encoding};
 
 use super::{ChangeSet, Edit, Scope};
+use crate::change::owned::AppliedFile;
 use crate::key::Key;
 use crate::layer::Layer;
+use crate::name::SecretName;
 use crate::pointer::Pointer;
-use crate::row::{RowState, sized};
+use crate::row::{RowState, last_text, sized};
+use crate::source::present;
 use crate::time::When;
 
 encoding! {
-    struct ChangeSet { id, edits, reason, ticket, not_before_ms, break_glass, owner as owner }
+    struct ChangeSet {
+        id, edits, reason, ticket, not_before_ms, break_glass, owner as last_text, files as files; review
+    }
     enum Edit {
-        0 => SetContent { layer, content as sized, base },
+        0 => SetContent { layer, content as sized, base; source: None },
         1 => SetPath { layer, pointer, value as sized },
         2 => UnsetPath { layer, pointer },
         3 => RemoveContent { layer, base },
@@ -37,33 +42,36 @@ encoding! {
         19 => RefuseExceptions { environment, state as sized },
         20 => AllowExchange { tenant },
         21 => Prepared(write),
+        30 => RemoveSecret { name, expected },
+        32 => SetContent { layer, content as sized, base, source as present },
     }
     enum When { 0 => Now, 1 => Revision(revision), 2 => Time(at_ms), 3 => Label(name) }
 }
 
 text_encoding! {
     Pointer: Pointer::to_string, Pointer::parse;
+    SecretName: SecretName::to_string, |text: &str| text.parse().ok();
 }
 
 impl RowState for ChangeSet {
     const KIND: &'static str = "a change";
 }
 
-/// The owner at the end of a state. Earlier versions cannot read it, so an empty one is omitted.
-pub(in crate::change) mod owner {
-    use super::{Reader, Writer};
+/// The files of the owner, which follow its name. Earlier versions cannot read them, so an empty list is omitted.
+mod files {
+    use super::{AppliedFile, Encoding, Reader, Writer};
 
-    pub fn write(owner: &str, row: &mut Writer) {
-        if !owner.is_empty() {
-            row.text(owner);
+    pub fn write(files: &[AppliedFile], row: &mut Writer) {
+        if !files.is_empty() {
+            files.to_vec().write(row);
         }
     }
 
-    pub fn read(row: &mut Reader<'_>) -> Option<Box<str>> {
+    pub fn read(row: &mut Reader<'_>) -> Option<Vec<AppliedFile>> {
         if row.is_at_end() {
-            return Some("".into());
+            return Some(vec![]);
         }
-        row.text().filter(|owner| !owner.is_empty())
+        Encoding::read(row).filter(|files: &Vec<AppliedFile>| !files.is_empty())
     }
 }
 
@@ -111,7 +119,12 @@ mod tests {
         let environment = || Environment::new("prod").unwrap();
         let application = || Application::new("app").unwrap();
         vec![
-            Edit::SetContent { layer: layer(), content: Value::from(1), base: Some(0) },
+            Edit::SetContent {
+                layer: layer(),
+                content: Value::from(1),
+                source: None,
+                base: Some(0),
+            },
             Edit::SetPath {
                 layer: layer(),
                 pointer: Pointer::parse("/a").unwrap(),
@@ -192,6 +205,19 @@ mod tests {
         assert_eq!(ChangeSet::decode(&bytes), Ok(set));
         // An empty owner has one encoding.
         assert!(ChangeSet::decode(b"\x02c1\x01\x0b\x01m\0\0\0\0\0").is_err());
+    }
+
+    #[test]
+    fn frozen_bytes_of_a_change_with_the_files_of_its_owner() {
+        let file = AppliedFile { object: "eprod".into(), digest: "d".into() };
+        let set = ChangeSet {
+            owner: "o".into(),
+            files: vec![file],
+            ..ChangeSet::new(ChangeId::new("c1").unwrap(), vec![])
+        };
+        let bytes = set.encode();
+        assert_eq!(&bytes[..], b"\x02c1\0\0\0\0\0\x01o\x01\x05eprod\x01d");
+        assert_eq!(ChangeSet::decode(&bytes), Ok(set));
     }
 
     #[test]

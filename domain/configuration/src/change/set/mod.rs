@@ -10,16 +10,19 @@ use meridian_core::revision::Revision;
 use meridian_core::{level, limits};
 use sha2::{Digest, Sha256};
 
+use crate::change::guard::elsewhere::ExternalReview;
 use crate::change::guard::prepared::PreparedWrite;
 use crate::change::history;
+use crate::change::owned::{self, AppliedFile};
 use crate::layer::Layer;
-use crate::name::{Application, ChangeId, Environment, FreezeName, RevisionLabel};
+use crate::name::{Application, ChangeId, Environment, FreezeName, RevisionLabel, SecretName};
 use crate::pointer::Pointer;
 use crate::reader::Rows;
 use crate::rejection::ConfigRejection;
 use crate::row::{
     ApplicationState, EnvironmentState, FreezeState, RefusalState, RetentionState, RowState,
 };
+use crate::source::Source;
 use crate::time::When;
 use crate::value::Value;
 
@@ -33,6 +36,8 @@ pub enum Edit {
     SetContent {
         layer: Layer,
         content: Value,
+        /// The file with these values. Without one, the file of the layer is edited so that it has them.
+        source: Option<Source>,
         /// The required revision of the present row; zero if there must be none. None allows any.
         base: Option<Revision>,
     },
@@ -87,6 +92,12 @@ pub enum Edit {
     Schema(SchemaEdit),
     /// Stores a new version of a secret. Documents of the same change can refer to it, in any order.
     SetSecret(SecretEdit),
+    /// Deletes a secret, so that it can be restored. No document may need it after the earlier edits.
+    RemoveSecret {
+        name: SecretName,
+        /// The number that the CURRENT version must have. `None` allows any.
+        expected: Option<u32>,
+    },
     /// Replaces the exceptions that an environment refuses.
     RefuseExceptions { environment: Environment, state: RefusalState },
     /// Agrees for some time to an exchange of the configuration with that of another tenant.
@@ -137,6 +148,7 @@ impl Edit {
                 SchemaEdit::Put { .. } | SchemaEdit::Bind { .. } | SchemaEdit::BindKeys { .. },
             )
             | Self::SetSecret(_)
+            | Self::RemoveSecret { .. }
             | Self::RefuseExceptions { .. }
             | Self::AllowExchange { .. }
             | Self::Prepared(_) => false,
@@ -159,7 +171,8 @@ impl Edit {
             Self::SetLabel { name, .. } | Self::RemoveLabel { name } if name.has_slash() => {
                 level::CONFIGURATION
             }
-            Self::SetSecret(_) => level::SECRETS,
+            Self::SetSecret(edit) => edit.name.key.level(),
+            Self::RemoveSecret { .. } => level::REMOVED_SECRETS,
             Self::RefuseExceptions { .. } | Self::AllowExchange { .. } | Self::Prepared(_) => {
                 level::GUARD_RECORDS
             }
@@ -177,15 +190,28 @@ pub struct ChangeSet {
     pub edits: Vec<Edit>,
     pub reason: Box<str>,
     pub ticket: Box<str>,
-    /// The earliest time to apply the change, in milliseconds since 1970-01-01T00:00:00Z; zero means any time.
+    /// The earliest time to apply the change, in milliseconds since 1970-01-01T00:00:00Z; zero means any time. See
+    /// also [`Self::WHEN_APPROVED`].
     pub not_before_ms: u64,
     /// Bypasses approvals and freeze windows. This requires a permission and a reason, and is recorded.
     pub break_glass: bool,
     /// The directory of files that the change applies; empty if there is none. It owns the objects that the change writes.
     pub owner: Box<str>,
+    /// What the files of the owner contain. A change may have these and no edits.
+    pub files: Vec<AppliedFile>,
+    /// Where people have reviewed the change, for environments that accept the reviews of the caller. A proposal ignores it.
+    pub review: Option<ExternalReview>,
 }
 
 impl ChangeSet {
+    /// The earliest time of a change that the cluster applies as soon as it has its approvals.
+    pub const WHEN_APPROVED: u64 = 1;
+
+    /// The time for which the change is scheduled, if it has one.
+    pub fn scheduled_ms(&self) -> Option<u64> {
+        Some(self.not_before_ms).filter(|at_ms| *at_ms > Self::WHEN_APPROVED)
+    }
+
     /// Creates a change without reason, ticket and schedule.
     pub fn new(id: ChangeId, edits: Vec<Edit>) -> Self {
         Self {
@@ -196,6 +222,8 @@ impl ChangeSet {
             not_before_ms: 0,
             break_glass: false,
             owner: "".into(),
+            files: vec![],
+            review: None,
         }
     }
 
@@ -215,9 +243,18 @@ impl ChangeSet {
         }
     }
 
-    /// Whether the change gets another hash when it begins to wait: secrets are sealed, and points in time become revisions.
+    /// Whether the change gets another hash when it begins to wait: secrets are sealed, points in time become revisions,
+    /// and files and their order are dropped below their level.
     pub fn is_completed_by_proposal(&self) -> bool {
-        self.edits.iter().any(|edit| matches!(edit, Edit::SetSecret(_) | Edit::Restore { .. }))
+        self.edits.iter().any(|edit| {
+            matches!(
+                edit,
+                Edit::SetSecret(_)
+                    | Edit::Restore { .. }
+                    | Edit::SetContent { .. }
+                    | Edit::SetPath { .. }
+            )
+        })
     }
 
     /// Whether the change only removes something. It frees space as soon as its record leaves the history.
@@ -233,6 +270,7 @@ impl ChangeSet {
             .iter()
             .map(|edit| if waits { edit.level_for_proposal() } else { edit.level_for_commit() });
         let owner = if self.owner.is_empty() { level::FIRST } else { level::CHANGE_OWNERS };
+        let owner = if self.files.is_empty() { owner } else { level::VERSION_0_2_0 };
         let needed = needed.max().unwrap_or(level::FIRST).max(owner);
         if level < needed {
             return Err(Rejection::LevelTooLow { level, needed });
@@ -242,9 +280,10 @@ impl ChangeSet {
 
     /// Checks the change without the state of the tenant.
     pub fn check(&self) -> Result<(), ConfigRejection> {
-        if self.edits.is_empty() {
+        if self.edits.is_empty() && self.files.is_empty() {
             return Err(ConfigRejection::Incomplete { what: "edits" });
         }
+        owned::check(self)?;
         if self.edits.len() > limits::CHANGE_EDITS_MAX {
             return Err(ConfigRejection::TooMany {
                 what: "edits in one change",

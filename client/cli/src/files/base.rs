@@ -1,0 +1,161 @@
+//! The third state of a comparison: what the directory contained when it last agreed with the cluster.
+//!
+//! For each object, the latest of these counts:
+//!
+//! - the digest that the cluster has stored when the owner applied the directory;
+//! - the object itself, if a change of the owner has written it without a digest, as earlier versions do;
+//! - the object at the time of an export, which `.meridian-export` names. An export writes nothing to the cluster.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use bytes::Bytes;
+use meridian_client::Client;
+use meridian_client::config::api;
+use meridian_domain::config::value::Value;
+
+use super::compare::values;
+use super::digest::Digest;
+use super::state::{ClusterState, ConfigObject, applied_files};
+use super::tree::{Tree, api_layer};
+use crate::failure::Failure;
+
+/// The file that names the last change before an export.
+const EXPORT_FILE: &str = ".meridian-export";
+
+impl Tree {
+    /// The digests of all objects. Only documents are compared value by value.
+    pub(super) fn digests(&self) -> BTreeMap<ConfigObject, Digest> {
+        fn whole(state: &impl serde::Serialize) -> Digest {
+            Digest::of(&Value::text(&serde_json::to_string(state).unwrap_or_default()))
+        }
+        let mut all = BTreeMap::new();
+        for (name, state) in &self.environments {
+            all.insert(ConfigObject::Environment(name.clone()), whole(state));
+        }
+        for (name, state) in &self.applications {
+            all.insert(ConfigObject::Application(name.clone()), whole(state));
+        }
+        for (name, json) in &self.schemas {
+            let text = values(json).map(|it| meridian_domain::config::format::json::write(&it));
+            all.insert(ConfigObject::Schema(name.clone()), whole(&text));
+        }
+        for (key, schema) in &self.bindings {
+            all.insert(ConfigObject::Binding(key.clone()), whole(schema));
+        }
+        for (key, json) in &self.documents {
+            let file = match self.originals.get(key) {
+                Some(file) => [file.extension().as_bytes(), file.bytes()].concat(),
+                None => json.clone().into_bytes(),
+            };
+            let digest = Digest::of(&values(json).unwrap_or_default()).with_file(&file);
+            all.insert(ConfigObject::Document(key.clone()), digest);
+        }
+        all
+    }
+}
+
+/// The digests that the cluster has of an owner, each with its revision.
+#[derive(Debug, Default)]
+pub(super) struct Recorded(BTreeMap<Bytes, (Digest, i64)>);
+
+impl Recorded {
+    pub(super) async fn fetch(client: &Client, owner: &str) -> Result<Self, Failure> {
+        let files = applied_files(client, owner).await?.files.into_iter();
+        let each =
+            files.filter_map(|it| Some((it.object, (Digest::decode(&it.digest)?, it.revision))));
+        Ok(Self(each.collect()))
+    }
+
+    pub(super) fn of(&self, object: &ConfigObject) -> Option<&(Digest, i64)> {
+        self.0.get(&object.key()?)
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.0.keys()
+    }
+}
+
+/// The base of an object.
+#[derive(Clone, Debug)]
+pub(super) struct Base {
+    pub(super) digest: Digest,
+    /// Whether it is the digest that the cluster has.
+    pub(super) is_recorded: bool,
+}
+
+/// The bases of the objects that have one. `prefix` is that of the names of the owner's changes.
+pub(super) async fn find(
+    client: &Client,
+    (folder, prefix): (&Path, &str),
+    current: &ClusterState,
+    recorded: &Recorded,
+) -> BTreeMap<ConfigObject, Base> {
+    let exported = exported_at(client, folder).await;
+    let mut found = BTreeMap::new();
+    for (object, stored) in current.tree.digests() {
+        let Some(stamp) = current.stamps.get(&object) else { continue };
+        let record = recorded.of(&object);
+        let recorded_at = record.map_or(0, |(_, revision)| *revision);
+        let is_own = current.is_written_by(prefix, stamp) && stamp.revision > recorded_at;
+        let is_exported = exported >= recorded_at.max(1);
+        let digest = if is_own || is_exported && stamp.revision <= exported {
+            Some(stored)
+        } else if is_exported && let ConfigObject::Document(key) = &object {
+            let when = Some(api::ConfigWhen { when: Some(api::When::Revision(exported)) });
+            let layer = Some(api_layer(key));
+            let request = api::GetContentRequest { layer, when, format: "json".into() };
+            // Without the layer or its history, the export says nothing about it.
+            let earlier = client.config_content(request).await.ok();
+            earlier
+                .and_then(|it| values(std::str::from_utf8(&it.body).ok()?))
+                .map(|it| Digest::of(&it))
+        } else {
+            None
+        };
+        let base = match digest {
+            Some(digest) => Some(Base { digest, is_recorded: false }),
+            None => record.map(|(digest, _)| Base { digest: digest.clone(), is_recorded: true }),
+        };
+        found.extend(base.map(|base| (object, base)));
+    }
+    found
+}
+
+/// The revision of the export that a directory comes from; zero if there was none, or if it was of another cluster.
+async fn exported_at(client: &Client, folder: &Path) -> i64 {
+    let text = std::fs::read_to_string(folder.join(EXPORT_FILE)).unwrap_or_default();
+    let line = text.lines().find(|line| !line.starts_with('#'));
+    let named = line.and_then(|line| line.trim().split_once(' '));
+    let Some((Ok(revision), id)) = named.map(|(revision, id)| (revision.parse::<i64>(), id)) else {
+        return 0;
+    };
+    let before_revision = revision.saturating_add(1);
+    let request = api::ChangeHistoryPageRequest { before_revision, limit: 1, ..Default::default() };
+    let found =
+        client.change_history_page(request).await.map(|page| page.changes).unwrap_or_default();
+    let is_same = found.first().is_some_and(|it| it.id == id && it.revision == revision);
+    if is_same { revision } else { 0 }
+}
+
+/// Notes in a directory which state it is an export of, unless the owner has applied exactly this state.
+pub(super) fn note_export(
+    folder: &Path,
+    current: &ClusterState,
+    recorded: &Recorded,
+) -> Result<(), Failure> {
+    let path = folder.join(EXPORT_FILE);
+    let is_applied = |(object, stored): (ConfigObject, Digest)| {
+        recorded.of(&object).is_some_and(|(digest, _)| digest.has_values_of(&stored))
+    };
+    let is_needed = current.keeps_files && !current.tree.digests().into_iter().all(is_applied);
+    let written = match current.stamps.values().max_by_key(|stamp| stamp.revision) {
+        Some(last) if is_needed => {
+            let purpose = "# The last change before the export, from which `meridian apply` knows what was edited here. Keep it with the files.";
+            std::fs::write(&path, format!("{purpose}\n{} {}\n", last.revision, last.change))
+        }
+        _ if path.exists() => std::fs::remove_file(&path),
+        _ => Ok(()),
+    };
+    written.map_err(|error| Failure::io(&format!("cannot write {}", path.display()), &error))
+}

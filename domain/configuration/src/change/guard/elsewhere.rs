@@ -1,0 +1,171 @@
+//! Reviews that took place elsewhere: an environment accepts the word of one declared program, such as the job that applies merged
+//! pull requests, instead of its approvals.
+//!
+//! Members never talk to Git, so they record the commit and the address, and cannot verify them. The exception replaces only approvals.
+//! It does not pass freeze windows, and does not change how an environment is protected.
+
+use meridian_access::principal::Principal;
+use meridian_core::actor::Actor;
+use meridian_core::rejection::Rejection;
+
+use super::Obstacle;
+use crate::change::protection::lineage;
+use crate::key::Key;
+use crate::name::Environment;
+use crate::reader::{Draft, Rows as _};
+use crate::rejection::ConfigRejection;
+use crate::row::{EnvironmentState, RefusalState};
+
+/// The maximum length of an address and of the name of a program, in bytes.
+const TEXT_BYTES_MAX: usize = 512;
+
+/// Where people have reviewed a change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExternalReview {
+    commit: Box<str>,
+    url: Box<str>,
+}
+
+impl ExternalReview {
+    pub fn new(commit: &str, url: &str) -> Result<Self, ConfigRejection> {
+        if !(7..=64).contains(&commit.len()) || !commit.bytes().all(|b| b.is_ascii_hexdigit()) {
+            let what = "the reviewed commit, as 7 to 64 hexadecimal digits";
+            return Err(ConfigRejection::Incomplete { what });
+        }
+        let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+        if !rest.is_some_and(is_one_word) {
+            let what = "the address of the review, as an https:// URL";
+            return Err(ConfigRejection::Incomplete { what });
+        }
+        Ok(Self { commit: commit.into(), url: url.into() })
+    }
+}
+
+/// The text in the record of the exception.
+impl std::fmt::Display for ExternalReview {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "commit {} at {}", self.commit, self.url)
+    }
+}
+
+fn is_one_word(text: &str) -> bool {
+    (1..=TEXT_BYTES_MAX).contains(&text.len())
+        && !text.contains(|letter: char| letter.is_whitespace() || letter.is_control())
+}
+
+/// Checks the name of a program that an environment declares. A user could change the environment alone.
+pub(super) fn check_program(program: &str) -> Result<(), ConfigRejection> {
+    let is_valid = match program.split_once(':') {
+        Some(("program", name)) => is_one_word(name),
+        Some(("jwt" | "group", name)) => {
+            name.contains('|') && name.len() <= TEXT_BYTES_MAX && !name.contains(char::is_control)
+        }
+        _ => program.is_empty(),
+    };
+    let what =
+        "a program whose reviews count: program:NAME, jwt:ISSUER|SUBJECT or group:ISSUER|NAME";
+    is_valid.then_some(()).ok_or(ConfigRejection::Incomplete { what })
+}
+
+/// Fails with the first obstacle that the review of this caller does not remove.
+pub(super) fn check(
+    draft: &Draft<'_, '_>,
+    principal: &Principal,
+    obstacles: &[Obstacle],
+) -> Result<(), Rejection> {
+    let caller = Actor::parse(&principal.recorded_name(draft.stored().view()));
+    let is_eligible = keeps_protections(draft)?;
+    for obstacle in obstacles {
+        let is_removed = match (&obstacle.rejection, &obstacle.environment) {
+            (ConfigRejection::ApprovalNeeded { .. }, Some(environment)) => {
+                is_eligible && accepts(draft, environment, &caller)?
+            }
+            _ => false,
+        };
+        if !is_removed {
+            return Err(obstacle.rejection.clone().into());
+        }
+    }
+    Ok(())
+}
+
+/// Whether each environment that demands the approvals has declared the caller, so that a child cannot weaken its parent.
+fn accepts(
+    draft: &Draft<'_, '_>,
+    environment: &Environment,
+    caller: &Actor,
+) -> Result<bool, Rejection> {
+    let mut is_declared = false;
+    for (name, approvals) in lineage(draft, environment)? {
+        let state: Option<RefusalState> = draft.stored().state(&Key::Refusals(name))?;
+        let is_here = state.is_some_and(|state| is_program(caller, &state.accepted_program));
+        if approvals > 0 && !is_here {
+            return Ok(false);
+        }
+        is_declared |= is_here;
+    }
+    Ok(is_declared)
+}
+
+fn is_program(caller: &Actor, program: &str) -> bool {
+    match program.strip_prefix("group:") {
+        Some(group) => caller.groups.iter().flatten().any(|own| **own == *group),
+        None => *caller.person == *program,
+    }
+}
+
+/// Whether the change leaves alone what decides about later changes and their records.
+fn keeps_protections(draft: &Draft<'_, '_>) -> Result<bool, Rejection> {
+    for (key, after) in draft.changed() {
+        let is_kept = match Key::decode(key) {
+            Some(key @ Key::Environment(_)) => {
+                let before: Option<EnvironmentState> = draft.stored().state(&key)?;
+                let after: Option<EnvironmentState> = after.map(|row| row.state()).transpose()?;
+                before.is_none_or(|before| {
+                    after.is_some_and(|after| {
+                        after.approvals >= before.approvals && after.parent == before.parent
+                    })
+                })
+            }
+            Some(Key::Refusals(_) | Key::Retention | Key::Exchange | Key::Detection(_)) | None => {
+                false
+            }
+            Some(_) => true,
+        };
+        if !is_kept {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_programs_can_be_declared() {
+        for program in ["", "program:ci", "jwt:github|repo:acme/conf", "group:github|deploy"] {
+            assert_eq!(check_program(program), Ok(()), "{program}");
+        }
+        for other in ["ci", "user:ann", "token:1-9f3c", "program:", "group:deploy", "anonymous"] {
+            assert!(check_program(other).is_err(), "{other}");
+        }
+    }
+
+    #[test]
+    fn a_review_names_a_commit_and_an_address() {
+        let url = "https://git.example/acme/conf/pull/7";
+        let review = ExternalReview::new("0a1b2c3", url).map(|review| review.to_string());
+        assert_eq!(review, Ok(format!("commit 0a1b2c3 at {url}")));
+        for (commit, url) in [
+            ("main", url),
+            ("", url),
+            ("0a1b2c3", "javascript:alert(1)"),
+            ("0a1b2c3", "https://"),
+            ("0a1b2c3", "https://a\nb"),
+        ] {
+            assert!(ExternalReview::new(commit, url).is_err(), "{commit} {url}");
+        }
+    }
+}

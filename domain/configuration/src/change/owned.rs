@@ -1,0 +1,124 @@
+//! What each directory of files has applied last, so that `meridian apply` can tell an edit of a file from an edit of the store.
+//!
+//! There is a row for each owner and object. It has a digest of the file, which only the command line interprets, and no values. The
+//! rows are written with the change that applies the files. They have no effect on programs, so they are no part of its record, and a
+//! revert leaves them alone: to the directory, it is an edit of the store like any other.
+
+use bytes::Bytes;
+use meridian_access::principal::{Caller, Principal};
+use meridian_access::request::{Call, Read, Required};
+use meridian_core::key::Space;
+use meridian_core::rejection::Rejection;
+use meridian_core::requirement::Requirements;
+use meridian_core::revision::Revision;
+use meridian_core::txn::Op;
+use meridian_core::verb::Verb;
+use meridian_core::view::View;
+use meridian_core::{encoding, limits};
+
+use crate::change::set::ChangeSet;
+use crate::key::{self, Key};
+use crate::paths::any_key;
+use crate::reader::{RowReader, Rows as _};
+use crate::rejection::ConfigRejection;
+use crate::row::{Row, WriteStamp};
+use crate::visibility::Visibility;
+
+/// The state of one object in a directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AppliedFile {
+    /// The [key](Key) of an environment, an application, a schema, a binding or the content of a layer.
+    pub object: Bytes,
+    /// Empty: the directory does not contain the object any more.
+    pub digest: Bytes,
+}
+
+encoding! {
+    struct AppliedFile { object, digest }
+}
+
+impl AppliedFile {
+    fn key(&self) -> Option<Key> {
+        Key::decode(&self.object).filter(|key| {
+            matches!(
+                key,
+                Key::Environment(_)
+                    | Key::Application(_)
+                    | Key::Schema(_)
+                    | Key::Binding(_)
+                    | Key::Content(_)
+            )
+        })
+    }
+
+    fn allows(&self, visibility: Visibility<'_>, verb: Verb) -> bool {
+        self.key().is_some_and(|key| visibility.allows_row(verb, &key))
+    }
+}
+
+/// Checks the files of a change without the state of the tenant.
+pub(super) fn check(set: &ChangeSet) -> Result<(), ConfigRejection> {
+    if set.files.is_empty() {
+        return Ok(());
+    }
+    if set.owner.is_empty() || set.owner.contains('\0') {
+        return Err(ConfigRejection::Incomplete { what: "the owner of its files" });
+    }
+    if set.files.len() > limits::CHANGE_EDITS_MAX {
+        let limit = limits::CHANGE_EDITS_MAX;
+        return Err(ConfigRejection::TooMany { what: "files in one change", limit });
+    }
+    let is_valid = set.files.iter().all(|file| file.key().is_some())
+        && set.files.is_sorted_by(|one, next| one.object < next.object);
+    let what = "files that name different objects, in the order of their keys";
+    is_valid.then_some(()).ok_or(ConfigRejection::Incomplete { what })
+}
+
+/// The change without the files of objects for which the caller lacks the verb. A directory may repeat what others maintain.
+pub(super) fn permitted(set: &ChangeSet, principal: &Principal, verb: Verb) -> ChangeSet {
+    let mut set = set.clone();
+    set.files.retain(|file| file.allows(Visibility::of(principal), verb));
+    set
+}
+
+/// The operations that store the files of a change.
+pub(super) fn ops(set: &ChangeSet, now: &WriteStamp) -> Vec<Op> {
+    let each = set.files.iter().map(|AppliedFile { object, digest }| {
+        let key = Key::Applied { owner: set.owner.clone(), object: object.clone() }.encode();
+        if digest.is_empty() {
+            return Space::CONFIG.delete(key);
+        }
+        let row = Row { state: digest.clone(), stamps: vec![now.clone()], blame: vec![] };
+        Space::CONFIG.put(key, row.encode())
+    });
+    each.collect()
+}
+
+/// Reads what an owner has applied last, each with the revision at which it did.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AppliedFiles {
+    pub owner: Box<str>,
+}
+
+impl Read for AppliedFiles {
+    type Answer = Vec<(AppliedFile, Revision)>;
+
+    /// Values could be guessed from a digest, so the answer has only those of objects that the caller may read.
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(Requirements::from_iter([any_key(Verb::List)]))
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
+        let rows = RowReader::of(call.view).peek(&key::applied_by(&self.owner), false)?;
+        let each = rows.into_iter().filter_map(|(key, held)| {
+            let Key::Applied { object, .. } = key else { return None };
+            let file = AppliedFile { object, digest: held.row.state.clone() };
+            file.allows(Visibility::of(call.principal), Verb::Read).then_some((file, held.revision))
+        });
+        Ok(each.collect())
+    }
+
+    fn takes_turn(&self, _: &dyn View) -> bool {
+        true
+    }
+}
