@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::access::reach::Exception;
+use meridian_domain::change::set::ChangeSet;
 use serde_json::json;
 
 use super::config::{
@@ -147,6 +148,8 @@ enum Verb {
         #[arg(value_name = "CHANGE")]
         id: String,
     },
+    /// Repeat in the next environment what an applied change did in one
+    Promote(super::config::transfer::Promote),
     /// Create a change that undoes the values of an applied one, or all its edits if it set no values
     Revert {
         /// Name of the change
@@ -208,6 +211,7 @@ impl Verb {
             | Self::Withdraw { id }
             | Self::Show { id }
             | Self::Revert { id, .. } => Some(id),
+            Self::Promote(promote) => Some(&promote.change),
             Self::Create { .. } | Self::List | Self::Exceptions | Self::Review { .. } => None,
         }
     }
@@ -218,7 +222,7 @@ impl Verb {
                 let id = options.proposal_name().unwrap_or(id);
                 let (all, sources) = edits.read()?;
                 let mut set = options.change_set(id, all);
-                set.not_before_unix_ms = not_before.unwrap_or_default();
+                set.not_before_unix_ms = not_before.unwrap_or(set.not_before_unix_ms);
                 let mode = match options.mode() {
                     ChangeMode::DryRun => ChangeMode::DryRun,
                     _ => ChangeMode::Propose,
@@ -261,6 +265,7 @@ impl Verb {
                 client.change_withdraw(request).await?;
                 show_state(out, id, "withdrawn")?;
             }
+            Self::Promote(promote) => promote.run(client, out).await?,
             Self::List => list(client, out).await?,
             Self::Exceptions => exceptions::list(client, out).await?,
             Self::Review { ids, all, text } => {
@@ -330,10 +335,11 @@ async fn plan_waiting_change(
 async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
     let all = client.change_waiting(api::ListWaitingRequest {}).await?.changes;
     let each = all.iter().map(|change| {
-        let not_before = Some(time(change.not_before_unix_ms)).filter(|at| !at.is_empty());
+        let when_approved = change.not_before_unix_ms == ChangeSet::WHEN_APPROVED;
+        let not_before = Some(time(change.not_before_unix_ms)).filter(|at| !at.is_empty() && !when_approved);
         json!({"id": change.id, "author": change.author, "author_name": change.author_name,
             "at": time(change.unix_ms), "hash": change.hash,
-            "reason": change.reason, "ticket": change.ticket, "not_before": not_before,
+            "reason": change.reason, "ticket": change.ticket, "not_before": not_before, "apply_when_approved": when_approved,
             "problems": change.problems, "remarks": remarks_json(&change.remarks),
             "approvals": change.approvals.iter().map(|approval| &approval.who).collect::<Vec<_>>()})
     });
@@ -349,7 +355,10 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
         let rows = all.into_iter().map(|change| {
             let approvers: Vec<String> =
                 change.approvals.iter().map(|one| person::shown(&one.who_name, &one.who)).collect();
-            let not_before = time(change.not_before_unix_ms);
+            let not_before = match change.not_before_unix_ms {
+                ChangeSet::WHEN_APPROVED => "its approval".to_owned(),
+                at_ms => time(at_ms),
+            };
             let problems = change.problems.iter().map(|problem| plain(problem));
             vec![
                 change.id,
@@ -416,7 +425,7 @@ impl Edits {
             let (path, value) = split(rest, '=', SET)?;
             all.push(api::Edit::SetPath(api::SetPath {
                 layer: Some(layer(of)?),
-                path: path.into(),
+                path: super::config::typed_path(path)?,
                 value: super::config::json_or_text(value),
             }));
         }

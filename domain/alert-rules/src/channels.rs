@@ -14,6 +14,7 @@ use crate::document::{Parsed, parse_each};
 use crate::label::LabelSet;
 use crate::matcher::{Matcher, all_match};
 use crate::route::{Route, RouteDocument, RouteSettings, Timing, matchers};
+use crate::subscription::Subscription;
 
 /// The maximum number of alerts in a notification to Alertmanager. The others are added when it is sent.
 const ALL_ALERTS: usize = 1_000;
@@ -47,6 +48,7 @@ pub struct Channels {
     route: Route,
     intervals: Vec<TimeInterval>,
     inhibitions: Vec<Inhibition>,
+    subscriptions: Vec<Subscription>,
 }
 
 /// A receiver of an alert, with the route that leads to it.
@@ -75,6 +77,8 @@ struct ChannelsDocument {
     time_intervals: Vec<Json>,
     #[serde(default)]
     inhibit_rules: Vec<Json>,
+    #[serde(default)]
+    changes: Vec<Json>,
 }
 
 #[derive(Deserialize)]
@@ -153,7 +157,13 @@ pub fn parse(document: &Json) -> Parsed<Option<Channels>> {
         })
     });
     let inhibitions = valid(inhibitions, &mut problems);
-    let channels = Channels { receivers, route, intervals, inhibitions };
+    let subscriptions = parse_each("changes, entry", document.changes, &mut problems);
+    let subscriptions = subscriptions.into_iter().map(|subscription: Subscription| {
+        let found = receivers.iter().find(|receiver| receiver.name == subscription.receiver);
+        subscription.check(found.map(|receiver| &*receiver.kind))
+    });
+    let subscriptions = valid(subscriptions, &mut problems);
+    let channels = Channels { receivers, route, intervals, inhibitions, subscriptions };
     problems.extend(channels.missing());
     (Some(channels), problems)
 }
@@ -180,6 +190,11 @@ fn receiver(document: ReceiverDocument) -> Receiver {
 impl Channels {
     pub fn receiver(&self, name: &str) -> Option<&Receiver> {
         self.receivers.iter().find(|receiver| &*receiver.name == name)
+    }
+
+    /// Who is told about changes.
+    pub fn subscriptions(&self) -> &[Subscription] {
+        &self.subscriptions
     }
 
     /// The receivers that name a secret.

@@ -13,6 +13,7 @@ mod document;
 pub mod calendar;
 pub mod channels;
 pub mod route;
+pub mod subscription;
 
 pub mod escalation;
 pub mod schedule;

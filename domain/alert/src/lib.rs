@@ -12,18 +12,22 @@
 //! transaction that is only valid if the rows are still the same. So every state is stored before its effect, and a new leader
 //! continues where the last one stopped.
 //!
+//! Messages about [`changes`] use the same notifications and receivers.
+//!
 //! Deliberately absent: I/O, clocks, an interpreter for PromQL, and the formats of receivers.
 
 pub mod documents;
 
 pub mod alert;
 pub mod group;
+pub mod message;
 pub mod notification;
 pub mod silence;
 
 pub mod rows;
 pub mod table;
 
+pub mod changes;
 pub mod rejection;
 pub mod request;
 pub mod step;

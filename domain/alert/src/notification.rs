@@ -14,6 +14,7 @@
 
 use crate::documents::Scope;
 use crate::label::{ALERT_NAME, Id, LabelSet, SEVERITY};
+use crate::message::ChangeMessage;
 
 /// How long a notification is tried, in milliseconds.
 const TRIED_MS: u64 = 24 * 3_600_000;
@@ -35,9 +36,12 @@ pub enum Event {
     Resolved,
     /// A test of the receiver.
     Test,
+    /// A message about a change; it has no alerts.
+    Change,
 }
 
 impl Event {
+    /// The events of alerts.
     pub const ALL: [Self; 4] = [Self::Firing, Self::Acknowledged, Self::Resolved, Self::Test];
 
     pub const fn name(self) -> &'static str {
@@ -46,6 +50,7 @@ impl Event {
             Self::Acknowledged => "acknowledged",
             Self::Resolved => "resolved",
             Self::Test => "test",
+            Self::Change => "change",
         }
     }
 }
@@ -84,6 +89,8 @@ pub struct Notification {
     pub omitted: u32,
     pub created_ms: u64,
     pub delivery: Delivery,
+    /// Only with [`Event::Change`].
+    pub change: Option<ChangeMessage>,
 }
 
 /// The progress of the delivery.
@@ -120,11 +127,15 @@ pub(crate) fn notification_id(group: Id, event: Event, created_ms: u64) -> Id {
 impl Notification {
     /// The id that the receiver gets.
     pub fn id(&self) -> Id {
-        notification_id(self.group, self.event, self.created_ms)
+        let occasion = self.change.as_ref().map(|message| message.revision.unsigned_abs());
+        notification_id(self.group, self.event, occasion.unwrap_or(self.created_ms))
     }
 
     /// Its text, on one line: `[FIRING 2] Slow warning (shop@prod)`.
     pub fn title(&self) -> String {
+        if let Some(message) = &self.change {
+            return message.title();
+        }
         let common = |label: &str| {
             let mut values = self.alerts.iter().map(|alert| alert.labels.get(label));
             let first = values.next().flatten()?;
@@ -200,6 +211,7 @@ pub(crate) mod tests {
             omitted: 0,
             created_ms: 1_000,
             delivery: Delivery { next_ms: Some(1_000), ..Delivery::default() },
+            change: None,
         }
     }
 

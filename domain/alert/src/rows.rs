@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   a <id, 16 bytes>    an alert
+//!   c <16 zeros>        the revision up to which changes have their messages, since version 0.2.0
 //!   g <id, 16 bytes>    what a receiver knows about a group of alerts
 //!   n <id, 16 bytes>    a notification that was not delivered yet
 //!   s <id, 16 bytes>    a silence
@@ -16,6 +17,7 @@ use crate::alert::{Acknowledgement, Alert, Escalated, Source, State};
 use crate::documents::schedule::Turns;
 use crate::group::Group;
 use crate::label::Id;
+use crate::message::{Announced, last_message};
 use crate::notification::{Delivery, Event, Notification, NotifiedAlert};
 use crate::silence::Silence;
 
@@ -36,6 +38,7 @@ macro_rules! rows {
 
 rows! {
     b'a' Alert;
+    b'c' Announced;
     b'g' Group;
     b'n' Notification;
     b's' Silence;
@@ -66,9 +69,10 @@ encoding! {
     struct Group { scope, receiver, labels, notified_ms, is_acknowledged, firing }
     struct Silence { application, matchers, starts_ms, ends_ms, by, comment }
     struct Notification {
-        event, scope, group, group_labels, receiver, endpoint, to, credential, alerts, omitted, created_ms, delivery
+        event, scope, group, group_labels, receiver, endpoint, to, credential, alerts, omitted, created_ms, delivery,
+        change as last_message
     }
-    enum Event { 0 => Firing, 1 => Acknowledged, 2 => Resolved, 3 => Test }
+    enum Event { 0 => Firing, 1 => Acknowledged, 2 => Resolved, 3 => Test, 4 => Change }
     struct NotifiedAlert { id, labels, annotations, value, started_ms, ended_ms, acknowledged_by }
     struct Delivery { attempts, next_ms, problem }
 }
@@ -190,6 +194,26 @@ mod tests {
             turns.encode(),
         ];
         assert_eq!(rows.map(hex), FROZEN);
+    }
+
+    /// Rows of these formats exist in clusters: the samples must never change.
+    #[test]
+    fn a_message_about_a_change_follows_its_notification() {
+        let message = crate::message::ChangeMessage {
+            event: crate::message::ChangeEvent::Declined,
+            revision: 7,
+            change: "c".into(),
+            who: "a".into(),
+            why: "r".into(),
+            environments: vec!["e".into()],
+            lines: vec!["l".into()],
+            link: "p".into(),
+        };
+        let notification = Notification { change: Some(message), ..sample() };
+        let frozen = [&*sample().encode(), b"\x02\x07\x01c\x01a\x01r\x01\x01e\x01\x01l\x01p"];
+        assert_eq!(notification.encode(), frozen.concat());
+        is_read_as_written(&notification);
+        assert_eq!(Announced { revision: 7 }.encode(), &b"\x01\x07"[..]);
     }
 
     const FROZEN: [&str; 5] = [

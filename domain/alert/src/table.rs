@@ -19,6 +19,7 @@ use crate::alert::Alert;
 use crate::documents::schedule::Turns;
 use crate::group::Group;
 use crate::label::Id;
+use crate::message::Announced;
 use crate::notification::Notification;
 use crate::rejection::AlertRejection;
 use crate::rows::{self, Stored};
@@ -179,6 +180,7 @@ pub struct Tables {
     pub silences: Table<Silence>,
     pub notifications: Table<Notification>,
     pub turns: Table<Turns>,
+    pub announced: Table<Announced>,
 }
 
 impl Tables {
@@ -189,12 +191,13 @@ impl Tables {
             silences: Table::read(view)?,
             notifications: Table::read(view)?,
             turns: Table::read(view)?,
+            announced: Table::read(view)?,
         })
     }
 
     /// Whether nobody needs to be notified of anything.
     pub fn is_empty(&self) -> bool {
-        let Self { alerts, groups, silences, notifications, turns: _ } = self;
+        let Self { alerts, groups, silences, notifications, turns: _, announced: _ } = self;
         alerts.is_empty() && groups.is_empty() && silences.is_empty() && notifications.is_empty()
     }
 
@@ -206,11 +209,12 @@ impl Tables {
         self.silences.forget_changes();
         self.notifications.forget_changes();
         self.turns.forget_changes();
+        self.announced.forget_changes();
     }
 
     /// Whether a kind of row has as many changes as fit into a transaction, so that more may follow.
     pub fn is_full(&self) -> bool {
-        let Self { alerts, groups, silences, notifications, turns } = self;
+        let Self { alerts, groups, silences, notifications, turns, announced: _ } = self;
         let is_full = alerts.is_full() || groups.is_full() || silences.is_full();
         is_full || notifications.is_full() || turns.is_full()
     }
@@ -236,6 +240,7 @@ impl Tables {
         self.silences.repeat(earlier.silences);
         self.notifications.repeat(earlier.notifications);
         self.turns.repeat(earlier.turns);
+        self.announced.repeat(earlier.announced);
     }
 
     /// The changed rows. Deletions are first, so that they make room for the others.
@@ -246,6 +251,7 @@ impl Tables {
         self.silences.collect(&mut changes);
         self.notifications.collect(&mut changes);
         self.turns.collect(&mut changes);
+        self.announced.collect(&mut changes);
         changes.sort_by_key(|change| change.value.is_some());
         changes
     }

@@ -21,6 +21,7 @@ use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::WaitingChange;
 use meridian_configuration::change::plan::author;
+use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::name::ChangeId;
 use meridian_configuration::paths::any_key;
 use meridian_configuration::query::AllWaiting;
@@ -399,7 +400,7 @@ impl Read for ReadHalts {
                 .map(|change| MissedChange {
                     id: change.set.id.clone(),
                     author: change.author.clone(),
-                    due_ms: change.set.not_before_ms,
+                    due_ms: change.set.scheduled_ms().unwrap_or(change.at_ms),
                 })
                 .collect();
         }
@@ -415,7 +416,13 @@ impl Halts {
     /// Whether a scheduled change became due before the end of a halt. If it is proposed again, it is applied.
     pub fn has_missed(&self, change: &WaitingChange) -> bool {
         let last = self.past.iter().map(|past| past.until_ms).max();
-        let due_ms = change.set.not_before_ms;
+        let due_ms = match change.set.not_before_ms {
+            // It became due with its proposal, and again with each approval.
+            ChangeSet::WHEN_APPROVED => {
+                change.approvals.last().map_or(change.at_ms, |last| last.at_ms)
+            }
+            at_ms => at_ms,
+        };
         last.is_some_and(|until_ms| due_ms > 0 && due_ms < until_ms && change.at_ms < until_ms)
     }
 }

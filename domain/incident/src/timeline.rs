@@ -393,8 +393,8 @@ fn describe_write(record: &Record) -> Option<Box<str>> {
             Key::Waiting(change) if first.after.is_none() => format!("withdrew {change}").into(),
             Key::Waiting(change) => format!("approved or changed {change}").into(),
             Key::Secret(secret) => format!("changed the secret {secret}").into(),
-            // They are read directly. The leader also stores their counts all the time.
-            Key::Rollout(_) | Key::EndedRollout { .. } => return None,
+            // They are read directly. The leader also stores their counts all the time. Applied files have no effect.
+            Key::Rollout(_) | Key::EndedRollout { .. } | Key::Applied { .. } => return None,
             _ => "changed the configuration".into(),
         },
         Space::SECRET => "changed secrets or their keys".into(),

@@ -74,6 +74,8 @@ impl Response {
 pub struct Client {
     time_limit: Duration,
     body_bytes_max: usize,
+    /// Certificate authorities in PEM that replace those of all requests.
+    authorities: Option<String>,
     /// Clients by the path of the file with certificate authorities (`None`: without TLS), and when the file was read. There are at
     /// most as many as there are settings.
     clients: Mutex<BTreeMap<Option<String>, (Instant, reqwest::Client)>>,
@@ -82,13 +84,24 @@ pub struct Client {
 impl Client {
     /// `time_limit` is for a whole request, from opening the connection to the end of the response.
     pub fn new(time_limit: Duration) -> Self {
-        Self { time_limit, body_bytes_max: BODY_BYTES_MAX, clients: Mutex::default() }
+        Self {
+            time_limit,
+            body_bytes_max: BODY_BYTES_MAX,
+            authorities: None,
+            clients: Mutex::default(),
+        }
     }
 
     /// Reads at most this part of the body of a response.
     #[must_use]
     pub fn with_body_limit(self, bytes: usize) -> Self {
         Self { body_bytes_max: bytes, ..self }
+    }
+
+    /// Trusts only these certificate authorities, in PEM, whatever file a request names.
+    #[must_use]
+    pub fn with_authorities(self, pem: &str) -> Self {
+        Self { authorities: Some(pem.to_owned()), ..self }
     }
 
     pub fn time_limit(&self) -> Duration {
@@ -156,7 +169,11 @@ impl Client {
         }
         let builder = match ca_file {
             Some(ca_file) => {
-                reqwest::Client::builder().tls_backend_preconfigured(tls::config(ca_file)?)
+                let config = match &self.authorities {
+                    Some(pem) => tls::config_of_text(pem)?,
+                    None => tls::config(ca_file)?,
+                };
+                reqwest::Client::builder().tls_backend_preconfigured(config)
             }
             // Otherwise a system without certificate authorities could not send plain HTTP.
             None => reqwest::Client::builder().tls_certs_only([]),

@@ -35,3 +35,13 @@ pub(crate) fn config(ca_file: &str) -> Result<ClientConfig, Failure> {
     }
     Ok(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
 }
+
+/// TLS that trusts the authorities in a PEM text.
+pub(crate) fn config_of_text(pem: &str) -> Result<ClientConfig, Failure> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
+    if roots.is_empty() {
+        return Err(Failure::Setting("the certificate authorities are not valid PEM".into()));
+    }
+    Ok(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
+}

@@ -213,7 +213,8 @@ fn select<'t>(
     is_open: impl Fn(&Notification) -> bool,
     places: usize,
 ) -> Vec<(Id, &'t Notification)> {
-    due.sort_by_key(|(_, notification)| failing.contains(&notification.endpoint));
+    // Alerts do not wait behind messages about changes.
+    due.sort_by_key(|(_, it)| (failing.contains(&it.endpoint), it.change.is_some()));
     let mut selected = vec![];
     // There may be thousands of notifications for an endpoint that accepts none now.
     let mut closed = BTreeSet::new();
@@ -275,7 +276,7 @@ async fn attempt(
         tenant: tenant.as_str(),
         notification,
         key: key.as_deref(),
-        page: &console_page(&shared.pipeline.settings),
+        page: &console_page(&shared.pipeline.settings, tenant.as_str(), notification),
         host: &advertised_host(&shared.pipeline.settings),
         now_ms: unix_ms(),
     };
@@ -356,6 +357,7 @@ mod tests {
             omitted: 0,
             created_ms,
             delivery: Delivery::default(),
+            change: None,
         }
     }
 

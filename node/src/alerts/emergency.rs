@@ -123,7 +123,7 @@ impl Listener<'_> {
             tenant: TenantName::DEFAULT,
             notification: &notification,
             key: None,
-            page: &console_page(&shared.pipeline.settings),
+            page: &console_page(&shared.pipeline.settings, TenantName::DEFAULT, &notification),
             host: &advertised_host(&shared.pipeline.settings),
             now_ms: unix_ms(),
         };
@@ -183,6 +183,7 @@ fn notification(shared: &Shared, endpoint: &Endpoint, event: Event, since_ms: u6
         omitted: 0,
         created_ms: since_ms,
         delivery: Delivery::default(),
+        change: None,
     }
 }
 

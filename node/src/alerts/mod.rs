@@ -14,6 +14,7 @@
 //! In a muted cluster nothing is sent ([`crate::leader`]), because the original may still report the same alerts.
 
 mod budget;
+mod changes;
 mod control;
 mod delivery;
 mod drift;
@@ -29,9 +30,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_domain::alert::Notification;
 use meridian_domain::alert::request::is_unused;
 use meridian_domain::level;
-use meridian_domain::name::TenantId;
+use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::view::View as _;
 use meridian_notifier::Client;
 use meridian_notifier::url::Url;
@@ -72,10 +74,12 @@ impl Shared {
     }
 }
 
-/// The page of the console with the alerts, for links.
-fn console_page(settings: &Settings) -> String {
-    let url = settings.advertised_client_urls().first();
-    url.map(|url| format!("{}/ui/#/alerts", url.trim_end_matches('/'))).unwrap_or_default()
+/// The page of the console that a notification is about.
+fn console_page(settings: &Settings, tenant: &str, notification: &Notification) -> String {
+    let (page, separator) =
+        notification.change.as_ref().map_or(("alerts", '?'), |it| (&*it.link, '&'));
+    let url = format!("{}/ui/#/{page}", settings.public_url());
+    if tenant == TenantName::DEFAULT { url } else { format!("{url}{separator}tenant={tenant}") }
 }
 
 /// The host under which this member is known; empty if it has no name.

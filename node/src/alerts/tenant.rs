@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use meridian_domain::alert::changes::announce;
 use meridian_domain::alert::step::{escalate, keep_turns, notify, observe, tidy};
 use meridian_domain::alert::table::Change;
 use meridian_domain::alert::{AdvanceAlerts, LeaderView, ReadForLeader, Tables};
@@ -12,6 +13,7 @@ use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::{ClusterView as _, View as _};
 
+use super::changes::ChangeFeed;
 use super::delivery::Deliveries;
 use super::evaluation::Evaluations;
 use super::{CHECK_INTERVAL, Shared, metrics};
@@ -35,6 +37,7 @@ pub struct TenantAlerts {
     read: Option<(i64, LeaderView)>,
     evaluations: Evaluations,
     deliveries: Deliveries,
+    changes: ChangeFeed,
     /// When this leader began to look after the tenant.
     began_ms: u64,
     /// How long the computations of the last check took.
@@ -56,6 +59,7 @@ impl TenantAlerts {
         Self {
             evaluations: Evaluations::new(Arc::clone(&shared), name.clone()),
             deliveries: Deliveries::new(Arc::clone(&shared), name.clone()),
+            changes: ChangeFeed::default(),
             shared,
             name,
             read: None,
@@ -125,9 +129,12 @@ impl TenantAlerts {
     /// Makes all steps that are due. Returns whether the tenant has neither alerts nor rules.
     async fn check(&mut self) -> Result<bool, RequestError> {
         self.refresh().await?;
-        let Some((_, read)) = &mut self.read else {
+        let Some((revision, read)) = &mut self.read else {
             return Ok(false);
         };
+        let messages =
+            self.changes.next(&self.shared.pipeline, &self.name, (*revision, &*read)).await;
+        let has_more_news = messages.as_ref().is_some_and(|messages| messages.has_more);
         let now_ms = unix_ms();
         let documents = &read.documents.documents;
         self.evaluations.start(documents, &read.tables, now_ms);
@@ -158,10 +165,15 @@ impl TenantAlerts {
             block_in_place(advance);
         }
         self.effort = began.elapsed();
-        self.has_more = tables.is_full();
+        if let Some(messages) = messages.filter(|it| it.has_news && !tables.notifications.is_full())
+        {
+            announce(tables, messages, now_ms);
+        }
+        self.has_more = tables.is_full() || has_more_news;
         let changes = tables.changes();
         let is_idle = tables.is_empty()
             && documents.rules().next().is_none()
+            && documents.followed_since().is_none()
             && (keeps_turns || !documents.has_schedules());
         metrics::show(&self.name, tables);
         let stored = if changes.is_empty() { Ok(()) } else { self.store(changes).await };

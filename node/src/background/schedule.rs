@@ -6,6 +6,8 @@
 //! a freeze may end. In a muted cluster ([`crate::leader`]) changes wait until it is activated. Changes that became due
 //! before the end of a halt ([`meridian_domain::incident::halt`]) wait for a person.
 //!
+//! A change that is applied when approved is always due. It is tried again when somebody has approved it, and until then it is no problem.
+//!
 //! A due change that does not take effect is a problem: it is logged once for each reason, `meridian change list` shows the
 //! reason, and the leader counts these changes in a metric, on which an alert is based.
 
@@ -13,6 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use meridian_domain::change::set::ChangeSet;
 use meridian_domain::change::{ChangeOperation, ConfigIntent, WaitingChange};
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::query::AllWaiting;
@@ -31,6 +34,8 @@ use crate::status::RequestError;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause before a rejected change is retried.
 const RETRY_PAUSE: Duration = Duration::from_secs(15);
+/// The same for a change that waits for approvals, which may also become unnecessary.
+const APPROVAL_PAUSE: Duration = Duration::from_mins(5);
 /// The code of changes that became due during a halt.
 const MISSED: &str = "AUTOMATION_HALTED";
 
@@ -49,6 +54,15 @@ struct Refusal {
     /// The code of the rejection.
     code: &'static str,
     retry_at: Instant,
+    /// Whether the change only waits for the people who decide about it.
+    is_expected: bool,
+    /// The [`last_step_ms`] of the change that was rejected.
+    last_step_ms: u64,
+}
+
+/// Differs whenever a change is proposed again or gets an approval.
+fn last_step_ms(waiting: &WaitingChange) -> u64 {
+    waiting.approvals.last().map_or(waiting.at_ms, |last| last.at_ms)
 }
 
 /// The leader applies due changes.
@@ -92,7 +106,7 @@ impl LeaderWork for Schedule {
             }
         }
         self.refused = waiting;
-        OVERDUE.set(self.refused.len() as i64);
+        OVERDUE.set(self.refused.values().filter(|refusal| !refusal.is_expected).count() as i64);
         CHECK_INTERVAL
     }
 }
@@ -108,10 +122,13 @@ impl Schedule {
         let mut waiting = vec![];
         let mut tries = 0;
         for (change, is_missed) in in_order(&self.pipeline, name, due).await {
-            let key = (name.clone(), change);
+            let (key, last_step_ms) =
+                ((name.clone(), change.set.id.clone()), last_step_ms(&change));
             let known = self.refused.get(&key).copied();
             // Rejected changes pause, so that they do not delay those behind them.
-            let is_paused = known.is_some_and(|known| known.retry_at > Instant::now());
+            let is_paused = known.is_some_and(|known| {
+                known.retry_at > Instant::now() && known.last_step_ms == last_step_ms
+            });
             if is_paused || tries >= limits::DUE_CHANGES_TRIED_MAX {
                 waiting.extend(known.map(|known| (key, known)));
                 continue;
@@ -125,14 +142,17 @@ impl Schedule {
             let Some(code) = code else {
                 continue;
             };
-            if known.is_none_or(|known| known.code != code) {
+            let is_expected = change.set.not_before_ms == ChangeSet::WHEN_APPROVED
+                && matches!(code, "APPROVAL_NEEDED" | "CHANGE_DECLINED");
+            if !is_expected && known.is_none_or(|known| known.code != code) {
                 let (tenant, change) = &key;
                 tracing::warn!(
                     %tenant, %change, code,
                     "a scheduled change is due and cannot take effect; `meridian change list` shows the reason"
                 );
             }
-            waiting.push((key, Refusal { code, retry_at: Instant::now() + RETRY_PAUSE }));
+            let retry_at = Instant::now() + if is_expected { APPROVAL_PAUSE } else { RETRY_PAUSE };
+            waiting.push((key, Refusal { code, retry_at, is_expected, last_step_ms }));
         }
         waiting
     }
@@ -143,7 +163,7 @@ async fn in_order(
     pipeline: &Pipeline,
     tenant: &TenantName,
     mut due: Vec<WaitingChange>,
-) -> Vec<(ChangeId, bool)> {
+) -> Vec<(WaitingChange, bool)> {
     let ctx = pipeline.system_context(tenant.clone());
     let read = pipeline.read(&ctx, &ReadHalts, Consistency::Serializable);
     let Ok(halts) = read.await else {
@@ -151,7 +171,7 @@ async fn in_order(
     };
     let halts = halts.content;
     due.sort_by_key(|waiting| waiting.set.not_before_ms);
-    let due = due.into_iter().map(|waiting| (halts.has_missed(&waiting), waiting.set.id));
+    let due = due.into_iter().map(|waiting| (halts.has_missed(&waiting), waiting));
     due.map(|(is_missed, change)| (change, is_missed)).collect()
 }
 

@@ -21,12 +21,14 @@ use meridian_configuration::binding::plain_json;
 use meridian_configuration::change::outside;
 use meridian_configuration::layer::{Place, Target};
 use meridian_configuration::name::{Application, Document, Environment};
+use meridian_configuration::pointer::Pointer;
 use meridian_configuration::reader::{ReadSet, RowReader};
 use meridian_configuration::reference::ValueLocation;
 use meridian_configuration::resolve::Resolver;
 use meridian_configuration::row::WriteStamp;
 use meridian_configuration::validation::purpose::Purpose;
 use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
 use meridian_core::view::View;
 use serde_json::Value as Json;
 
@@ -54,6 +56,8 @@ pub struct ScopeDocuments {
     pub channels: Option<Channels>,
     /// The writes that `receivers` comes from; empty if no receiver names a secret.
     pub receiver_authors: Arc<[WriteStamp]>,
+    /// The writes that `changes` comes from; empty if nobody follows changes.
+    pub subscribers: Arc<[WriteStamp]>,
     pub escalation: Option<Escalation>,
 }
 
@@ -145,9 +149,14 @@ impl Documents {
                 documents.report(&scope, ESCALATION, &problem);
             }
             let has_secret = channels.iter().any(|each| each.with_credentials().next().is_some());
-            let authors = has_secret.then(|| documents.receiver_authors(&scope)).flatten();
-            let receiver_authors = authors.unwrap_or_default();
-            let each = ScopeDocuments { rules, channels, receiver_authors, escalation };
+            let is_followed = channels.iter().any(|each| !each.subscriptions().is_empty());
+            let authors = |is_needed: bool, pointer| {
+                is_needed.then(|| documents.authors(&scope, pointer)).flatten().unwrap_or_default()
+            };
+            let receiver_authors = authors(has_secret, outside::receivers());
+            let subscribers = authors(is_followed, Pointer::root().child("changes"));
+            let each =
+                ScopeDocuments { rules, channels, receiver_authors, subscribers, escalation };
             found.insert(scope, each);
         }
         Ok(Self { scopes: found, problems: documents.problems })
@@ -165,6 +174,12 @@ impl Documents {
     pub fn has_schedules(&self) -> bool {
         let escalations = self.scopes.values().filter_map(|each| each.escalation.as_ref());
         escalations.into_iter().any(|escalation| !escalation.schedules().is_empty())
+    }
+
+    /// The revision since which somebody follows changes; `None` if nobody does.
+    pub fn followed_since(&self) -> Option<Revision> {
+        let stamps = self.scopes.values().flat_map(|each| each.subscribers.iter());
+        stamps.map(|stamp| stamp.revision).min()
     }
 
     pub fn rules(&self) -> impl Iterator<Item = &Rule> {
@@ -262,8 +277,8 @@ impl DocumentReader<'_> {
         }
     }
 
-    /// `None` if they cannot be found, so that the secrets of the receivers are not used.
-    fn receiver_authors(&self, scope: &Scope) -> Option<Arc<[WriteStamp]>> {
+    /// The authors of a part of the channels. `None` if they cannot be found, so that nothing is done in their name.
+    fn authors(&self, scope: &Scope, pointer: Pointer) -> Option<Arc<[WriteStamp]>> {
         let application = Application::new(&scope.application).ok()?;
         let environment = Environment::new(&scope.environment).ok();
         let mut target = Target { environment, ..Target::default() };
@@ -272,7 +287,7 @@ impl DocumentReader<'_> {
             target.environment = None;
         }
         let document = Document::new(CHANNELS).ok()?;
-        let at = ValueLocation { application, document, pointer: outside::receivers() };
+        let at = ValueLocation { application, document, pointer };
         let written = contributions(&self.resolver, at, &target).ok()?;
         Some(written.into_iter().map(|value| value.stamp).collect())
     }

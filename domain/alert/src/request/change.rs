@@ -332,6 +332,7 @@ impl TestReceiver {
             omitted: 0,
             created_ms: call.now_ms,
             delivery: Delivery { next_ms: Some(call.now_ms), ..Delivery::default() },
+            change: None,
         })
     }
 }

@@ -333,6 +333,7 @@ impl<'d> Draft<'d> {
             omitted,
             created_ms: after.notified_ms,
             delivery: Delivery { next_ms: Some(now_ms), ..Delivery::default() },
+            change: None,
         }
     }
 }

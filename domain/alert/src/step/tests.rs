@@ -62,6 +62,7 @@ impl Leader {
         let scope = scope();
         let parsed = |text: &str| serde_json::from_str(text).unwrap();
         let documents = ScopeDocuments {
+            subscribers: [].into(),
             receiver_authors: [].into(),
             rules: vec![],
             channels: valid(channels::parse(&parsed(CHANNELS))),

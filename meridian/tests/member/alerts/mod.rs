@@ -1,5 +1,6 @@
 //! Alerts from the query to the receiver, with a Prometheus, a webhook and a PagerDuty on this host.
 
+mod changes;
 mod permissions;
 
 use std::os::unix::fs::PermissionsExt as _;

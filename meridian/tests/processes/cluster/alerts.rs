@@ -1,4 +1,4 @@
-//! The leader dies between an alert and its notification.
+//! The leader dies between an alert or a change and its notification.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::{Arc, Mutex};
@@ -19,7 +19,7 @@ async fn start_receiver(accepted: &Accepted) -> String {
     let accepted = Arc::clone(accepted);
     let hook = move |headers: HeaderMap, Json(body): Json<Value>| {
         let id = headers["webhook-id"].to_str().unwrap().to_owned();
-        let event = body["event"].as_str().unwrap().to_owned();
+        let event = body["event"].as_str().or(body["type"].as_str()).unwrap().to_owned();
         accepted.lock().unwrap().push((id, event));
         std::future::ready(())
     };
@@ -47,7 +47,7 @@ async fn send(cluster: &Cluster, member: usize, path: &str, body: &Value) -> Opt
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_alert_is_delivered_once_although_the_leader_dies() {
+async fn an_alert_and_a_change_are_reported_once_although_the_leader_dies() {
     let accepted = Accepted::default();
     let url = start_receiver(&accepted).await;
     let dir = tempfile::tempdir().unwrap();
@@ -63,6 +63,7 @@ async fn an_alert_is_delivered_once_although_the_leader_dies() {
     let channels = json!({
         "receivers": [{"name": "hook", "type": "webhook", "to": "team"}],
         "route": {"receiver": "hook", "group_wait": "1s", "group_interval": "1s"},
+        "changes": [{"receiver": "hook", "events": ["applied"]}],
     });
     let layer =
         json!({"application": "shop", "document": "notification-channels", "place": "defaults"});
@@ -83,6 +84,8 @@ async fn an_alert_is_delivered_once_although_the_leader_dies() {
     let (path, firing) = ("/api/v2/alerts", alert("2100-01-01T00:00:00Z"));
     let receive = || send(&cluster, other, path, &firing);
     until("a received alert", receive).await;
+    let change = json!({"edits": [{"set_environment": {"name": "prod", "state": {}}}]});
+    until("a change", || send(&cluster, other, "/v1/changes", &change)).await;
     cluster.kill(leader);
     let has = |event: &str| {
         let accepted = accepted.lock().unwrap();
@@ -92,9 +95,10 @@ async fn an_alert_is_delivered_once_although_the_leader_dies() {
     let ended = alert("2026-01-01T00:00:00Z");
     until("the end of the alert", || send(&cluster, other, path, &ended)).await;
     until("its notification", || async { has("resolved").then_some(()) }).await;
+    until("the message about the change", || async { has("change.applied").then_some(()) }).await;
     // An attempt that the former leader made is recognised by its id.
     let mut accepted = accepted.lock().unwrap().clone();
     accepted.sort();
     accepted.dedup();
-    assert_eq!(accepted.len(), 2, "{accepted:?}");
+    assert_eq!(accepted.len(), 3, "{accepted:?}");
 }

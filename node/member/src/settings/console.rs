@@ -20,6 +20,8 @@ pub struct Console {
     pub enabled: bool,
     /// A directory with the built files of a console, for its development; empty: those in the program.
     pub dir: String,
+    /// The URL under which people reach the members, without `/ui`; empty: the first advertised URL for clients.
+    pub public_url: String,
     /// The identity providers for signing in.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub providers: Vec<IdentityProvider>,
@@ -27,7 +29,7 @@ pub struct Console {
 
 impl Default for Console {
     fn default() -> Self {
-        Self { enabled: true, dir: String::new(), providers: vec![] }
+        Self { enabled: true, dir: String::new(), public_url: String::new(), providers: vec![] }
     }
 }
 
@@ -62,6 +64,13 @@ fn default_scopes() -> Vec<String> {
 impl Console {
     /// Validates the settings.
     pub fn check(&self) -> Result<(), String> {
+        let url = &self.public_url;
+        let host = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+        let is_plain =
+            |text: &str| text.bytes().all(|b| b.is_ascii_graphic() && !b"?#<>|@\"".contains(&b));
+        if !url.is_empty() && !host.is_some_and(|host| !host.is_empty() && is_plain(host)) {
+            return Err("console.public-url must be a URL such as https://config.example.com, without a query".into());
+        }
         if self.providers.len() > PROVIDERS_MAX {
             return Err(format!("console.providers: the maximum is {PROVIDERS_MAX} providers"));
         }

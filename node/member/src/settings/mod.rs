@@ -174,6 +174,12 @@ pub struct Access {
     pub jwt_ca_file: String,
     /// The hosts from which keys of JWT issuers may be fetched; `*`: any; empty: none in production mode, else any.
     pub jwt_key_hosts: Vec<String>,
+    /// The Kubernetes API server whose keys are fetched with the service account of this member; empty: none.
+    pub jwt_kubernetes_url: String,
+    /// The directory with `token` and `ca.crt` of that service account; empty: the usual one in a pod.
+    pub jwt_service_account_dir: String,
+    /// Further mounts for clients of Vault, each as `MOUNT` or `MOUNT=PREFIX`.
+    pub vault_mounts: Vec<String>,
     /// The user of requests without credentials, for development; empty: none.
     pub acting_as: String,
 }
@@ -589,6 +595,13 @@ impl Settings {
     /// Where this member runs.
     pub fn location(&self) -> Location {
         Location { region: self.region.clone(), zone: self.zone.clone() }
+    }
+
+    /// The URL under which people reach the members, without a last slash.
+    pub fn public_url(&self) -> String {
+        let given = Some(&self.console.public_url).filter(|url| !url.is_empty());
+        let url = given.or(self.advertised_client_urls().first()).map_or("", String::as_str);
+        url.trim_end_matches('/').trim_end_matches("/ui").to_owned()
     }
 
     /// The URLs that other members use.

@@ -105,6 +105,11 @@ pub const SETTINGS: &[Setting] = &[
     ),
     setting("console.enabled", "console", "Serve the web console at /ui/ on the client port"),
     setting(
+        "console.public-url",
+        "public-url",
+        "URL under which people reach the members, for links in messages [default: the first advertised client URL]",
+    ),
+    setting(
         "console.dir",
         "console-dir",
         "Directory with the built files of a console, for its development [default: the files in the program]",
@@ -177,6 +182,21 @@ pub const SETTINGS: &[Setting] = &[
         "access.jwt-key-hosts",
         "jwt-key-hosts",
         "Hosts from which keys of JWT issuers may be fetched, or * [default: none in production mode, else any]",
+    ),
+    setting(
+        "access.jwt-kubernetes-url",
+        "jwt-kubernetes-url",
+        "Kubernetes API server whose keys for JWTs are fetched with the service account of this member: https://kubernetes.default.svc",
+    ),
+    setting(
+        "access.jwt-service-account-dir",
+        "jwt-service-account-dir",
+        "Directory with token and ca.crt for --jwt-kubernetes-url [default: that of the pod]",
+    ),
+    setting(
+        "access.vault-mounts",
+        "vault-mounts",
+        "Mounts for clients of Vault besides secret: MOUNT for all secrets, or MOUNT=PREFIX for those below a prefix",
     ),
     setting(
         "access.acting-as",

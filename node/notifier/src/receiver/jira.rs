@@ -83,6 +83,7 @@ fn calls(sending: &Sending<'_>) -> Vec<Call> {
         Event::Firing => create(),
         Event::Acknowledged => vec![action("acknowledge")],
         Event::Resolved => vec![action("close")],
+        Event::Change => vec![],
         // The test must not stay open.
         Event::Test => vec![(Method::POST, "/v2/alerts".into(), body(sending)), action("close")],
     }

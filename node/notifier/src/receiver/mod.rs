@@ -39,7 +39,7 @@ pub struct Sending<'s> {
     pub notification: &'s Notification,
     /// The key of the tenant for the service; `None`: that of the endpoint.
     pub key: Option<&'s str>,
-    /// The page with the alerts, for links.
+    /// The page with the alerts or the change, for links.
     pub page: &'s str,
     /// The host of this member, for services that ask who sends.
     pub host: &'s str,
@@ -62,6 +62,11 @@ impl Sending<'_> {
     /// Makes one attempt.
     pub async fn attempt(&self) -> Attempt {
         let sent = match self.endpoint.kind {
+            Kind::Alertmanager | Kind::JiraServiceManagement
+                if self.notification.change.is_some() =>
+            {
+                Ok(only_incidents())
+            }
             Kind::Alertmanager => alertmanager::send(self).await,
             Kind::Pagerduty => pagerduty::send(self).await,
             Kind::JiraServiceManagement => jira::send(self).await,
@@ -97,6 +102,12 @@ impl Sending<'_> {
         let client = self.client;
         client.post(&url, &self.endpoint.ca_file, json_headers(), body.to_string()).await
     }
+}
+
+/// The answer to a message about a change for a service that would keep it open.
+fn only_incidents() -> Attempt {
+    let problem = "the endpoint opens incidents; send changes to Slack, Teams, e-mail or a webhook";
+    Attempt::Refused { problem: problem.into() }
 }
 
 /// A mistake that somebody can correct.

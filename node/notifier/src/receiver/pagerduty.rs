@@ -61,6 +61,7 @@ pub async fn send(sending: &Sending<'_>) -> Result<Attempt, Failure> {
         Event::Firing | Event::Test => "trigger",
         Event::Acknowledged => "acknowledge",
         Event::Resolved => "resolve",
+        Event::Change => return Ok(super::only_incidents()),
     };
     let key = sending.key()?;
     let response = sending.post(&event(sending, &key, action)).await?;

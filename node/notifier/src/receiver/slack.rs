@@ -3,7 +3,7 @@
 use meridian_domain::alert::Attempt;
 use serde_json::{Value as Json, json};
 
-use super::text::{details, headline, shorten};
+use super::text::{about_change, details, headline, shorten};
 use super::{Sending, failed, judge};
 use crate::Failure;
 
@@ -27,6 +27,7 @@ fn body(sending: &Sending<'_>) -> Json {
     let notification = sending.notification;
     let title = notification.title();
     let mut blocks = vec![section(&title)];
+    blocks.extend(about_change(notification).iter().map(|text| section(text)));
     for alert in notification.alerts.iter().take(ALERTS_MAX) {
         let text = format!("{}\n{}", headline(alert), details(alert).join("\n"));
         blocks.push(section(&text));

@@ -5,13 +5,15 @@
 use meridian_domain::alert::{Attempt, Event};
 use serde_json::{Value as Json, json};
 
-use super::text::{details, headline, shorten};
+use super::text::{about_change, details, headline, shorten};
 use super::{Sending, failed, judge};
 use crate::Failure;
 
 /// The largest message is 28 KB. JSON needs up to six bytes for a character.
 const BYTES_MAX: usize = 24_000;
 const TEXT_CHARS_MAX: usize = 1_000;
+/// The maximum number of lines about a change.
+const LINES_MAX: usize = 40;
 
 fn paragraph(text: &str, is_title: bool) -> Json {
     let text = shorten(text, TEXT_CHARS_MAX);
@@ -22,6 +24,14 @@ fn paragraph(text: &str, is_title: bool) -> Json {
 fn body(sending: &Sending<'_>) -> Json {
     let notification = sending.notification;
     let mut blocks = vec![paragraph(&notification.title(), true)];
+    let about = about_change(notification);
+    blocks.extend(
+        about
+            .iter()
+            .flat_map(|text| text.lines())
+            .take(LINES_MAX)
+            .map(|line| paragraph(line, false)),
+    );
     let (mut bytes, mut shown) = (0, 0);
     for alert in &notification.alerts {
         let title = paragraph(&headline(alert), notification.event == Event::Firing);

@@ -55,9 +55,19 @@ pub fn details(alert: &NotifiedAlert) -> Vec<String> {
     lines
 }
 
+/// The reason and the effect of a change, each as a paragraph. Empty for a notification about alerts.
+pub fn about_change(notification: &Notification) -> Vec<String> {
+    let paragraphs =
+        notification.change.iter().flat_map(|it| [it.why.to_string(), it.lines.join("\n")]);
+    paragraphs.filter(|text| !text.is_empty()).collect()
+}
+
 /// Everything about a notification.
 pub fn full_text(notification: &Notification, page: &str) -> String {
     let mut text = String::new();
+    for paragraph in about_change(notification) {
+        text += &format!("{paragraph}\n\n");
+    }
     for alert in &notification.alerts {
         text += &format!("{}\n", headline(alert));
         for line in details(alert) {

@@ -1,8 +1,10 @@
 //! A service of the operator. The body has the format of Alertmanager's webhooks, version 4, so that services for them work.
+//! A message about a change has a format of its own, because these services would take it for an alert.
 
 use std::collections::BTreeMap;
 
 use http::StatusCode;
+use meridian_domain::alert::message::ChangeMessage;
 use meridian_domain::alert::notification::NotifiedAlert;
 use meridian_domain::alert::{Attempt, Event, LabelSet};
 use serde_json::{Value as Json, json};
@@ -46,7 +48,7 @@ fn body(sending: &Sending<'_>) -> Json {
     let alerts = &notification.alerts;
     let status = match notification.event {
         Event::Firing | Event::Acknowledged => "firing",
-        Event::Resolved | Event::Test => "resolved",
+        Event::Resolved | Event::Test | Event::Change => "resolved",
     };
     let each = alerts.iter().map(|each| alert(sending, each));
     json!({
@@ -64,9 +66,27 @@ fn body(sending: &Sending<'_>) -> Json {
     })
 }
 
+fn change(sending: &Sending<'_>, message: &ChangeMessage) -> Json {
+    json!({
+        "type": format!("change.{}", message.event.name()),
+        "timestamp": time(sending.notification.created_ms),
+        "data": {
+            "tenant": sending.tenant,
+            "change": message.change,
+            "revision": message.revision,
+            "who": message.who,
+            "why": message.why,
+            "environments": message.environments,
+            "effect": message.lines,
+            "url": sending.page,
+        },
+    })
+}
+
 pub async fn send(sending: &Sending<'_>) -> Result<Attempt, Failure> {
     let id = sending.notification.id().to_string();
-    let body = body(sending).to_string();
+    let about = sending.notification.change.as_ref();
+    let body = about.map_or_else(|| body(sending), |message| change(sending, message)).to_string();
     let response = webhook::send(sending.client, sending.endpoint, &id, body).await?;
     let Attempt::Refused { mut problem } = judge(&response) else {
         return Ok(judge(&response));

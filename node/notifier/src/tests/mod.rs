@@ -48,6 +48,7 @@ fn notification(event: Event) -> Notification {
         }],
         omitted: 2,
         created_ms: 1_790_000_000_000,
+        change: None,
         delivery: Delivery::default(),
     }
 }

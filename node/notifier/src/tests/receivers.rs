@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use meridian_domain::alert::{Attempt, Event};
+use meridian_domain::alert::{Attempt, Event, Notification};
 
 use super::api::{self, Incidents, KEY};
 use super::http::{Reply, Request, Server};
@@ -175,4 +175,53 @@ async fn queries_have_samples_or_no_answer() {
     endpoint.secret_file = String::new();
     let refused = query(&client, &endpoint, "up == 0", time_ms).await;
     assert!(matches!(refused, Err(NoAnswer::Refused { status: 401, .. })));
+}
+
+#[tokio::test]
+async fn the_reason_of_a_change_stays_text_and_opens_no_incident() {
+    use meridian_domain::alert::message::{ChangeEvent, ChangeMessage};
+    let message = ChangeMessage {
+        event: ChangeEvent::Proposed,
+        revision: 7,
+        change: "sale".into(),
+        who: "<!here>".into(),
+        why: "<!channel> [x](http://y)".into(),
+        environments: vec!["prod".into()],
+        lines: vec!["shop/limits /max: 1 -> 2 in prod".into()],
+        link: "changes?waiting=sale".into(),
+    };
+    let notification = Notification {
+        alerts: vec![],
+        omitted: 0,
+        change: Some(message),
+        ..notification(Event::Change)
+    };
+    let server = Server::start(api::slack).await;
+    assert_eq!(
+        send(
+            &endpoint(Kind::Slack, format!("{}/services/T/B/token", server.url), "").0,
+            &notification
+        )
+        .await,
+        Attempt::Accepted
+    );
+    let body = server.requests()[0].json();
+    assert_eq!(body["text"], "[PROPOSED] sale by &lt;!here&gt; (prod)");
+    let reason = &body["blocks"][1]["text"];
+    assert_eq!(
+        (&reason["type"], &reason["text"]),
+        (&"plain_text".into(), &"<!channel> [x](http://y)".into())
+    );
+    let server = Server::start(api::teams).await;
+    assert_eq!(
+        send(&endpoint(Kind::Teams, format!("{}/workflow?sig=x", server.url), "").0, &notification)
+            .await,
+        Attempt::Accepted
+    );
+    assert!(server.requests()[0].json().to_string().contains("/max: 1 -> 2"));
+    for kind in [Kind::Pagerduty, Kind::JiraServiceManagement, Kind::Alertmanager] {
+        let attempt = send(&endpoint(kind, server.url.clone(), KEY).0, &notification).await;
+        assert!(matches!(attempt, Attempt::Refused { .. }), "{kind:?}");
+    }
+    assert_eq!(server.requests().len(), 1);
 }

@@ -1,0 +1,82 @@
+//! The list `changes` of `notification-channels`: which receivers are told about which changes.
+
+use meridian_core::encoding;
+use serde::Deserialize;
+
+/// The types of receivers that show a message. The others open incidents, which nothing would end.
+const MESSAGE_RECEIVERS: [&str; 4] = ["slack", "msteams", "email", "webhook"];
+
+/// What can happen to a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ChangeEvent {
+    Proposed,
+    Approved,
+    Declined,
+    Applied,
+    /// It has bypassed approvals or a freeze.
+    Emergency,
+    KillSwitch,
+    SecretReplaced,
+    RolloutEnded,
+}
+
+encoding! {
+    enum ChangeEvent {
+        0 => Proposed,
+        1 => Approved,
+        2 => Declined,
+        3 => Applied,
+        4 => Emergency,
+        5 => KillSwitch,
+        6 => SecretReplaced,
+        7 => RolloutEnded,
+    }
+}
+
+impl ChangeEvent {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Proposed => "proposed",
+            Self::Approved => "approved",
+            Self::Declined => "declined",
+            Self::Applied => "applied",
+            Self::Emergency => "emergency",
+            Self::KillSwitch => "kill-switch",
+            Self::SecretReplaced => "secret-replaced",
+            Self::RolloutEnded => "rollout-ended",
+        }
+    }
+}
+
+/// A receiver with the changes that it follows.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct Subscription {
+    pub receiver: Box<str>,
+    /// Each with its descendants. Empty: all.
+    #[serde(default)]
+    pub environments: Vec<Box<str>>,
+    /// Empty: all.
+    #[serde(default)]
+    events: Vec<ChangeEvent>,
+}
+
+impl Subscription {
+    /// Whether it follows one of these events.
+    pub fn follows(&self, events: &[ChangeEvent]) -> bool {
+        self.events.is_empty() || self.events.iter().any(|event| events.contains(event))
+    }
+
+    /// Checks the type of its receiver; `None` if there is no such receiver.
+    pub(crate) fn check(self, kind: Option<&str>) -> Result<Self, String> {
+        let name = &self.receiver;
+        match kind {
+            Some(kind) if MESSAGE_RECEIVERS.contains(&kind) => Ok(self),
+            Some(kind) => Err(format!(
+                "changes: the receiver {name} has the type {kind}, which opens incidents; use one of {}",
+                MESSAGE_RECEIVERS.join(", ")
+            )),
+            None => Err(format!("changes: the receiver {name} does not exist")),
+        }
+    }
+}

@@ -1,0 +1,303 @@
+//! Who follows an event, and what each receiver is told about it.
+//!
+//! The `changes` of an application follow what that application gets, and the settings that all applications share. A receiver that
+//! several of them name gets one message. It has values only while the authors of `changes` may read them, so that following a
+//! document is no way to read it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use meridian_configuration::change::blast::Effect;
+use meridian_configuration::change::{standing, summary};
+use meridian_configuration::key::Key;
+use meridian_configuration::layer::Place;
+use meridian_configuration::name::{Application, Environment};
+use meridian_configuration::paths::{effective_path, path, secret_of_path};
+use meridian_configuration::reader::RowReader;
+use meridian_configuration::resolve::Resolver;
+use meridian_configuration::row::WriteStamp;
+use meridian_core::rejection::Rejection;
+use meridian_core::requirement::Requirements;
+use meridian_core::verb::Verb;
+use meridian_core::view::View;
+
+use super::occurrence::Occurrence;
+use crate::documents::channels::Receiver;
+use crate::documents::{Documents, Scope, ScopeDocuments};
+use crate::label::{Id, LabelSet};
+use crate::message::{ChangeEvent, ChangeMessage};
+use crate::notification::{Delivery, Event, Notification};
+
+/// The maximum number of receivers of one event, so that their messages fit into one transaction.
+const RECEIVERS_MAX: usize = 100;
+/// The maximum number of differences in a message, and of the environments in its title.
+const LINES_MAX: usize = 10;
+/// The maximum number of effective documents that are compared for one message.
+const EFFECTS_MAX: usize = 50;
+/// The maximum length of a line, in characters.
+const LINE_CHARS_MAX: usize = 240;
+
+/// A part of an event, by its index.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Part {
+    Effect(usize),
+    Secret(usize),
+    Row(usize),
+}
+
+/// Whom a part concerns.
+struct Concern {
+    part: Part,
+    /// `None`: all applications.
+    application: Option<Application>,
+    /// `None`: readers without an environment.
+    environment: Option<Environment>,
+    /// Whether those who follow only some environments are told although it names none, as for a freeze window.
+    is_general: bool,
+}
+
+/// What one receiver follows of an event.
+struct Followed<'d> {
+    scope: &'d Scope,
+    receiver: &'d Receiver,
+    environments: BTreeSet<Environment>,
+    /// Each with the authors of the list that follows it.
+    parts: BTreeMap<Part, &'d [WriteStamp]>,
+}
+
+/// The notifications about an event, without their times.
+pub(super) fn messages(
+    view: &dyn View,
+    documents: &Documents,
+    occurrence: &Occurrence,
+    now_ms: u64,
+) -> Result<Vec<Notification>, Rejection> {
+    let reader = RowReader::of(view);
+    let resolver = Resolver::new(&reader);
+    let mut all: BTreeMap<(&str, &str), Followed<'_>> = BTreeMap::new();
+    for concern in concerns(occurrence) {
+        // The event may be the removal of the environment.
+        let lineage = resolver.lineage(concern.environment.as_ref());
+        let lineage = lineage.unwrap_or_else(|_| concern.environment.iter().cloned().collect());
+        let is_inside = |name: &str| lineage.iter().any(|own| own.as_str() == name);
+        for (scope, own) in scopes(documents, concern.application.as_ref(), &lineage) {
+            let Some(channels) = &own.channels else { continue };
+            let following = channels.subscriptions().iter().filter(|subscription| {
+                let names = &subscription.environments;
+                subscription.follows(&occurrence.events)
+                    && (concern.is_general
+                        || names.is_empty()
+                        || names.iter().any(|it| is_inside(it)))
+            });
+            for receiver in following.filter_map(|it| channels.receiver(&it.receiver)) {
+                let followed =
+                    all.entry((&*receiver.endpoint, &*receiver.to)).or_insert_with(|| Followed {
+                        scope,
+                        receiver,
+                        environments: BTreeSet::new(),
+                        parts: BTreeMap::new(),
+                    });
+                followed.environments.extend(concern.environment.clone());
+                followed.parts.insert(concern.part, &own.subscribers);
+            }
+        }
+    }
+    let each = all.values().take(RECEIVERS_MAX);
+    each.map(|followed| followed.notification(&reader, occurrence, now_ms)).collect()
+}
+
+fn concerns(Occurrence { rows, blast, .. }: &Occurrence) -> Vec<Concern> {
+    let mut found = vec![];
+    let mut add = |part, application: Option<&Application>, environment: Option<&Environment>| {
+        let (application, environment) = (application.cloned(), environment.cloned());
+        found.push(Concern { part, application, environment, is_general: false });
+    };
+    for (at, effect) in blast.effects.iter().enumerate() {
+        add(Part::Effect(at), Some(&effect.application), effect.target.environment.as_ref());
+    }
+    for (at, secret) in blast.secrets.iter().enumerate() {
+        add(Part::Secret(at), Some(&secret.name.application), secret.environment.as_ref());
+    }
+    let mut general = vec![];
+    for (at, key) in rows.iter().enumerate() {
+        let (part, application) = (Part::Row(at), application_of(key));
+        match key {
+            Key::Content(layer) => match &layer.place {
+                Place::Environment(name) => add(part, application.as_ref(), Some(name)),
+                _ => add(part, application.as_ref(), None),
+            },
+            Key::Secret(name) => add(part, application.as_ref(), name.environment.as_ref()),
+            Key::Freeze(_) => {
+                general.push(Concern { part, application, environment: None, is_general: true });
+            }
+            _ if blast.reached.is_empty() => add(part, application.as_ref(), None),
+            _ => {
+                for environment in &blast.reached {
+                    add(part, application.as_ref(), environment.as_ref());
+                }
+            }
+        }
+    }
+    found.extend(general);
+    found
+}
+
+fn application_of(key: &Key) -> Option<Application> {
+    match key {
+        Key::Content(layer) | Key::Binding(layer) => layer.application.clone(),
+        Key::Application(name) => Some(name.clone()),
+        Key::Secret(name) => Some(name.application.clone()),
+        Key::Setting { path, .. } => secret_of_path(path).map(|name| name.application),
+        _ => None,
+    }
+}
+
+/// The documents that one application, or each, has in the first environment of a lineage.
+fn scopes<'d>(
+    documents: &'d Documents,
+    application: Option<&Application>,
+    lineage: &[Environment],
+) -> Vec<(&'d Scope, &'d ScopeDocuments)> {
+    let applications: BTreeSet<&str> = match application {
+        Some(name) => BTreeSet::from([name.as_str()]),
+        None => documents.scopes.keys().map(|scope| &*scope.application).collect(),
+    };
+    let nearest = |application: &str| {
+        let mut names = lineage.iter().map(Environment::as_str).chain([""]);
+        names.find_map(|name| {
+            let scope = Scope { application: application.into(), environment: name.into() };
+            documents.scopes.get_key_value(&scope)
+        })
+    };
+    applications.into_iter().filter_map(nearest).collect()
+}
+
+/// Lines, each with the environments for which it holds.
+#[derive(Default)]
+struct Lines {
+    all: Vec<(String, BTreeSet<Environment>)>,
+    is_incomplete: bool,
+}
+
+impl Lines {
+    fn add(&mut self, text: String, environment: Option<&Environment>) {
+        if let Some((_, environments)) = self.all.iter_mut().find(|(known, _)| *known == text) {
+            environments.extend(environment.cloned());
+        } else if self.all.len() < LINES_MAX {
+            self.all.push((text, environment.cloned().into_iter().collect()));
+        } else {
+            self.is_incomplete = true;
+        }
+    }
+}
+
+impl Followed<'_> {
+    fn notification(
+        &self,
+        reader: &RowReader<'_>,
+        occurrence: &Occurrence,
+        now_ms: u64,
+    ) -> Result<Notification, Rejection> {
+        let Receiver { name, endpoint, to, credential, .. } = self.receiver;
+        let mut lines = self.differences(reader, occurrence, now_ms)?;
+        lines.extend(occurrence.message.lines.iter().take(LINES_MAX).map(ToString::to_string));
+        let environments = self.environments.iter().take(LINES_MAX);
+        let message = ChangeMessage {
+            environments: environments.map(|name| name.as_str().into()).collect(),
+            lines: lines.iter().map(|line| shortened(line)).collect(),
+            ..occurrence.message.clone()
+        };
+        // A completed rollout has the revision of its applied change, and needs another id.
+        let kind = if message.event == ChangeEvent::RolloutEnded { "rollout" } else { "change" };
+        Ok(Notification {
+            event: Event::Change,
+            scope: self.scope.clone(),
+            group: Id::of([kind, &**endpoint, &**to, &*message.change]),
+            group_labels: LabelSet::new(),
+            receiver: name.clone(),
+            endpoint: endpoint.clone(),
+            to: to.clone(),
+            credential: credential.clone(),
+            alerts: vec![],
+            omitted: 0,
+            created_ms: 0,
+            delivery: Delivery::default(),
+            change: Some(message),
+        })
+    }
+
+    fn differences(
+        &self,
+        reader: &RowReader<'_>,
+        Occurrence { rows, blast, .. }: &Occurrence,
+        now_ms: u64,
+    ) -> Result<Vec<String>, Rejection> {
+        let (mut lines, mut documents) = (Lines::default(), BTreeSet::new());
+        let has_effects = self.parts.keys().any(|part| !matches!(part, Part::Row(_)));
+        for (examined, (part, authors)) in self.parts.iter().enumerate() {
+            match *part {
+                Part::Effect(at) => {
+                    let Some(effect) = blast.effects.get(at) else { continue };
+                    documents.insert((&effect.application, &effect.document));
+                    lines.is_incomplete |= examined >= EFFECTS_MAX;
+                    if examined < EFFECTS_MAX {
+                        let shows_values = may_read(reader.view(), authors, effect, now_ms)?;
+                        let (own, count) = summary::lines(reader, effect, shows_values, LINES_MAX)?;
+                        lines.is_incomplete |= count > own.len();
+                        for line in own {
+                            let text = format!("{}/{} {line}", effect.application, effect.document);
+                            lines.add(text, effect.target.environment.as_ref());
+                        }
+                    }
+                }
+                Part::Secret(at) => {
+                    let Some(secret) = blast.secrets.get(at) else { continue };
+                    let after =
+                        secret.after.as_ref().map(|it| format!("version {}", it.version.number));
+                    let text = format!(
+                        "secret {}: {}",
+                        secret.name,
+                        after.as_deref().unwrap_or("no value")
+                    );
+                    lines.add(text, secret.environment.as_ref());
+                }
+                Part::Row(at) => match rows.get(at) {
+                    Some(Key::Content(_) | Key::Secret(_)) if has_effects => {}
+                    Some(key) => lines.add(key.to_string(), None),
+                    None => {}
+                },
+            }
+        }
+        let each = lines.all.into_iter().map(|(text, environments)| {
+            let names: Vec<&str> = environments.iter().map(Environment::as_str).collect();
+            if names.is_empty() { text } else { format!("{text} in {}", names.join(", ")) }
+        });
+        let rest = match documents.len() {
+            0 | 1 => "and more, which the link shows".to_owned(),
+            count => format!("and more, in {count} documents altogether, which the link shows"),
+        };
+        Ok(each.chain(lines.is_incomplete.then_some(rest)).collect())
+    }
+}
+
+fn may_read(
+    view: &dyn View,
+    authors: &[WriteStamp],
+    effect: &Effect,
+    now_ms: u64,
+) -> Result<bool, Rejection> {
+    let at = effective_path(&effect.application, &effect.document, &effect.target);
+    let required = Requirements::from_iter([path(Verb::Read, at)]);
+    for WriteStamp { author, revision, .. } in authors {
+        if standing::of_actor(view, author, *revision, &required, now_ms)?.is_some() {
+            return Ok(false);
+        }
+    }
+    Ok(!authors.is_empty())
+}
+
+fn shortened(line: &str) -> Box<str> {
+    match line.char_indices().nth(LINE_CHARS_MAX) {
+        Some((at, _)) => format!("{}…", line.get(..at).unwrap_or_default()).into(),
+        None => line.into(),
+    }
+}

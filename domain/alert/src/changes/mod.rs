@@ -1,0 +1,135 @@
+//! Messages about changes.
+//!
+//! ```text
+//!   news of the configuration --.                   .--> one message for each receiver,
+//!                                +--> `occurrence` -+    with the parts that it follows (`audience`)
+//!   ended rollouts -------------'
+//! ```
+//!
+//! The leader stores the messages in one transaction with the revision that they reach. So a new leader neither omits an event nor
+//! announces it under another id.
+
+mod audience;
+mod occurrence;
+
+use std::sync::Arc;
+
+use meridian_access::principal::Caller;
+use meridian_access::request::{Call, Read, Required};
+use meridian_configuration::change::news;
+use meridian_core::rejection::Rejection;
+use meridian_core::requirement::system_only;
+use meridian_core::revision::Revision;
+use meridian_core::verb::Verb;
+use meridian_core::view::View;
+
+pub use self::occurrence::EndedRollout;
+
+use self::occurrence::Occurrence;
+use crate::documents::KnownDocuments;
+use crate::label::Id;
+use crate::message::Announced;
+use crate::notification::Notification;
+use crate::table::Tables;
+
+/// The maximum number of changes, and of secrets, in one step. The effect of each is computed.
+const CHANGES_MAX: usize = 10;
+/// The number of messages after which a step ends.
+const MESSAGES_MAX: usize = 50;
+/// The maximum number of messages that wait for one endpoint. They must leave room for alerts.
+const WAITING_MAX: usize = 500;
+/// Older events are no news, for example after a restore. In milliseconds.
+const AGE_MS_MAX: u64 = 24 * 3_600_000;
+/// The id of the only row [`Announced`].
+const ANNOUNCED: Id = Id([0; 16]);
+
+/// Reads the messages about everything after a revision.
+#[derive(Clone, Debug)]
+pub struct ReadMessages {
+    pub after: Revision,
+    pub documents: Arc<KnownDocuments>,
+    /// Reads the rollouts that have ended after a revision. They are another feature.
+    pub rollouts: fn(&dyn View, Revision) -> Result<Vec<EndedRollout>, Rejection>,
+}
+
+/// The answer to [`ReadMessages`].
+#[derive(Clone, Debug, Default)]
+pub struct Messages {
+    pub notifications: Vec<Notification>,
+    /// The revision up to which they are complete.
+    pub until: Revision,
+    /// Whether anything has happened, even if nobody follows it.
+    pub has_news: bool,
+    /// Whether more has happened than fits into one step.
+    pub has_more: bool,
+}
+
+impl Read for ReadMessages {
+    type Answer = Messages;
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(system_only(Verb::Read))
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Messages, Rejection> {
+        let Call { view, now_ms, .. } = call;
+        if !self.documents.is_valid_for(view)? {
+            return Ok(Messages { until: self.after, has_more: true, ..Messages::default() });
+        }
+        let (all, until) = news::after(view, self.after, CHANGES_MAX)?;
+        let ended = (self.rollouts)(view, self.after)?;
+        let revisions = all.iter().map(|it| it.revision).chain(ended.iter().map(|it| it.revision));
+        let mut revisions: Vec<Revision> = revisions.filter(|at| *at <= until).collect();
+        revisions.sort_unstable();
+        revisions.dedup();
+        let mut found = Messages { until, has_news: !revisions.is_empty(), ..Messages::default() };
+        let is_recent = |at_ms: u64| at_ms.saturating_add(AGE_MS_MAX) > now_ms;
+        for (done, revision) in revisions.into_iter().enumerate() {
+            if found.notifications.len() >= MESSAGES_MAX || done >= 3 * CHANGES_MAX {
+                found.until = revision - 1;
+                break;
+            }
+            let news = all.iter().filter(|it| it.revision == revision && is_recent(it.at_ms));
+            let ended = ended.iter().filter(|it| it.revision == revision && is_recent(it.at_ms));
+            let news = news.map(|news| Occurrence::of_news(view, news, now_ms));
+            for occurrence in news.chain(ended.map(Occurrence::of_rollout)) {
+                let documents = &self.documents.documents;
+                found.notifications.extend(audience::messages(
+                    view,
+                    documents,
+                    &occurrence,
+                    now_ms,
+                )?);
+            }
+        }
+        found.has_more = found.until < view.revision();
+        Ok(found)
+    }
+
+    fn is_heavy(&self, _: &dyn View) -> bool {
+        true
+    }
+}
+
+/// The revision up to which the stored rows have all messages.
+pub fn announced(tables: &Tables) -> Revision {
+    tables.announced.get(ANNOUNCED).map_or(0, |row| row.revision)
+}
+
+/// Adds messages to the rows.
+pub fn announce(tables: &mut Tables, messages: Messages, now_ms: u64) {
+    // Notifications about one change are sent in the order of their times.
+    for (created_ms, mut notification) in (now_ms..).zip(messages.notifications) {
+        let waiting = tables.notifications.iter().filter(|(_, other)| {
+            other.endpoint == notification.endpoint && other.delivery.next_ms.is_some()
+        });
+        if waiting.count() < WAITING_MAX {
+            notification.delivery.next_ms = Some(now_ms);
+        } else {
+            notification.delivery.problem = "too many notifications wait for this endpoint".into();
+        }
+        notification.created_ms = created_ms;
+        tables.notifications.set(notification.id(), Some(notification));
+    }
+    tables.announced.set(ANNOUNCED, Some(Announced { revision: messages.until }));
+}

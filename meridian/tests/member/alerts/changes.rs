@@ -1,0 +1,146 @@
+//! Messages about changes, from the command to the webhook.
+
+use serde_json::{Value, json};
+
+use super::{Test, channels};
+use crate::access::team::{expect, join};
+
+impl Test {
+    /// A protected `prod` with a child, and a receiver that follows it.
+    async fn following_prod() -> Self {
+        let test = Self::start().await;
+        for line in [
+            "env create prod",
+            "env create eu --parent prod",
+            "env create dev",
+            "flag create shop pay",
+        ] {
+            test.run(line).await;
+        }
+        test.run("config set shop/limits /max 1").await;
+        let mut channels = channels();
+        channels["changes"] = json!([{"receiver": "team", "environments": ["prod"]}]);
+        test.write(&[("notification-channels", channels)]).await;
+        test
+    }
+
+    async fn write(&self, documents: &[(&str, Value)]) {
+        let edits = documents.iter().map(|(document, content)| {
+            let layer = json!({"application": "shop", "document": document, "place": "defaults"});
+            json!({"set_content": {"layer": layer, "document": content}})
+        });
+        self.send("POST /v1/changes", &json!({"edits": edits.collect::<Vec<_>>()})).await;
+    }
+
+    /// The next messages, which must have these types. Those about different changes can arrive in any order.
+    async fn messages<const N: usize>(&self, types: [&str; N]) -> [Value; N] {
+        self.until(|outside| outside.accepted.len() >= N).await;
+        let mut all = std::mem::take(&mut self.outside.lock().accepted);
+        all.sort_by_key(|(_, body)| (body["data"]["revision"].as_i64(), body["type"].to_string()));
+        let found: Vec<&str> = all.iter().map(|(_, body)| body["type"].as_str().unwrap()).collect();
+        assert_eq!(found, types.map(|name| format!("change.{name}")), "{all:?}");
+        std::array::from_fn(|at| all[at].1["data"].clone())
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_step_of_a_change_is_one_message() {
+    let test = Test::following_prod().await;
+    test.run("config set shop/limits /max 9 --env dev").await;
+    test.run("env change prod --approvals 1").await;
+    let [protected] = test.messages(["applied"]).await;
+    assert_eq!(protected["effect"][0], "environment prod");
+
+    let approver = join(&test.secured, "ap", &["meridian:approver"]).await;
+    test.run("config set shop/limits /max 2 --propose=sale -m more --ticket T-1").await;
+    let [proposed] = test.messages(["proposed"]).await;
+    assert_eq!((&proposed["who"], &proposed["why"]), (&json!("user:root"), &json!("more (T-1)")));
+    assert_eq!(proposed["effect"], json!(["shop/limits /max: 1 -> 2 in eu, prod"]));
+    assert!(proposed["url"].as_str().unwrap().ends_with("/ui/#/changes?waiting=sale"));
+    // All of this can happen between two checks of the leader.
+    let steps = [
+        (&*approver, "change comment sale -m why", "ok"),
+        (&approver, "change decline sale -m later", "ok"),
+        (&approver, "change approve sale", "ok"),
+        (&test.secured.root, "change apply sale", "ok"),
+    ];
+    expect(&test.secured, &steps).await;
+    let [declined, approved, applied] = test.messages(["declined", "approved", "applied"]).await;
+    assert_eq!((&declined["why"], &approved["who"]), (&json!("later"), &json!("user:ap")));
+    assert_eq!(applied["effect"][1], "approved by user:ap");
+
+    let on_call = &*join(&test.secured, "oc", &["meridian:on-call"]).await;
+    let steps = [
+        (on_call, "config set shop/limits /max 3 --env eu --break-glass -m outage", "ok"),
+        (on_call, "flag off shop pay --everywhere --break-glass -m outage", "ok"),
+    ];
+    expect(&test.secured, &steps).await;
+    let [emergency, _] = test.messages(["emergency", "kill-switch"]).await;
+    assert_eq!(emergency["environments"], json!(["eu"]));
+    assert!(emergency["effect"][1].as_str().unwrap().starts_with("bypassed: 0 of 1 approvals"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_has_no_secret_and_nothing_that_its_subscriber_may_not_read() {
+    let test = Test::following_prod().await;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("file.json");
+    std::fs::write(&file, "kq8Zr2vL0pXw").unwrap();
+    test.run(&format!("secret put shop/key --file {}", file.display())).await;
+    let [replaced] = test.messages(["secret-replaced"]).await;
+    assert_eq!(replaced["effect"], json!(["secret shop/key: version 1 in eu, prod"]));
+
+    std::fs::write(&file, r#"{"properties": {"pin": {"x-meridian-sensitive": true}}}"#).unwrap();
+    test.run(&format!("schema put limits --file {}", file.display())).await;
+    test.run("schema bind limits shop/limits").await;
+    test.write(&[("limits", json!({"max": 1, "pin": 4711, "key": "${secret:shop/key}"}))]).await;
+    test.until(|outside| {
+        outside.accepted.iter().any(|(_, body)| body.to_string().contains("/pin: added"))
+    })
+    .await;
+    let all = format!("{:?}", std::mem::take(&mut test.outside.lock().accepted));
+    assert!(!all.contains("kq8Zr2vL0pXw") && !all.contains("/pin: 4711"), "{all}");
+
+    test.run("access role put channels").await;
+    test.run(
+        "access grant add channels read,write --config --path defaults/shop/notification-channels",
+    )
+    .await;
+    let stranger = join(&test.secured, "st", &["channels"]).await;
+    let follow = r#"config set shop/notification-channels /changes [{"receiver":"team","events":["applied"]}]"#;
+    expect(&test.secured, &[(&stranger, follow, "ok")]).await;
+    test.run("config set shop/limits /max 77 --env prod").await;
+    let [applied] = test.messages(["applied"]).await;
+    assert_eq!(applied["effect"], json!(["shop/limits /max: changed in eu, prod"]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_of_many_documents_and_the_end_of_a_rollout_are_one_message_each() {
+    let test = Test::following_prod().await;
+    let names: Vec<String> = (0..500).map(|number| format!("document-{number}")).collect();
+    let documents: Vec<_> = names.iter().map(|name| (&**name, json!({"a": 1}))).collect();
+    test.write(&documents).await;
+    let [applied] = test.messages(["applied"]).await;
+    assert_eq!(
+        applied["effect"][10],
+        "and more, in 500 documents altogether, which the link shows"
+    );
+
+    test.write(&[("plan", json!({"steps": [{"setWeight": 50}, {"pause": {}}]}))]).await;
+    test.run("config set shop/limits /max 2 --env prod --propose=staged").await;
+    test.run("rollout start staged --plan shop/plan").await;
+    test.messages(["applied", "proposed"]).await;
+    test.run("rollout abort staged").await;
+    let [ended] = test.messages(["rollout-ended"]).await;
+    assert!(ended["why"].as_str().unwrap().starts_with("aborted"), "{ended}");
+    assert_eq!(ended["environments"], json!(["eu", "prod"]));
+
+    let incidents = r#"config set shop/notification-channels /changes [{"receiver":"on-call"}]"#;
+    let misspelt = r#"config set shop/notification-channels /changes [{"receiver":"team","events":["aplied"]}]"#;
+    let root = &*test.secured.root;
+    expect(
+        &test.secured,
+        &[(root, incidents, "no opens incidents"), (root, misspelt, "no aplied")],
+    )
+    .await;
+}

@@ -1,0 +1,85 @@
+//! Finds the messages about the changes of a tenant.
+
+use std::sync::Arc;
+
+use meridian_domain::alert::LeaderView;
+use meridian_domain::alert::changes::{EndedRollout, Messages, ReadMessages, announced};
+use meridian_domain::change::news::written_after;
+use meridian_domain::config::key::RowKind;
+use meridian_domain::config::layer::{Layer, Place};
+use meridian_domain::config::reader::RowReader;
+use meridian_domain::level;
+use meridian_domain::name::TenantName;
+use meridian_domain::rejection::Rejection;
+use meridian_domain::revision::Revision;
+use meridian_domain::rollout::{Status, StoredRollout, rows};
+use meridian_domain::view::{ClusterView as _, View};
+
+use crate::pipeline::{Consistency, Pipeline};
+
+/// How far the leader has looked.
+#[derive(Default)]
+pub struct ChangeFeed {
+    /// Nothing has happened up to this revision that is not announced. It is not stored: that would be a write for each write.
+    quiet_until: Revision,
+}
+
+impl ChangeFeed {
+    /// The next messages, if somebody follows changes and the tenant has changed. `revision` is that of `read`.
+    pub async fn next(
+        &mut self,
+        pipeline: &Pipeline,
+        tenant: &TenantName,
+        (revision, read): (Revision, &LeaderView),
+    ) -> Option<Messages> {
+        let since = read.documents.documents.followed_since()?;
+        let after = since.max(announced(&read.tables)).max(self.quiet_until);
+        // Older members cannot read the messages.
+        if after >= revision || pipeline.store.cluster().level() < level::VERSION_0_2_0 {
+            return None;
+        }
+        let question = ReadMessages { after, documents: Arc::clone(&read.documents), rollouts };
+        let ctx = pipeline.system_context(tenant.clone());
+        match pipeline.read(&ctx, &question, Consistency::Serializable).await {
+            Ok(found) => {
+                if !found.content.has_news {
+                    self.quiet_until = found.content.until;
+                }
+                Some(found.content)
+            }
+            // Alerts go on, and the next check asks again.
+            Err(error) => {
+                tracing::debug!(%tenant, %error, "the changes of a tenant could not be announced");
+                None
+            }
+        }
+    }
+}
+
+fn rollouts(view: &dyn View, after: Revision) -> Result<Vec<EndedRollout>, Rejection> {
+    if written_after(view, RowKind::EndedRollout, after)?.is_empty() {
+        return Ok(vec![]);
+    }
+    let all = rows::ended(&RowReader::of(view))?;
+    Ok(all.iter().filter(|stored| stored.revision > after).map(ended).collect())
+}
+
+fn ended(stored: &StoredRollout) -> EndedRollout {
+    let outcome = match &stored.rollout.status {
+        Status::Aborted(reason) => format!("aborted: {}", reason.explanation()),
+        _ => "completed: all instances get the change".to_owned(),
+    };
+    let documents = stored.documents.iter().map(|place| Layer {
+        application: Some(place.application.clone()),
+        document: place.document.clone(),
+        place: place.environment.clone().map_or(Place::Defaults, Place::Environment),
+    });
+    EndedRollout {
+        revision: stored.revision,
+        at_ms: stored.ended_ms,
+        change: stored.change.as_str().into(),
+        by: stored.transitions.last().map_or(&stored.started_by, |last| &last.by).clone(),
+        outcome: outcome.into(),
+        documents: documents.collect(),
+    }
+}
