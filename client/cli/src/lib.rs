@@ -18,6 +18,7 @@ mod details;
 mod download;
 mod exceptions;
 pub mod failure;
+mod github_actions;
 mod global_options;
 mod guard;
 mod help;
@@ -29,6 +30,7 @@ mod overview;
 pub mod password;
 mod person;
 mod renewal;
+mod stored_login;
 mod synonyms;
 mod table;
 mod time;
@@ -57,6 +59,7 @@ mod encryption;
 mod halt;
 mod hashkv;
 pub mod init;
+mod login;
 mod member;
 mod placement;
 mod quorum;
@@ -246,6 +249,14 @@ enum Commands {
     /// do not say, and sends nothing. After the members have started, `meridian init finish` does the rest. A second run writes
     /// missing files again, and replaces no key or certificate. docs/first-day.md has all steps.
     Init(WithGlobalOptions<init::Init>),
+    /// Log in through the web console, as the person who is signed in there
+    ///
+    /// Shows a link and a code, which you confirm in the console. Address and session are stored in
+    /// ~/.local/state/meridian/logins.json (below XDG_STATE_HOME, if it is set). Later commands without --endpoints and without
+    /// other credentials use them. The session ends with the sign-in of the browser, after twelve hours at the latest.
+    Login(WithGlobalOptions<login::Login>),
+    /// End the session of `meridian login` on all members, and forget it
+    Logout(WithGlobalOptions<login::Logout>),
     /// Enable and disable authentication
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Auth(WithGlobalOptions<auth::Auth>),
@@ -372,7 +383,7 @@ enum Commands {
 
 /// All commands by their heading in `meridian --help` and in the reference. The headings are the parts of the manual.
 pub const GROUPS: [(&str, &[&str]); 5] = [
-    ("Start", &["dev", "status", "completion"]),
+    ("Start", &["dev", "login", "logout", "status", "completion"]),
     (
         "Use",
         &[
@@ -483,6 +494,7 @@ pub fn run(
     let form = match command.global_options() {
         Some(global) => {
             global.apply_leading_options(matches);
+            global.find_credentials(matches);
             global.output_format()
         }
         None => None,
@@ -536,6 +548,8 @@ impl Commands {
             Self::Instances(c) => &mut c.global,
             Self::Drift(c) => &mut c.global,
             Self::Init(c) => &mut c.global,
+            Self::Login(c) => &mut c.global,
+            Self::Logout(c) => &mut c.global,
             Self::Auth(c) => &mut c.global,
             Self::Access(c) => &mut c.global,
             Self::BreakGlass(c) => &mut c.global,
@@ -630,6 +644,8 @@ impl Commands {
             Self::Instances(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Drift(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Init(c) => c.own.run(&c.global, offline, &mut c.global.out()).await,
+            Self::Login(c) => c.own.run(&c.global, &mut c.global.out()).await,
+            Self::Logout(c) => c.own.run(&c.global, &mut c.global.out()).await,
             Self::Auth(c) => c.own.run(&c.global, &mut c.global.out()).await,
             Self::Access(c) => c.own.run(&c.global, &mut c.global.out()).await,
             Self::BreakGlass(c) => c.own.run(&c.global, &mut c.global.out()).await,

@@ -12,6 +12,7 @@ use meridian_data_plane::service::audience::ask;
 use meridian_data_plane::service::instances::running::add_running_revisions;
 use meridian_domain::change::credentials::has_candidates;
 use meridian_domain::change::guard::uses::ReviewException;
+use meridian_domain::change::owned::{AppliedFile, AppliedFiles};
 use meridian_domain::change::plan::read_waiting;
 use meridian_domain::change::review::AddRemark;
 use meridian_domain::change::set::ChangeSet;
@@ -45,6 +46,7 @@ use tonic::{Request, Response};
 use crate::pipeline::{Consistency, Pipeline};
 use crate::request::RequestContext;
 use crate::secrets::change::{ReceivedChange, stored_hash};
+use crate::secrets::transfer::Purpose;
 use crate::service::flag_usage::effect::add_reassigned_users;
 use crate::service::protections::broken_protections;
 use crate::service::segment::difference::add_replaced_keys;
@@ -104,18 +106,19 @@ impl Changes {
         written.await
     }
 
-    /// The change that a request would make.
+    /// The change that a request would make, and the warnings about its transfers.
     async fn preview(
         &self,
         ctx: &RequestContext,
-        set: &v1::ChangeSet,
-    ) -> Result<query::ChangePreview, RequestError> {
-        let mut change = ReceivedChange::read(Some(set), &ctx.generated_change_id()?)?;
+        set: v1::ChangeSet,
+    ) -> Result<(query::ChangePreview, Vec<String>), RequestError> {
+        let (mut change, notes) =
+            self.pipeline.receive_change(ctx, Some(set), Purpose::Plan).await?;
         if has_candidates(&change.set.edits) {
             let tenant = self.pipeline.tenant(ctx).await?;
             change.extract_credentials(&tenant)?;
         }
-        self.read(ctx, query::DryRun { set: change.set }).await
+        Ok((self.read(ctx, query::DryRun { set: change.set }).await?, notes))
     }
 
     async fn read<R: Read>(
@@ -226,9 +229,10 @@ impl ChangeService for Changes {
     async fn commit(&self, request: Request<CommitChangeRequest>) -> Answer<CommitChangeResponse> {
         let ctx = self.pipeline.context(&request)?;
         let set = request.into_inner().change;
-        let mut change = ReceivedChange::read(set.as_ref(), &ctx.generated_change_id()?)?;
+        let (mut change, notes) = self.pipeline.receive_change(&ctx, set, Purpose::Write).await?;
         let written = self.write_change(&ctx, &mut change, ChangeOperation::Commit);
-        let (applied, warnings) = written.await?;
+        let (applied, mut warnings) = written.await?;
+        warnings.extend(notes);
         let (id, revision) = (change.set.id.to_string(), applied.revision);
         if change.set.break_glass {
             tracing::warn!(change = %id, claims = %ctx.claimed_name, revision, "break-glass change: approvals and freezes were bypassed");
@@ -243,12 +247,12 @@ impl ChangeService for Changes {
 
     async fn plan(&self, request: Request<PlanChangeRequest>) -> Answer<PlanChangeResponse> {
         let mut ctx = self.pipeline.context(&request)?;
-        let planned = match request.into_inner().change {
+        let (planned, notes) = match request.into_inner().change {
             Some(plan_change_request::Change::Waiting(name)) => {
                 let change = parse_id(&name)?;
-                self.read(&ctx, query::Waiting { change }).await?
+                (self.read(&ctx, query::Waiting { change }).await?, vec![])
             }
-            Some(plan_change_request::Change::Set(set)) => self.preview(&ctx, &set).await?,
+            Some(plan_change_request::Change::Set(set)) => self.preview(&ctx, set).await?,
             Some(plan_change_request::Change::Applied(name)) => {
                 let had =
                     self.read(&ctx, query::AppliedEffect { change: parse_id(&name)? }).await?;
@@ -259,6 +263,7 @@ impl ChangeService for Changes {
             }
         };
         let mut answer = config_result(wire::write_plan(&planned))?;
+        answer.warnings.extend(notes);
         // Otherwise a plan that has waited or computed for long would be discarded although its caller still waits.
         ctx.restart(self.pipeline.settings.request_timeout());
         ask::add_affected_instances(&self.pipeline, &ctx, &planned, &mut answer).await?;
@@ -278,9 +283,10 @@ impl ChangeService for Changes {
     ) -> Answer<ProposeChangeResponse> {
         let ctx = self.pipeline.context(&request)?;
         let set = request.into_inner().change;
-        let mut change = ReceivedChange::read(set.as_ref(), &ctx.generated_change_id()?)?;
+        let (mut change, notes) = self.pipeline.receive_change(&ctx, set, Purpose::Write).await?;
         let written = self.write_change(&ctx, &mut change, ChangeOperation::Propose);
-        let (applied, warnings) = written.await?;
+        let (applied, mut warnings) = written.await?;
+        warnings.extend(notes);
         let tenant = self.pipeline.known_tenant(&ctx)?;
         let (id, hash) = (change.set.id.to_string(), stored_hash(&tenant, &change.set));
         let revision = applied.revision;
@@ -427,6 +433,21 @@ impl ChangeService for Changes {
     ) -> Answer<v1::ListExceptionsResponse> {
         let all = self.pipeline.read_for(&request, query::OpenExceptions).await?;
         Ok(Response::new(effect::write_exceptions(&all, request.get_ref())))
+    }
+
+    async fn list_applied_files(
+        &self,
+        request: Request<v1::ListAppliedFilesRequest>,
+    ) -> Answer<v1::ListAppliedFilesResponse> {
+        let query = AppliedFiles { owner: request.get_ref().owner.as_str().into() };
+        let found = self.pipeline.read_for(&request, query).await?.into_iter();
+        let files = found.map(|(AppliedFile { object, digest }, revision)| v1::AppliedFile {
+            object,
+            digest,
+            revision,
+        });
+        let supported = self.pipeline.store.cluster().level() >= level::VERSION_0_2_0;
+        Ok(Response::new(v1::ListAppliedFilesResponse { files: files.collect(), supported }))
     }
 
     async fn review(

@@ -4,8 +4,11 @@ use bytes::Bytes;
 use meridian_domain::actor;
 use meridian_domain::change::blast::Effect;
 use meridian_domain::change::diff::{self, Difference};
+use meridian_domain::change::files;
+use meridian_domain::change::guard::elsewhere::ExternalReview;
 use meridian_domain::change::history::{ChangedRow, HistoryEntry};
 use meridian_domain::change::lines::Line;
+use meridian_domain::change::owned::AppliedFile;
 use meridian_domain::change::review::{Remark, Verdict};
 use meridian_domain::change::set::secret::SecretEdit;
 use meridian_domain::change::set::{ChangeSet, Edit, Scope};
@@ -22,8 +25,9 @@ use meridian_domain::config::rejection::{
     ConfigRejection, Violation, count_of_approvals as in_words,
 };
 use meridian_domain::config::row::{
-    ApplicationState, EnvironmentState, FreezeState, RetentionState,
+    ApplicationState, EnvironmentState, FreezeState, RetentionState, RowState as _,
 };
+use meridian_domain::config::source::{Content, Source};
 use meridian_domain::config::value::Value;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
@@ -159,21 +163,30 @@ pub fn read_change_set(
     new_id: &ChangeId,
 ) -> Result<ChangeSet, Rejection> {
     let set = set.ok_or(ConfigRejection::Incomplete { what: "a change" })?;
-    let owner = |edit: &&v1::ConfigEdit| match &edit.edit {
-        Some(v1::config_edit::Edit::Owner(owner)) => Some(owner.as_str().into()),
-        _ => None,
-    };
-    let edits = set.edits.iter().filter(|edit| owner(edit).is_none());
-    let edits: Result<Vec<Edit>, ConfigRejection> = edits.map(edit).collect();
-    Ok(ChangeSet {
-        id: optional(&set.id, ChangeId::new)?.unwrap_or_else(|| new_id.clone()),
-        edits: edits?,
+    let id = optional(&set.id, ChangeId::new)?.unwrap_or_else(|| new_id.clone());
+    let mut read = ChangeSet {
         reason: set.reason.as_str().into(),
         ticket: set.ticket.as_str().into(),
         not_before_ms: set.not_before_unix_ms,
         break_glass: set.break_glass,
-        owner: set.edits.iter().find_map(|edit| owner(&edit)).unwrap_or_default(),
-    })
+        ..ChangeSet::new(id, vec![])
+    };
+    for one in &set.edits {
+        use v1::config_edit::Edit as Wire;
+        match &one.edit {
+            Some(Wire::Owner(owner)) => read.owner = owner.as_str().into(),
+            Some(Wire::Reviewed(at)) => {
+                read.review = Some(ExternalReview::new(&at.commit, &at.url)?);
+            }
+            Some(Wire::AppliedFile(file)) => read.files.push(AppliedFile {
+                object: bytes::Bytes::copy_from_slice(&file.object),
+                digest: bytes::Bytes::copy_from_slice(&file.digest),
+            }),
+            _ => read.edits.push(edit(one)?),
+        }
+    }
+    read.files.sort_by(|one, other| one.object.cmp(&other.object));
+    Ok(read)
 }
 
 fn edit(edit: &v1::ConfigEdit) -> Result<Edit, ConfigRejection> {
@@ -238,18 +251,28 @@ fn edit(edit: &v1::ConfigEdit) -> Result<Edit, ConfigRejection> {
                 tenant: TenantName::new(tenant).map_err(invalid)?.as_str().into(),
             }
         }
-        // It is a property of the change.
-        Wire::Owner(_) => return Err(ConfigRejection::Incomplete { what: "an edit" }),
+        // The member has replaced them.
+        Wire::Promote(_) | Wire::Copy(_) | Wire::Rename(_) => {
+            return Err(ConfigRejection::Incomplete { what: "an ordinary edit" });
+        }
+        // These are properties of the change.
+        Wire::Owner(_) | Wire::Reviewed(_) | Wire::AppliedFile(_) => {
+            return Err(ConfigRejection::Incomplete { what: "an edit" });
+        }
     })
 }
 
 fn set_content(set: &v1::SetContent, flat_names: bool) -> Result<Edit, ConfigRejection> {
     let layer = layer(set.layer.as_ref())?;
-    let mut content = document(&set.body, &set.format)?;
-    if flat_names || format(&set.format)?.has_flat_names() {
+    let is_file = !Source::is_only_values(&set.format, &set.body);
+    let name = if set.format.is_empty() { Format::Json.name() } else { &set.format };
+    let source = Source::new(name, set.body.clone()).filter(|_| is_file);
+    let name = source.as_ref().map_or(name, |source| source.format().name());
+    let mut content = document(&set.body, name)?;
+    if flat_names || format(name)?.has_flat_names() {
         content.mark_flat_names();
     }
-    Ok(Edit::SetContent { layer, content, base: set.base })
+    Ok(Edit::SetContent { layer, content, source, base: set.base })
 }
 
 /// The edit without its value, which only the member that receives it can seal; see [`secret_values`].
@@ -307,13 +330,31 @@ pub fn difference(difference: &Difference, shown: Disclosure) -> v1::ChangeDiffe
         Disclosure::PathsOnly | Disclosure::Hidden => String::new(),
     };
     let lines = if shown == Disclosure::Full { difference.lines() } else { vec![] };
-    let line = |line: Line| v1::DifferenceLine { mark: line.mark.sign().into(), text: line.text };
     v1::ChangeDifference {
         lines: lines.into_iter().map(line).collect(),
         path: difference.pointer.to_string(),
         before: difference.before.as_ref().map(value),
         after: difference.after.as_ref().map(value),
     }
+}
+
+fn line(line: Line) -> v1::DifferenceLine {
+    v1::DifferenceLine { mark: line.mark.sign().into(), text: line.text }
+}
+
+/// The difference of the files of a layer, if its values do not explain it. Comments are shown to those who may see the values.
+fn file_difference(
+    item: &ChangedRow,
+    shown: Disclosure,
+) -> Result<Option<v1::ChangeDifference>, ConfigRejection> {
+    let content = |state: &Option<Bytes>| state.as_deref().map(Content::decode).transpose();
+    let (before, after) = (content(&item.before)?, content(&item.after)?);
+    Ok(files::file_lines(before.as_ref(), after.as_ref()).map(|lines| v1::ChangeDifference {
+        path: files::FILE_PATH.into(),
+        lines: lines.into_iter().filter(|_| shown == Disclosure::Full).map(line).collect(),
+        before: None,
+        after: None,
+    }))
 }
 
 /// Converts a changed row to its message, with as many details as `values` allows.
@@ -327,8 +368,14 @@ fn item(item: &ChangedRow, values: Disclosure) -> Result<v1::ChangeItem, ConfigR
         vec![]
     } else {
         let (before, after) = (shown(&item.before)?, shown(&item.after)?);
-        let all = diff::diff(before.as_ref(), after.as_ref());
-        all.iter().map(|leaf| difference(leaf, values)).collect()
+        let (all, file) = match key {
+            Key::Content(_) => (
+                files::diff_with_order(before.as_ref(), after.as_ref()),
+                file_difference(item, values)?,
+            ),
+            _ => (diff::diff(before.as_ref(), after.as_ref()), None),
+        };
+        all.iter().map(|leaf| difference(leaf, values)).chain(file).collect()
     };
     Ok(v1::ChangeItem {
         what: key.to_string(),
@@ -412,8 +459,8 @@ pub fn write_plan(planned: &ChangePreview) -> Result<v1::PlanChangeResponse, Con
         let window = &freeze.window;
         needs.push(format!("the end of freeze window {window}, in {} s", freeze.seconds));
     }
-    if planned.set.not_before_ms != 0 {
-        needs.push(format!("a time not before {}", format_utc(planned.set.not_before_ms)));
+    if let Some(at_ms) = planned.set.scheduled_ms() {
+        needs.push(format!("a time not before {}", format_utc(at_ms)));
     }
     let items = planned.items.iter().zip(&planned.items_shown);
     let items = items.filter(|(_, shown)| **shown != Disclosure::Hidden);

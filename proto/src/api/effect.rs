@@ -68,7 +68,8 @@ pub(super) fn refusals(edit: &v1::RefuseExceptions) -> Result<Edit, ConfigReject
         let unknown = || ConfigRejection::NotRefusable { name: name.chars().take(80).collect() };
         Exception::named(name).ok_or_else(unknown)
     });
-    let state = RefusalState { exceptions: each.collect::<Result<_, _>>()? };
+    let accepted_program = edit.accepted_program.as_str().into();
+    let state = RefusalState { exceptions: each.collect::<Result<_, _>>()?, accepted_program };
     Ok(Edit::RefuseExceptions { environment: Environment::new(&edit.environment)?, state })
 }
 

@@ -350,11 +350,7 @@ impl ConfigService for Configuration {
     async fn content(&self, request: Request<GetContentRequest>) -> Answer<GetContentResponse> {
         let query = config_result(wire::content(request.get_ref()))?;
         let found = self.lock_queue.pipeline.read_for(&request, query).await?;
-        Ok(Response::new(GetContentResponse {
-            body: config_result(wire::body(&found.value, &request.get_ref().format))?,
-            revision: found.revision,
-            stamp: Some(wire::stamp(&found.stamp)),
-        }))
+        Ok(Response::new(config_result(wire::write_content(&found, &request.get_ref().format))?))
     }
 
     async fn documents(
@@ -390,6 +386,10 @@ impl ConfigService for Configuration {
         let refused = |name| refusals.get(name).into_iter().flat_map(|state| &state.exceptions);
         let each = all.iter().map(|(name, state, stamp)| ListedEnvironment {
             refused_exceptions: refused(name).map(|exception| exception.name().into()).collect(),
+            accepted_program: refusals
+                .get(name)
+                .map(|it| it.accepted_program.to_string())
+                .unwrap_or_default(),
             name: name.to_string(),
             state: Some(change::write_environment(state)),
             revision: stamp.revision,

@@ -293,6 +293,9 @@ pub const ROUTES: &[Route] = &[
         .path(&[("application", "application")])
         .body(Body::Message(""))
         .with_answer(Answer::Edits),
+    Route::get("/v1/applications/{application}/flag-history", ("FlagService", "History"))
+        .path(&[("application", "application")])
+        .query(&[&[("flag", "name"), ("before", "before_revision")]]),
     Route::get("/v1/applications/{application}/flag-usage", ("FlagUsageService", "List"))
         .path(&[("application", "application")])
         .query(&[&[("environment", "environment")]]),
@@ -552,6 +555,7 @@ pub const ROUTES: &[Route] = &[
     access("/v1/access/second-person/set", "SetSecondPerson"),
     access("/v1/access/trust/get", "GetTrust"),
     access("/v1/access/trust/set", "SetTrust"),
+    access("/v1/access/explain-token", "ExplainToken"),
     access("/v1/access/preview", "PreviewChange"),
     access("/v1/access/can", "Can"),
     access("/v1/access/can-many", "CanMany"),
