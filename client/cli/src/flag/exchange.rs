@@ -23,6 +23,11 @@ use crate::failure::Failure;
 use crate::input;
 use crate::out::{self, Out};
 
+/// Members cannot know which programs will read the definitions.
+const NEEDS_RECENT_CLIENTS: &str = "these conditions look into lists, or convert times or numbers. Rust programs need version 0.2 of \
+    the client for them: earlier ones ignore all further changes of this application's flags, also kill switches. flagd's in-process \
+    providers do not get every such flag";
+
 #[derive(Debug, Args)]
 pub(super) struct Check {
     /// The file; - is standard input
@@ -176,6 +181,9 @@ impl Import {
         parts.retain(|part| part.added > 0);
         if parts.is_empty() {
             return Ok(out.line("nothing changed")?);
+        }
+        if imported.has_recent_test() && !known.has_recent_test() {
+            eprintln!("meridian: {NEEDS_RECENT_CLIENTS}");
         }
         if parts.len() > 1 {
             known.groups.extend(imported.groups);
