@@ -45,8 +45,9 @@ def change(run: Run) -> None:
 @scenario(3, title="same content")
 def same_content(run: Run) -> None:
     adapter = opened(run, {"max_items": 1, "countries": ["DE"]})
-    store = run.open_store({"countries": ["DE"], "max_items": 1})
-    store.put(run.limits, {"max_items": 1}, "environment/prod")
+    store = run.open_store({"max_items": 1, "countries": ["DE"]})
+    # The order of the members is content, too. A higher layer does not change it.
+    store.put(run.limits, {"countries": ["DE"], "max_items": 1}, "environment/prod")
     time.sleep(_QUIET_SECONDS)
     expect(adapter.find("changed"), [], "callbacks")
 
