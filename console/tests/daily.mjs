@@ -123,7 +123,8 @@ export function daily(visit) {
     await member.cli(['env', 'create', 'demo']);
     await go(page, 'documents?app=storefront&doc=copied&env=staging&view=compare&with=demo');
     await page.getByRole('button', { name: 'Copy from staging to demo…' }).click();
-    await dialog.getByLabel('/title').uncheck();
+    await dialog.getByText('0 of 2 values').waitFor();
+    await dialog.getByLabel('/colours/main').check();
     await apply(page);
     const read = async () => JSON.parse(await member.cli(['config', 'get', 'storefront/copied', '--env', 'demo', '-o', 'json'])).value;
     assert.deepEqual(await read(), { colours: { main: 'red' } });
@@ -163,7 +164,11 @@ export function daily(visit) {
         writeFileSync(join(directory, name), content);
       }
       assert.match(await context.member.cli(['plan', '-f', directory]), /no differences/);
-      const names = () => readdirSync(directory, { recursive: true }).sort();
+      // The first edit of an exported file needs no `--overwrite`.
+      writeFileSync(join(directory, 'documents/checkout/limits/environment/staging.yaml'), 'max_items: 11\n');
+      assert.match(await context.member.cli(['plan', '-f', directory]), /11/);
+      await context.member.cli(['apply', '-f', directory]);
+      const names = () => readdirSync(directory, { recursive: true }).filter((name) => name !== '.meridian-export').sort();
       const exported = names();
       await context.member.cli(['export', directory]);
       assert.deepEqual(exported, names());

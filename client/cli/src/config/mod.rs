@@ -4,8 +4,11 @@ mod arguments;
 mod commands;
 mod edits;
 pub(crate) mod effect;
+mod env_file;
 mod excerpt;
 mod history;
+pub(crate) mod interpolation;
+pub(crate) mod layer_file;
 mod masks;
 pub(crate) mod notes;
 mod on_call;
@@ -14,8 +17,10 @@ pub(crate) mod profiles;
 mod replacement;
 mod search;
 mod secret_files;
+pub(crate) mod secret_value;
 mod show;
 mod source;
+pub(crate) mod transfer;
 mod value;
 
 pub(super) use self::arguments::{
@@ -36,7 +41,7 @@ pub(super) use self::show::{
 };
 pub(super) use self::source::Sources;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -49,6 +54,7 @@ use self::commands::{
     compare, edit, format_of_member, is_document_missing, list, show_content, show_document, watch,
 };
 use self::edits::{KeepArgs, RollbackArgs, SetArgs, UnsetArgs};
+use self::transfer::{Named, Operation};
 use super::failure::Failure;
 use super::out::Out;
 
@@ -89,6 +95,8 @@ enum Verb {
         /// Mask every value; needs only the permission `read_masked`
         #[arg(long, conflicts_with = "max_staleness")]
         masked: bool,
+        #[command(flatten)]
+        env_file: env_file::EnvFileOptions,
     },
     /// Show the layer, author and time of each value, and the values that it hides
     Explain {
@@ -113,9 +121,9 @@ enum Verb {
     Edit {
         /// The document, as APPLICATION/DOCUMENT; */DOCUMENT for all applications
         path: DocumentPath,
-        /// Format in the editor: json, yaml or toml
-        #[arg(long, value_name = "FORMAT", default_value = "yaml")]
-        format: String,
+        /// Format in the editor: json, yaml, toml, properties, env or text; default: the file as it was written
+        #[arg(long, value_name = "FORMAT")]
+        format: Option<String>,
         #[command(flatten)]
         layer: LayerOptions,
         #[command(flatten)]
@@ -130,7 +138,7 @@ enum Verb {
         /// Read an earlier state: a revision, a time, or a label
         #[arg(long, value_name = "WHEN", value_parser = check_when)]
         at: Option<String>,
-        /// Format of the document: json, yaml, toml, properties or env
+        /// Format of the document: json, yaml, toml, properties, env or text; source is the file as it was written
         #[arg(long, value_name = "FORMAT", default_value = "yaml")]
         format: String,
     },
@@ -168,6 +176,10 @@ enum Verb {
         #[arg(long, value_name = "WORDS", default_value = "", hide_default_value = true)]
         find: String,
     },
+    /// Copy a document to another name, or its layer to another environment
+    Copy(Named),
+    /// Rename a document, with its schemas and the references to it
+    Rename(Named),
     /// Restore earlier values; approvals, schemas and freeze windows stay as they are
     Rollback(RollbackArgs),
     /// Set the retention of history; everything since the oldest labelled revision is always kept
@@ -190,15 +202,23 @@ enum Verb {
 impl Config {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         match &self.verb {
-            Verb::Get { query, pointer, format, max_staleness, masked } => {
-                let of_member = if pointer.is_some() { "json" } else { format_of_member(format) };
+            Verb::Get { query, pointer, format, max_staleness, masked, env_file } => {
+                let is_converted = env_file.are_used(format)?;
+                let of_member = if pointer.is_some() || is_converted {
+                    "json"
+                } else {
+                    format_of_member(format)
+                };
                 let request = query.to_request(of_member, false)?;
                 let found = match max_staleness {
                     _ if *masked => client.config_get_masked(request).await,
                     Some(age) => client.config_get_with_max_staleness(request, *age).await,
                     None => client.config_get(request).await,
                 };
-                let found = found.map_err(|error| query.failure(error))?;
+                let mut found = found.map_err(|error| query.failure(error))?;
+                if is_converted {
+                    env_file.convert(&mut found)?;
+                }
                 if !*masked {
                     masks::check(out, &found.masked, pointer.as_deref(), format)?;
                 }
@@ -213,7 +233,7 @@ impl Config {
             }
             Verb::Set(set) => {
                 let (edit, sources) = set.edit()?;
-                set.reject_empty_input(client, &edit).await?;
+                set.check_input(client, &edit).await?;
                 let change = set.options.change_set_of(vec![edit]);
                 let submitted =
                     submit_files(client, out, set.options.mode(), change, ("", &sources)).await;
@@ -223,7 +243,7 @@ impl Config {
                 submit_edits(client, out, &unset.options, vec![unset.edit()]).await?;
             }
             Verb::Edit { path, format, layer, options } => {
-                edit(client, out, &layer.wire(path), format, options).await?;
+                edit(client, out, &layer.wire(path), format.as_deref(), options).await?;
             }
             Verb::Layer { path, layer, at: when, format } => {
                 let request = api::GetContentRequest {
@@ -242,6 +262,8 @@ impl Config {
             Verb::History { of, limit, before, find } => {
                 history::run(client, out, (of, find), (*limit, *before)).await?;
             }
+            Verb::Copy(named) => named.run(client, out, "document", Operation::Copy).await?,
+            Verb::Rename(named) => named.run(client, out, "document", Operation::Rename).await?,
             Verb::Rollback(rollback) => {
                 submit_edits(client, out, &rollback.options, vec![rollback.edit()]).await?;
             }
@@ -249,11 +271,8 @@ impl Config {
                 submit_edits(client, out, &keep.options, vec![keep.edit()]).await?;
             }
             Verb::Validate { path, file, format, layer } => {
-                let (body, format_name) = read_content(file, format.as_deref())?;
-                let layer = layer.wire(path);
-                let sources = Sources::of(file, &body, &format_name, &layer);
-                let edit = set_content(layer, body, format_name, None);
-                let validated = validate(client, out, edit, &sources).await;
+                let validated =
+                    validate(client, out, file, format.as_deref(), layer.wire(path)).await;
                 return validated
                     .map_err(|failure| name_invalid_file(failure, [&**file], format.as_deref()));
             }
@@ -321,13 +340,17 @@ async fn explain(client: &Client, out: &mut Out, query: &DocumentQuery) -> Resul
     out.show(&json, |out| show::leaves(out, &found.leaves))
 }
 
-/// Shows the effect of an edit without writing it. The exit code is 1 if a schema rejects it.
+/// Shows the effect of a file as the content of a layer, without writing it. The exit code is 1 if a schema rejects it.
 async fn validate(
     client: &Client,
     out: &mut Out,
-    edit: api::Edit,
-    sources: &Sources,
+    file: &Path,
+    format: Option<&str>,
+    layer: api::ConfigLayer,
 ) -> Result<ExitCode, Failure> {
+    let (body, format) = read_content(file, format)?;
+    let sources = Sources::of(file, &body, &format, &layer);
+    let edit = set_content(layer, body, format, None);
     let set = ChangeOptions::default().change_set("", vec![edit]);
     let change = Some(api::Planned::Set(set));
     let mut found = client.change_plan(api::PlanChangeRequest { change }).await?;
@@ -342,6 +365,17 @@ fn pointer(text: &str) -> Result<String, String> {
         return Ok(text.to_owned());
     }
     Err("a path is a JSON pointer such as /limits/max; --env names the environment".into())
+}
+
+/// Checks the path of a new value. A blank around a name is hard to see, and would make it another name.
+pub(super) fn typed_path(path: &str) -> Result<String, Failure> {
+    match path.split('/').find(|name| name.trim() != *name) {
+        Some(name) => Err(Failure::usage(format!(
+            "the name {name:?} in the path begins or ends with a blank"
+        ))
+        .hint("remove the blank; if it belongs to the name, set the object that contains it")),
+        None => Ok(path.to_owned()),
+    }
 }
 
 /// Returns valid JSON unchanged, and any other text as a JSON string.

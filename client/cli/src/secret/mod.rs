@@ -4,7 +4,6 @@ mod deletion;
 mod import;
 mod keys;
 mod tokens;
-pub(crate) mod value;
 
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
@@ -22,7 +21,8 @@ use serde_json::{Map, Value, json};
 use self::import::SecretImport;
 use self::keys::KeyVerb;
 use self::tokens::{GivenTokens, Kind};
-use self::value::{read_exact_value, read_value};
+use crate::config::secret_value::{read_exact_value, read_value};
+use crate::config::transfer::{Named, Operation};
 use crate::failure::Failure;
 use crate::guard::DirectOptions;
 use crate::out::Out;
@@ -139,7 +139,11 @@ enum Verb {
         #[arg(long)]
         deleted: bool,
     },
-    /// Import secrets of Vault, OpenBao or Kubernetes
+    /// Copy the current value to another name or environment, without seeing it
+    Copy(Box<Named>),
+    /// Rename a secret, with its versions and the references to it
+    Rename(Box<Named>),
+    /// Import secrets of Vault, OpenBao or Kubernetes, or from an env file
     #[command(subcommand)]
     Import(Box<SecretImport>),
     /// Replace values, such as card numbers, by tokens
@@ -266,6 +270,8 @@ impl Secrets {
                 deletion::show_list(out, &client.secrets_deleted(application).await?)?;
             }
             Verb::List { application, .. } => show_list(out, &client.secrets(application).await?)?,
+            Verb::Copy(named) => named.run(client, out, "secret", Operation::Copy).await?,
+            Verb::Rename(named) => named.run(client, out, "secret", Operation::Rename).await?,
             Verb::Import(import) => return import.run(client, out).await,
             Verb::Tokenize(kind) => kind.tokenize(client, out).await?,
             Verb::Detokenize { tokens, masked } => tokens.detokenize(client, out, *masked).await?,
