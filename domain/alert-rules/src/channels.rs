@@ -192,7 +192,7 @@ impl Channels {
         self.receivers.iter().find(|receiver| &*receiver.name == name)
     }
 
-    /// Who is told about changes.
+    /// The receivers of messages about changes.
     pub fn subscriptions(&self) -> &[Subscription] {
         &self.subscriptions
     }

@@ -5,7 +5,7 @@ use meridian_core::revision::Revision;
 
 pub use meridian_alert_rules::subscription::ChangeEvent;
 
-/// What a receiver is told. All texts can come from users.
+/// The content of a message. All texts can come from users.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeMessage {
     pub event: ChangeEvent,

@@ -1,4 +1,4 @@
-//! Who follows an event, and what each receiver is told about it.
+//! The receivers of an event, and the message for each.
 //!
 //! The `changes` of an application follow what that application gets, and the settings that all applications share. A receiver that
 //! several of them name gets one message. It has values only while the authors of `changes` may read them, so that following a
@@ -228,7 +228,7 @@ impl Followed<'_> {
     fn differences(
         &self,
         reader: &RowReader<'_>,
-        Occurrence { rows, blast, .. }: &Occurrence,
+        Occurrence { rows, blast, has_references, .. }: &Occurrence,
         now_ms: u64,
     ) -> Result<Vec<String>, Rejection> {
         let (mut lines, mut documents) = (Lines::default(), BTreeSet::new());
@@ -240,7 +240,8 @@ impl Followed<'_> {
                     documents.insert((&effect.application, &effect.document));
                     lines.is_incomplete |= examined >= EFFECTS_MAX;
                     if examined < EFFECTS_MAX {
-                        let shows_values = may_read(reader.view(), authors, effect, now_ms)?;
+                        let shows_values =
+                            !has_references && may_read(reader.view(), authors, effect, now_ms)?;
                         let (own, count) = summary::lines(reader, effect, shows_values, LINES_MAX)?;
                         lines.is_incomplete |= count > own.len();
                         for line in own {

@@ -4,7 +4,7 @@ use meridian_access::reach::Exception;
 use meridian_configuration::change::blast::Blast;
 use meridian_configuration::change::guard::is_kill_switch;
 use meridian_configuration::change::history::HistoryEntry;
-use meridian_configuration::change::news::{News, Subject};
+use meridian_configuration::change::news::{News, NewsEffect, Subject};
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Layer;
@@ -36,11 +36,13 @@ pub(super) struct Occurrence {
     pub events: Vec<ChangeEvent>,
     pub rows: Vec<Key>,
     pub blast: Blast,
+    /// See [`NewsEffect::has_references`].
+    pub has_references: bool,
 }
 
 impl Occurrence {
     pub(super) fn of_news(view: &dyn View, news: &News, now_ms: u64) -> Self {
-        let (rows, blast) = news.effect(view, now_ms);
+        let NewsEffect { rows, blast, has_references } = news.effect(view, now_ms);
         let id = news.change.to_string();
         let (mut change, mut link) = (id.clone(), format!("changes?waiting={id}"));
         let (events, why, lines) = match &news.subject {
@@ -77,7 +79,7 @@ impl Occurrence {
             lines: lines.into_iter().map(Into::into).collect(),
             link: link.into(),
         };
-        Self { message, events, rows, blast }
+        Self { message, events, rows, blast, has_references }
     }
 
     pub(super) fn of_rollout(ended: &EndedRollout) -> Self {
@@ -92,7 +94,13 @@ impl Occurrence {
             link: format!("rollouts?change={}", ended.change).into(),
         };
         let rows = ended.documents.iter().cloned().map(Key::Content).collect();
-        Self { events: vec![message.event], message, rows, blast: Blast::default() }
+        Self {
+            events: vec![message.event],
+            message,
+            rows,
+            blast: Blast::default(),
+            has_references: false,
+        }
     }
 }
 

@@ -25,8 +25,7 @@ use crate::change::blast::Blast;
 use crate::change::guard::uses;
 use crate::change::history::{self, ChangedRow, HistoryEntry, Record};
 use crate::change::review::Verdict;
-use crate::change::set::ChangeSet;
-use crate::change::{WaitingChange, applied, guard, plan};
+use crate::change::{WaitingChange, applied, guard, plan, summary};
 use crate::key::{Key, RowKind};
 use crate::name::ChangeId;
 use crate::reader::{DecodedRow, RowReader, Rows as _};
@@ -182,11 +181,10 @@ impl News {
         past.exception.as_ref().map(|used| used.exception)
     }
 
-    /// The edited rows, and their effect. It is empty if it cannot be computed, because a message without it is better than none.
-    pub fn effect(&self, view: &dyn View, now_ms: u64) -> (Vec<Key>, Blast) {
+    /// What the change does. The effect is empty if it cannot be computed, because a message without it is better than none.
+    pub fn effect(&self, view: &dyn View, now_ms: u64) -> NewsEffect {
         let of_record = |past: &HistoryEntry| {
-            let keys = past.record.items.iter().filter_map(|item| Key::decode(&item.key));
-            (keys.collect(), applied::blast(view, past).unwrap_or_default())
+            NewsEffect::of(&past.record.items, applied::blast(view, past).unwrap_or_default())
         };
         let waiting = match &self.subject {
             Subject::Applied(past) | Subject::Secret(past) => return of_record(past),
@@ -198,12 +196,29 @@ impl News {
         if let Some(past) = past.ok().filter(|past| past.revision > self.revision) {
             return of_record(&past);
         }
-        let keys = waiting.bases.iter().filter_map(|(key, _)| Key::decode(key)).collect();
-        (keys, planned(view, &waiting.set, now_ms))
+        let dry = plan::dry_run(Call::new(view, &Principal::System, now_ms), &waiting.set);
+        let planned = dry.map(|dry| NewsEffect::of(&dry.items, dry.blast)).unwrap_or_default();
+        let rows = waiting.bases.iter().filter_map(|(key, _)| Key::decode(key)).collect();
+        NewsEffect { rows, ..planned }
     }
 }
 
-fn planned(view: &dyn View, set: &ChangeSet, now_ms: u64) -> Blast {
-    let dry = plan::dry_run(Call::new(view, &Principal::System, now_ms), set);
-    dry.map(|dry| dry.blast).unwrap_or_default()
+/// The edited rows of an event, and their effect.
+#[derive(Debug, Default)]
+pub struct NewsEffect {
+    pub rows: Vec<Key>,
+    pub blast: Blast,
+    /// Whether a row refers to a document before or after it. The present rows do not show that.
+    pub has_references: bool,
+}
+
+impl NewsEffect {
+    fn of(items: &[ChangedRow], blast: Blast) -> Self {
+        let mut states = items.iter().flat_map(|item| item.before.iter().chain(&item.after));
+        Self {
+            rows: items.iter().filter_map(|item| Key::decode(&item.key)).collect(),
+            blast,
+            has_references: states.any(|state| summary::has_reference(state)),
+        }
+    }
 }

@@ -1,7 +1,8 @@
 //! The differences of a document as short lines, for messages that leave the cluster.
 //!
 //! Such a message reaches more people than the console does, and stays in their chat. So only short single values are shown, and none
-//! that a schema marks as sensitive or that looks like a credential or personal data. The link has the complete difference.
+//! that a schema marks as sensitive or that looks like a credential or personal data. A document with references shows none, because the
+//! schema of their source is not known here. The link has the complete difference.
 
 use meridian_core::rejection::Rejection;
 use meridian_secret_value::detect::inspect;
@@ -10,17 +11,24 @@ use crate::binding::SchemaReader;
 use crate::change::blast::Effect;
 use crate::change::diff::Difference;
 use crate::format::json;
-use crate::reader::RowReader;
+use crate::key;
+use crate::reader::{RowReader, Rows as _};
 use crate::value::Value;
 
 /// The maximum length of a value that is shown, in bytes.
 const VALUE_BYTES_MAX: usize = 100;
 
+/// Whether the state of a row can take values from another document.
+pub(super) fn has_reference(state: &[u8]) -> bool {
+    const MARK: &[u8] = b"${ref:";
+    state.windows(MARK.len()).any(|part| part == MARK)
+}
+
 /// Up to `limit` lines such as `/max: 5 -> 7`, and the number of all differences.
 pub fn lines(
     reader: &RowReader<'_>,
     effect: &Effect,
-    shows_values: bool,
+    mut shows_values: bool,
     limit: usize,
 ) -> Result<(Vec<String>, usize), Rejection> {
     let differences = effect.differences();
@@ -30,6 +38,8 @@ pub fn lines(
         for (_, schema, _) in schemas.bindings(application, &effect.document)?.iter() {
             bound.push(schemas.schema(schema)?);
         }
+        let layers = reader.peek(&key::layers(application, &effect.document), false)?;
+        shows_values &= !layers.iter().any(|(_, held)| has_reference(&held.row.state));
     }
     let each = differences.iter().take(limit).map(|difference| {
         let path = difference.pointer.to_string();

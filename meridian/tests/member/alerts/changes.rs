@@ -101,6 +101,17 @@ async fn a_message_has_no_secret_and_nothing_that_its_subscriber_may_not_read() 
     let all = format!("{:?}", std::mem::take(&mut test.outside.lock().accepted));
     assert!(!all.contains("kq8Zr2vL0pXw") && !all.contains("/pin: 4711"), "{all}");
 
+    // A reference is added, its source changes, and it is replaced.
+    for (line, expected) in [
+        ("shop/app /p ${ref:limits#/pin}", "added"),
+        ("shop/limits /pin 4712", "changed"),
+        ("shop/app /p 1", "changed"),
+    ] {
+        test.run(&format!("config set {line}")).await;
+        let [applied] = test.messages(["applied"]).await;
+        assert_eq!(applied["effect"][0], format!("shop/app /p: {expected} in eu, prod"));
+    }
+
     test.run("access role put channels").await;
     test.run(
         "access grant add channels read,write --config --path defaults/shop/notification-channels",
