@@ -6,22 +6,31 @@
 //! ```text
 //!   query     any number of series, also none: each series is an alert
 //!   number    exactly one: the value of a condition. No series is no answer
-//!   range     at most one, at several times: a history with gaps
+//!   range     at most one, at several times: a history with gaps, read in pieces
 //! ```
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, header};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::client::Response;
 use crate::{Client, Endpoint, Failure};
 
 /// The longest text of Prometheus in an error, in characters.
 const TEXT_CHARS_MAX: usize = 300;
+/// Shorter values of headers are no credentials, and would match parts of words.
+const HIDDEN_BYTES_MIN: usize = 4;
+/// The longest piece of a history. Services limit the range of a query, and a long one is slow.
+const PIECE_MS_MAX: u64 = 7 * 24 * 3_600_000;
+/// Prometheus accepts 11,000.
+const PIECE_POINTS_MAX: u64 = 10_000;
+/// How often the pieces of one history become shorter.
+const SHRINKS_MAX: u32 = 4;
+/// The beginning of a remark about a query, which says nothing about the completeness of its result.
+const NOTICE: &str = "PromQL info:";
 
 /// The value of a series.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,6 +46,8 @@ pub enum NoAnswer {
     /// There is no response. The text is for tenants.
     #[error("{0}")]
     Failure(String),
+    #[error("no response within {} seconds", .0.as_secs_f32())]
+    Timeout(Duration),
     /// The query is invalid, takes too long, or Prometheus has a problem.
     #[error("Prometheus responded with status {status}: {text}")]
     Refused { status: u16, text: String },
@@ -56,6 +67,33 @@ pub enum NoAnswer {
     SeveralSeries(usize),
 }
 
+/// The length of the pieces in which a history is read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Pieces {
+    shrinks: u32,
+}
+
+impl Pieces {
+    /// The number of steps in a piece; at least one.
+    pub fn steps(self, step_ms: u64) -> u64 {
+        let steps = (PIECE_MS_MAX / step_ms.max(1)).min(PIECE_POINTS_MAX);
+        (steps >> (2 * self.shrinks)).max(1)
+    }
+
+    /// Shortens the pieces to a quarter after a failure. Returns whether another attempt can succeed.
+    pub fn shrink(&mut self, why: &NoAnswer) -> bool {
+        // Services refuse a large query with 400, 413, 422 or 5xx. Their stores report a limit as a warning.
+        let may_help = match why {
+            NoAnswer::Refused { status, .. } => !matches!(status, 401 | 403 | 404 | 429),
+            NoAnswer::Timeout(_) | NoAnswer::Unreadable(_) | NoAnswer::Warning(_) => true,
+            _ => false,
+        };
+        let shrinks = may_help && self.shrinks < SHRINKS_MAX;
+        self.shrinks += u32::from(shrinks);
+        shrinks
+    }
+}
+
 /// Evaluates an expression at a time. The result can be empty.
 pub async fn query(
     client: &Client,
@@ -64,13 +102,34 @@ pub async fn query(
     time_ms: u64,
 ) -> Result<Vec<Sample>, NoAnswer> {
     let parameters = format!("time={}", seconds(time_ms));
-    let (status, body) = ask(client, endpoint, "/api/v1/query", expression, &parameters).await?;
-    parse(status, &body)
+    ask(client, endpoint, ("/api/v1/query", &parameters), expression, parse).await
 }
 
 /// Evaluates an expression with at most one series at several times: from the first to the last one, in steps. Times without a finite
-/// value are left out. Returns times in milliseconds since 1970 with their values.
+/// value are left out. Returns times in milliseconds since 1970 with their values. Asks in [`Pieces`], and returns all or nothing.
 pub async fn range(
+    client: &Client,
+    endpoint: &Endpoint,
+    expression: &str,
+    (mut first_ms, last_ms): (u64, u64),
+    step_ms: u64,
+) -> Result<Vec<(u64, f64)>, NoAnswer> {
+    let (mut pieces, mut found, step_ms) = (Pieces::default(), vec![], step_ms.max(1));
+    while first_ms <= last_ms {
+        let next_ms = first_ms.saturating_add(pieces.steps(step_ms) * step_ms);
+        let ends = (first_ms, next_ms.saturating_sub(step_ms).min(last_ms));
+        match piece(client, endpoint, expression, ends, step_ms).await {
+            Ok(values) => found.extend(values),
+            Err(why) if pieces.shrink(&why) => continue,
+            Err(why) => return Err(why),
+        }
+        first_ms = next_ms;
+    }
+    Ok(found)
+}
+
+/// The same as [`range`] with one request, for callers that keep what they have read.
+pub async fn piece(
     client: &Client,
     endpoint: &Endpoint,
     expression: &str,
@@ -79,47 +138,60 @@ pub async fn range(
 ) -> Result<Vec<(u64, f64)>, NoAnswer> {
     let (first, last) = (seconds(first_ms), seconds(last_ms));
     let parameters = format!("start={first}&end={last}&step={}", seconds(step_ms));
-    let path = "/api/v1/query_range";
-    let (status, body) = ask(client, endpoint, path, expression, &parameters).await?;
-    parse_range(status, &body)
+    ask(client, endpoint, ("/api/v1/query_range", &parameters), expression, parse_range).await
 }
 
 fn seconds(ms: u64) -> String {
     format!("{}.{:03}", ms / 1_000, ms % 1_000)
 }
 
-async fn ask(
+async fn ask<T>(
     client: &Client,
     endpoint: &Endpoint,
-    path: &str,
+    (path, parameters): (&str, &str),
     expression: &str,
-    parameters: &str,
-) -> Result<(u16, Bytes), NoAnswer> {
-    let body = format!("query={}&{parameters}", utf8_percent_encode(expression, NON_ALPHANUMERIC));
-    let response = post(client, endpoint, path, body).await.map_err(|failure| {
+    parse: fn(u16, &[u8]) -> Result<T, NoAnswer>,
+) -> Result<T, NoAnswer> {
+    let failed = |failure: Failure| {
         tracing::info!(endpoint = %endpoint.name, %failure, "a query could not be sent");
-        NoAnswer::Failure(failure.public())
-    })?;
+        match failure {
+            Failure::Timeout(limit) => NoAnswer::Timeout(limit),
+            failure => NoAnswer::Failure(failure.public()),
+        }
+    };
+    let url = endpoint.http_url().map_err(failed)?.join(path);
+    let own = endpoint.request_headers().map_err(failed)?;
+    let mut headers = own.clone();
+    let form = HeaderValue::from_static("application/x-www-form-urlencoded");
+    headers.insert(header::CONTENT_TYPE, form);
+    let body = format!("query={}&{parameters}", utf8_percent_encode(expression, NON_ALPHANUMERIC));
+    let response = client.post(&url, &endpoint.ca_file, headers, body).await.map_err(failed)?;
     if response.is_truncated {
         return Err(NoAnswer::Unreadable("it is too large".into()));
     }
-    Ok((response.status.as_u16(), response.body))
+    parse(response.status.as_u16(), &response.body).map_err(|mut why| {
+        if let NoAnswer::Refused { text, .. }
+        | NoAnswer::Unreadable(text)
+        | NoAnswer::Warning(text) = &mut why
+        {
+            *text = for_tenants(text, &own);
+        }
+        why
+    })
 }
 
-async fn post(
-    client: &Client,
-    endpoint: &Endpoint,
-    path: &str,
-    body: String,
-) -> Result<Response, Failure> {
-    let url = endpoint.http_url()?.join(path);
-    let mut headers = HeaderMap::new();
-    let form = HeaderValue::from_static("application/x-www-form-urlencoded");
-    headers.insert(header::CONTENT_TYPE, form);
-    if let Some(authorization) = endpoint.authorization()? {
-        headers.insert(header::AUTHORIZATION, authorization);
+/// The beginning of a text of the service as one line, without the values of the headers that it may repeat.
+fn for_tenants(text: &str, headers: &HeaderMap) -> String {
+    let values = headers.values().map(|value| String::from_utf8_lossy(value.as_bytes()));
+    let mut text = text.to_owned();
+    for value in values {
+        // `Bearer TOKEN`, or the tenants `a|b` of Mimir.
+        for part in value.split([' ', '|']).filter(|part| part.len() >= HIDDEN_BYTES_MIN) {
+            text = text.replace(part, "***");
+        }
     }
-    client.post(&url, &endpoint.ca_file, headers, body).await
+    let line = text.trim().chars().map(|c| if c.is_control() { ' ' } else { c });
+    line.take(TEXT_CHARS_MAX).collect()
 }
 
 /// Evaluates an expression that has one value, at a time.
@@ -143,8 +215,7 @@ struct Body<D> {
     data: Option<D>,
     #[serde(default)]
     error: String,
-    #[serde(default)]
-    warnings: Vec<String>,
+    warnings: Option<Vec<String>>,
     /// Whether a part of the cluster did not respond. Only VictoriaMetrics has this member; others send a warning.
     #[serde(default, rename = "isPartial")]
     is_partial: bool,
@@ -162,7 +233,8 @@ enum Data {
 #[derive(Deserialize)]
 #[serde(tag = "resultType", content = "result", rename_all = "lowercase")]
 enum RangeData {
-    Matrix(Vec<RangeSeries>),
+    /// Some servers write `null` for no series.
+    Matrix(Option<Vec<RangeSeries>>),
 }
 
 #[derive(Deserialize)]
@@ -182,18 +254,21 @@ struct Series {
 
 /// The data of a complete response.
 fn data<D: DeserializeOwned>(status: u16, body: &[u8]) -> Result<D, NoAnswer> {
-    let shorten = |text: &str| text.chars().take(TEXT_CHARS_MAX).collect::<String>();
-    let parsed = serde_json::from_slice::<Body<D>>(body);
-    let refused = |text: &str| NoAnswer::Refused { status, text: shorten(text) };
-    let body = match parsed {
-        // Proxies respond with pages of their own.
-        Err(_) if status != 200 => return Err(refused("no explanation")),
-        Err(error) => return Err(NoAnswer::Unreadable(shorten(&error.to_string()))),
+    let refused = |text: &str| NoAnswer::Refused { status, text: text.into() };
+    let body = match serde_json::from_slice::<Body<D>>(body) {
+        // Mimir responds in plain text, and proxies with pages of their own.
+        Err(_) if status != 200 => {
+            let text = std::str::from_utf8(body).unwrap_or_default().trim();
+            let is_plain = !text.is_empty() && !text.starts_with('<');
+            return Err(refused(if is_plain { text } else { "no explanation" }));
+        }
+        Err(error) => return Err(NoAnswer::Unreadable(error.to_string())),
         Ok(body) if status != 200 || body.status != "success" => return Err(refused(&body.error)),
         Ok(body) => body,
     };
-    if let Some(warning) = body.warnings.first() {
-        return Err(NoAnswer::Warning(shorten(warning)));
+    // Thanos has no member `infos`.
+    if let Some(warning) = body.warnings.into_iter().flatten().find(|it| !it.starts_with(NOTICE)) {
+        return Err(NoAnswer::Warning(warning));
     }
     if body.is_partial {
         return Err(NoAnswer::Warning(
@@ -205,7 +280,7 @@ fn data<D: DeserializeOwned>(status: u16, body: &[u8]) -> Result<D, NoAnswer> {
 
 fn parse_range(status: u16, body: &[u8]) -> Result<Vec<(u64, f64)>, NoAnswer> {
     let RangeData::Matrix(series) = data(status, body)?;
-    let values = match series.as_slice() {
+    let values = match series.as_deref().unwrap_or_default() {
         [] => return Ok(vec![]),
         [series] => &series.values,
         several => return Err(NoAnswer::SeveralSeries(several.len())),
@@ -265,7 +340,8 @@ mod tests {
         }
         let histogram = r#"{"metric":{},"histogram":[1,{"count":"2"}]}"#;
         assert_eq!(vector(histogram, ""), Err(NoAnswer::NotFinite));
-        let warned = vector("", r#","warnings":["a store is away"]"#);
+        assert_eq!(vector("", r#","warnings":["PromQL info: no counter"]"#), Ok(vec![]));
+        let warned = vector("", r#","warnings":["PromQL info: no counter","a store is away"]"#);
         assert_eq!(warned, Err(NoAnswer::Warning("a store is away".into())));
         // VictoriaMetrics, while one of its storage nodes restarts.
         assert!(matches!(vector("", r#","isPartial":true"#), Err(NoAnswer::Warning(_))));

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use http::HeaderValue;
+use http::{HeaderMap, HeaderName, HeaderValue, header};
 use meridian_domain::name::TenantName;
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +19,8 @@ use crate::{Failure, secret_file};
 const ENDPOINTS_MAX: usize = 10_000;
 /// The longest name of an endpoint, in bytes.
 const NAME_BYTES_MAX: usize = 63;
+/// The maximum number of further headers of an endpoint.
+const HEADERS_MAX: usize = 16;
 /// In `tenants`: all of them.
 const ALL: &str = "*";
 
@@ -46,6 +48,9 @@ pub struct Endpoint {
     /// Certificate authorities of the service, PEM; empty: those of the system.
     #[serde(default)]
     pub ca_file: String,
+    /// Further headers of requests to Prometheus or Alertmanager, such as `X-Scope-OrgID` for Mimir.
+    #[serde(default, skip_serializing_if = "Headers::is_empty")]
+    pub headers: Headers,
     /// The tenants that can use it; `*`: all tenants.
     #[serde(default = "default_tenants")]
     pub tenants: Vec<String>,
@@ -61,6 +66,51 @@ pub struct Endpoint {
     /// The possible recipients of e-mail. `*@example.com`: everybody there whom a document names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub to: Vec<String>,
+}
+
+/// Headers by name. Their values can be credentials, so `Debug` shows only the names.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Headers(BTreeMap<String, String>);
+
+impl std::fmt::Debug for Headers {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
+    }
+}
+
+impl Headers {
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn parse(&self) -> Result<HeaderMap, String> {
+        const OWN: [&str; 7] = [
+            "authorization",
+            "connection",
+            "content-length",
+            "content-type",
+            "host",
+            "transfer-encoding",
+            "user-agent",
+        ];
+        if self.0.len() > HEADERS_MAX {
+            return Err(format!("the maximum is {HEADERS_MAX} `headers`"));
+        }
+        let mut headers = HeaderMap::new();
+        for (text, value) in &self.0 {
+            let parsed = HeaderName::try_from(text).ok().zip(HeaderValue::try_from(value).ok());
+            let invalid = || format!("the name or the value of the header {text:?} is not valid");
+            let (name, mut value) = parsed.ok_or_else(invalid)?;
+            if OWN.contains(&name.as_str()) {
+                return Err(format!(
+                    "members set the header {name} themselves; a token belongs into the `secret-file`"
+                ));
+            }
+            value.set_sensitive(true);
+            headers.insert(name, value);
+        }
+        Ok(headers)
+    }
 }
 
 fn default_tenants() -> Vec<String> {
@@ -129,6 +179,13 @@ impl Endpoint {
         is_allowed.then(|| to.to_owned()).into_iter().collect()
     }
 
+    /// The headers of the settings, with the password or the token.
+    pub fn request_headers(&self) -> Result<HeaderMap, Failure> {
+        let mut headers = self.headers.parse().map_err(Failure::Setting)?;
+        headers.extend(self.authorization()?.map(|value| (header::AUTHORIZATION, value)));
+        Ok(headers)
+    }
+
     /// The value of the header `authorization` for services with a password or a token; `None` without a secret file.
     pub fn authorization(&self) -> Result<Option<HeaderValue>, Failure> {
         if self.secret_file.is_empty() {
@@ -164,6 +221,10 @@ impl Endpoint {
             return Err(
                 "only PagerDuty and Jira Service Management have an `events-secret-file`".into()
             );
+        }
+        let has_headers = matches!(self.kind, Kind::Prometheus | Kind::Alertmanager);
+        if !self.headers.parse()?.is_empty() && !has_headers {
+            return Err("only Prometheus and Alertmanager have `headers`".into());
         }
         if self.emergency && self.kind == Kind::Prometheus {
             return Err("Prometheus receives no notifications; remove `emergency`".into());
@@ -335,6 +396,9 @@ mod tests {
             (HOOK.replace("kind", "from = \"a@b\"\nkind"), "e-mail"),
             ([HOOK, HOOK].concat(), "two endpoints"),
             ([HOOK, &HOOK.replace("kind", "tenants = [\"*\"]\nkind")].concat(), "two endpoints"),
+            (format!("{HOOK}headers = {{ a = \"b\" }}"), "only Prometheus"),
+            (format!("{HOOK}headers = {{ a = \"b\\n\" }}"), "header \"a\" is not valid"),
+            (format!("{HOOK}headers = {{ Host = \"b\" }}"), "header host"),
             (mail, "from"),
             (addressed.replace("TO", "a@b>\\r\\nDATA"), "`to`"),
             (addressed.replace("smtp:", "http:"), "STARTTLS"),

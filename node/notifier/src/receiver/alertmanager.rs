@@ -6,7 +6,7 @@
 //! Alertmanager recognises an alert by its labels. Those of other tenants than the default one therefore have the label `tenant`.
 
 use futures::future::join_all;
-use http::{HeaderMap, header};
+use http::HeaderMap;
 use meridian_domain::alert::Attempt;
 use meridian_domain::alert::notification::NotifiedAlert;
 use meridian_domain::name::TenantName;
@@ -39,9 +39,7 @@ fn alert(sending: &Sending<'_>, alert: &NotifiedAlert) -> Json {
 
 pub async fn send(sending: &Sending<'_>) -> Result<Attempt, Failure> {
     let mut headers = json_headers();
-    if let Some(authorization) = sending.endpoint.authorization()? {
-        headers.insert(header::AUTHORIZATION, authorization);
-    }
+    headers.extend(sending.endpoint.request_headers()?);
     let urls: Vec<Url> = sending.endpoint.http_urls()?;
     let mut last = Ok(Attempt::Accepted);
     for attempt in join_all(urls.iter().map(|url| send_to(sending, url, &headers))).await {

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests")]
 
 mod api;
+mod history;
 mod http;
 mod mail;
 mod receivers;
@@ -66,6 +67,7 @@ fn endpoint(kind: Kind, url: String, secret: &str) -> (Endpoint, tempfile::TempD
         user: String::new(),
         secret_file: file.display().to_string(),
         ca_file: String::new(),
+        headers: crate::settings::Headers::default(),
         tenants: vec!["default".into()],
         emergency: false,
         events_secret_file: String::new(),
