@@ -410,12 +410,15 @@ pub struct Draft<'s, 'v> {
     rows: BTreeMap<Bytes, Option<Arc<DecodedRow>>>,
     restored: BTreeSet<Document>,
     settings: Vec<ChangedRow>,
+    /// Whether its change only reverts earlier ones.
+    pub(crate) is_revert: bool,
 }
 
 impl<'s, 'v> Draft<'s, 'v> {
     /// Creates a draft without changes.
     pub fn over(reader: &'s RowReader<'v>) -> Self {
-        Self { stored: reader, rows: BTreeMap::new(), restored: BTreeSet::new(), settings: vec![] }
+        let (rows, restored) = (BTreeMap::new(), BTreeSet::new());
+        Self { stored: reader, rows, restored, settings: vec![], is_revert: false }
     }
 
     /// The stored rows.

@@ -83,23 +83,30 @@ pub fn read_all(
     let document = Document::new(purpose.schema())?;
     let mut found = vec![];
     for (application, _) in resolver.applications()? {
-        let layers = resolver.places(&application, &document)?;
-        if layers.is_empty() {
-            continue;
-        }
-        let environments = layers.into_iter().filter_map(|layer| match layer.place {
-            Place::Environment(name) => Some(Some(name)),
-            _ => None,
-        });
-        let mut environments: BTreeSet<Option<Environment>> = environments.collect();
-        if environments.is_empty() {
-            environments.insert(None);
-        }
-        for environment in environments {
+        for environment in environments(&resolver, &application, &document)? {
             found.extend(read_one(&resolver, &application, environment, purpose)?);
         }
     }
     Ok(found)
+}
+
+/// The environments for which the document of an application is used.
+pub(crate) fn environments(
+    resolver: &Resolver<'_>,
+    application: &Application,
+    document: &Document,
+) -> Result<BTreeSet<Option<Environment>>, Rejection> {
+    let layers = resolver.places(application, document)?;
+    let has_content = !layers.is_empty();
+    let environments = layers.into_iter().filter_map(|layer| match layer.place {
+        Place::Environment(name) => Some(Some(name)),
+        _ => None,
+    });
+    let mut environments: BTreeSet<Option<Environment>> = environments.collect();
+    if environments.is_empty() && has_content {
+        environments.insert(None);
+    }
+    Ok(environments)
 }
 
 /// Reads one document; none if there is no content for it.

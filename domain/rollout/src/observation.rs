@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, KeyRanges, Read, Required};
+use meridian_configuration::change::blast::blast;
 use meridian_configuration::change::budget::{self, BudgetRestriction, Restriction};
 use meridian_configuration::change::plan::read_waiting;
 use meridian_configuration::change::{draft, protection};
@@ -154,7 +155,12 @@ pub(crate) fn obstacle(
     let freezes = protection::open_freezes(&draft, &environments, now_ms)?;
     let is_used_up = || -> Result<bool, Rejection> {
         let found = strongest_restriction(reader.view(), stored)?;
-        Ok(found.is_some_and(|found| found.restriction == Restriction::Freeze))
+        if found.is_none_or(|found| found.restriction != Restriction::Freeze) {
+            return Ok(false);
+        }
+        // The guard lets remedies pass.
+        let Ok(blast) = blast(&draft, &|_| false) else { return Ok(true) };
+        Ok(!protection::restrictions(&draft, &blast, now_ms)?.freezes.is_empty())
     };
     let is_declined = waiting.objections().next().is_some();
     let is_frozen =

@@ -5,8 +5,13 @@
 //! ```
 //!
 //! The rows are in [`Space::SERVICE_LEVEL`]. They have the effect of a freeze window, of a required approval, or of a longer pause
-//! between the steps of a rollout, but only for the documents of one application. Documents that Meridian itself reads are not
-//! restricted: the repair of an objective or an alert must not need the budget.
+//! between the steps of a rollout, but only for the documents of one application.
+//!
+//! | change | restricted |
+//! |---|---|
+//! | a revert; a flag that is switched off; more replicas | no: these are the remedies |
+//! | a document that Meridian itself reads | no: the repair of an alert must not need the budget |
+//! | an edit that can end the restriction, also as a revert | yes: otherwise anybody could remove the policy first |
 
 use std::collections::BTreeSet;
 
@@ -16,11 +21,22 @@ use meridian_core::encoding;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
+use serde_json::Value as Json;
 
-use crate::change::blast::Effect;
-use crate::name::{Application, Environment};
+use crate::change::blast::{Blast, Effect};
+use crate::change::diff::Difference;
+use crate::key::Key;
+use crate::name::{Application, Document, Environment};
+use crate::reader::Draft;
+use crate::resolve::Resolver;
+use crate::scoped;
 use crate::validation::purpose::Purpose;
 use crate::value::Value;
+
+/// Between the names in [`BudgetRestriction::objective`].
+pub const SEPARATOR: &str = ", ";
+/// The names of values that are numbers of replicas, as in the catalogue, Kubernetes and Helm.
+const REPLICAS: [&str; 4] = ["minReplicas", "maxReplicas", "replicas", "replicaCount"];
 
 /// What is restricted; each includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +53,7 @@ pub enum Restriction {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BudgetRestriction {
     pub restriction: Restriction,
-    /// The objective whose budget is used up, as app/name@environment.
+    /// The objectives whose budgets are used up, each as app/name@environment.
     pub objective: Box<str>,
     pub since_ms: u64,
     /// When the budget will be back if there are no further errors.
@@ -87,27 +103,150 @@ pub fn find(
 }
 
 /// The restrictions of a change with the environments that they affect.
-pub fn of_effects(
-    view: &dyn View,
-    effects: &[Effect],
+pub(super) fn of_change(
+    draft: &Draft<'_, '_>,
+    blast: &Blast,
 ) -> Result<Vec<(Option<Environment>, BudgetRestriction)>, Rejection> {
+    let view = draft.stored().view();
     if Space::SERVICE_LEVEL.count(view, range())? == 0 {
         return Ok(vec![]);
     }
-    let nothing = Value::Null;
-    let restricted = effects.iter().filter(|effect| {
-        let content = effect.after.as_ref().or(effect.before.as_ref());
-        Purpose::of(&effect.document, content.map_or(&nothing, |content| &**content)).is_none()
-    });
-    let places = restricted.map(|effect| (&effect.application, effect.target.environment.as_ref()));
-    let places: BTreeSet<_> = places.collect();
-    let mut found = vec![];
-    for (application, environment) in places {
-        if let Some(restriction) = find(view, application, environment)? {
-            found.push((environment.cloned(), restriction));
+    let (mut found, mut known) = (vec![], BTreeSet::new());
+    for effect in blast.effects.iter().filter(|_| !draft.is_revert) {
+        let place = (&effect.application, effect.target.environment.as_ref());
+        if !known.contains(&place)
+            && let Some(restriction) = find(view, place.0, place.1)?
+            && !is_free(effect)
+        {
+            known.insert(place);
+            found.push((place.1.cloned(), restriction));
         }
     }
+    found.extend(loosened(draft, blast)?);
     Ok(found)
+}
+
+/// Whether an effect is a remedy, or concerns a document that Meridian itself reads.
+fn is_free(effect: &Effect) -> bool {
+    // Both sides: some documents are recognised by their content, which a change can add to any document.
+    let mut sides = effect.before.iter().chain(&effect.after);
+    let is_flags = effect.document.as_str() == meridian_flags::DOCUMENT;
+    let is_remedy = |it: &Difference| if is_flags { disables_flag(it) } else { adds_replicas(it) };
+    sides.all(|content| Purpose::of(&effect.document, content).is_some())
+        || effect.differences().iter().all(is_remedy)
+}
+
+/// Whether a difference in the document of flags switches one off.
+pub(super) fn disables_flag(difference: &Difference) -> bool {
+    let steps: Vec<&str> = difference.pointer.steps().iter().map(|step| &**step).collect();
+    matches!(
+        (steps.as_slice(), &difference.after),
+        (["flags", _, "enabled"], Some(Value::Bool(false)))
+            | (["flags", _, "killed"], Some(Value::Bool(true)))
+    )
+}
+
+fn adds_replicas(difference: &Difference) -> bool {
+    let name = difference.pointer.steps().last().map_or("", |step| &**step);
+    let number = |value: &Option<Value>| match value {
+        Some(Value::Number(number)) => number.literal().parse::<u64>().ok(),
+        // The default of the catalogue.
+        None if name == "minReplicas" => Some(2),
+        _ => None,
+    };
+    let sides = number(&difference.before).zip(number(&difference.after));
+    REPLICAS.contains(&name) && sides.is_some_and(|(before, after)| after > before)
+}
+
+/// The restrictions that a change can end, because it edits the documents from which they follow.
+fn loosened(
+    draft: &Draft<'_, '_>,
+    blast: &Blast,
+) -> Result<Vec<(Option<Environment>, BudgetRestriction)>, Rejection> {
+    let document = Document::new(Purpose::ServiceLevels.schema())?;
+    // A layer decides for which environments objectives exist, even if it changes no value.
+    let is_layer =
+        |key| matches!(Key::decode(key), Some(Key::Content(it)) if it.document == document);
+    if !blast.effects.iter().any(|effect| effect.document == document)
+        && !draft.changed().any(|(key, _)| is_layer(key))
+    {
+        return Ok(vec![]);
+    }
+    let (before, after) = (Resolver::new(draft.stored()), Resolver::new(draft));
+    let mut found = vec![];
+    for row in Space::SERVICE_LEVEL.rows(draft.stored().view(), range())? {
+        let Some(((application, environment), mut restriction)) =
+            place(&row.key).zip(BudgetRestriction::decode(&row.value))
+        else {
+            continue;
+        };
+        let read = |resolver: &Resolver<'_>| -> Result<Option<Json>, Rejection> {
+            if !scoped::environments(resolver, &application, &document)?.contains(&environment) {
+                return Ok(None);
+            }
+            let purpose = Purpose::ServiceLevels;
+            let found = scoped::read_one(resolver, &application, environment.clone(), purpose)?;
+            Ok(found.and_then(|found| found.content.ok()))
+        };
+        let Some(old) = read(&before)? else { continue };
+        if read(&after)?.is_some_and(|new| stays_strict(&old, &new, &restriction.objective)) {
+            continue;
+        }
+        let reason = &restriction.reason;
+        restriction.reason = format!("{reason}, and this change could end the restriction").into();
+        let mut affected = BTreeSet::from([environment.clone()]);
+        if environment.is_none() {
+            affected.extend(blast.reached.iter().cloned());
+        }
+        found.extend(affected.into_iter().map(|name| (name, restriction.clone())));
+    }
+    Ok(found)
+}
+
+/// The opposite of [`key`].
+fn place(key: &[u8]) -> Option<(Application, Option<Environment>)> {
+    let (application, environment) = std::str::from_utf8(key.get(1..)?).ok()?.split_once('\0')?;
+    Some((Application::new(application).ok()?, Environment::new(environment).ok()))
+}
+
+/// Whether a document `sla-targets` still restricts at least as much because of these objectives. Another query or period may be a
+/// repair, but nobody can tell that from the text.
+fn stays_strict(old: &Json, new: &Json, objectives: &str) -> bool {
+    fn list<'j>(document: &'j Json, field: &str) -> impl Iterator<Item = &'j Json> {
+        document.get(field).and_then(Json::as_array).into_iter().flatten()
+    }
+    let are_equal = |old: &Json, new: &Json, fields: &[&str]| {
+        fields.iter().all(|field| old.get(field) == new.get(field))
+    };
+    let number = |object: &Json, field: &str| object.get(field).and_then(Json::as_f64);
+    // A field of another type makes the reader ignore the whole document.
+    let lists = ["burnRateAlerts", "credits", "maintenance"];
+    let is_readable = lists.iter().all(|field| new.get(field).is_none_or(Json::is_array))
+        && new.get("excludeMaintenance").is_none_or(Json::is_boolean);
+    let keeps_step = |step: &Json| {
+        list(new, "budgetPolicy").any(|other| {
+            let freezes = other.get("action").is_some_and(|it| it == "freeze-deployments");
+            (freezes || are_equal(step, other, &["action"]))
+                && number(other, "remainingPercent") >= number(step, "remainingPercent")
+        })
+    };
+    let keeps_objective = |full_name: &str| {
+        let name = full_name.split(['/', '@']).nth(1).unwrap_or_default();
+        let [old, new] = [old, new].map(|document| {
+            // An element without a name can be an objective in the form of a list.
+            let is_named = |it: &&Json| it.get("name").is_none_or(|own| own == name);
+            list(document, "objectives").filter(is_named).collect::<Vec<_>>()
+        });
+        let (&[old], &[new]) = (old.as_slice(), new.as_slice()) else { return old == new };
+        let is_share = |field| number(new, field).is_some_and(|share| share > 0.0 && share < 1.0);
+        are_equal(old, new, &["type", "thresholdMs", "requests", "goodQuery", "totalQuery"])
+            && (is_share("target") && number(new, "target") >= number(old, "target"))
+            && (is_share("agreed") || new.get("agreed").is_none())
+    };
+    is_readable
+        && are_equal(old, new, &["service", "timeWindow", "endpoint", "spec"])
+        && list(old, "budgetPolicy").all(keeps_step)
+        && objectives.split(SEPARATOR).all(keeps_objective)
 }
 
 #[cfg(test)]

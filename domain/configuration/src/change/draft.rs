@@ -46,6 +46,7 @@ pub fn apply_edits(
     edits: &[Edit],
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
+    draft.is_revert = revert::is_revert(edits);
     apply_each(draft, edits, now)?;
     complete(draft, now)
 }

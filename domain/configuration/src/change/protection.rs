@@ -51,7 +51,7 @@ pub fn restrictions(
         }
     }
     found.freezes = open_freezes(draft, &blast.reached, now_ms)?;
-    for (environment, used_up) in budget::of_effects(draft.stored().view(), &blast.effects)? {
+    for (environment, used_up) in budget::of_change(draft, blast)? {
         match used_up.restriction {
             Restriction::Freeze => {
                 found.freezes.push(Freeze::of_budget(environment.as_ref(), &used_up, now_ms));

@@ -37,6 +37,11 @@ use crate::time::When;
 /// Old states of rows, by key; none if the row did not exist.
 type OldStates = BTreeMap<Key, Option<Bytes>>;
 
+/// Whether edits do nothing but return to earlier states.
+pub(super) fn is_revert(edits: &[Edit]) -> bool {
+    edits.iter().all(|edit| matches!(edit, Edit::Revert { .. } | Edit::Restore { .. }))
+}
+
 /// Reverts a change. Later edits of other paths stay; another edit of the same path is an error.
 pub(super) fn revert(
     draft: &mut Draft<'_, '_>,

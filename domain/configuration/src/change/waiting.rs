@@ -39,6 +39,7 @@ pub(super) fn apply(
     if moved.rows.is_empty() || waiting.set.prepared().is_some() {
         return apply_edits(draft, &waiting.set.edits, now);
     }
+    draft.is_revert = super::revert::is_revert(&waiting.set.edits);
     let repetition = Repetition::of(draft.stored(), &moved, waiting, now)?;
     let changed = repetition.proposed.changed().map(|(bytes, _)| Ok((decode(bytes)?, bytes)));
     let changed: Vec<(Key, &Bytes)> = changed.collect::<Result<_, ConfigRejection>>()?;
