@@ -55,6 +55,8 @@ pub struct ServiceLevel {
     pub counted: Option<SystemTime>,
     /// The threshold for latency and freshness at which requests are counted.
     pub threshold: Option<Duration>,
+    /// The time of the period that was not measured; none from members of earlier versions.
+    pub unmeasured: Option<Duration>,
 }
 
 /// The objectives that the caller may see.
@@ -183,6 +185,12 @@ pub struct ServiceLevelResult {
     pub bad: u64,
     /// The events during announced maintenance.
     pub excluded: u64,
+    /// The time of the month that has passed and was not measured; none if an earlier version has counted it.
+    pub unmeasured: Option<Duration>,
+    /// What has counted the events, for people; empty if that is not known.
+    pub definition: String,
+    /// What has changed the result during the month, and why it cannot be measured.
+    pub notes: Vec<String>,
 }
 
 /// The results of a month.
@@ -302,6 +310,9 @@ impl Client {
             good: result.good,
             bad: result.bad,
             excluded: result.excluded,
+            unmeasured: result.unmeasured_ms.map(Duration::from_millis),
+            definition: result.definition,
+            notes: result.notes,
         });
         Ok(ServiceLevelReport {
             month: answer.month,
@@ -330,5 +341,6 @@ fn read_level(level: api::ServiceLevel) -> ServiceLevel {
         problem: level.problem,
         counted: optional_time(level.counted_unix_ms),
         threshold: (level.threshold_ms > 0).then(|| Duration::from_millis(level.threshold_ms)),
+        unmeasured: level.unmeasured_ms.map(Duration::from_millis),
     }
 }

@@ -19,6 +19,7 @@ pub mod escalation;
 pub mod schedule;
 
 pub mod data;
+pub mod events;
 mod service_level;
 pub mod thresholds;
 

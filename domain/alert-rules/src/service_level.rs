@@ -16,10 +16,9 @@ use serde::Deserialize;
 
 use crate::data::RECENT;
 use crate::document::Milliseconds;
+use crate::events::{WINDOW, counting};
 use crate::label::CRITICAL;
 
-/// The place of the window in queries.
-const WINDOW: &str = "$window";
 const DAY_MS: u64 = 24 * 3_600_000;
 const HOUR_MS: u64 = 3_600_000;
 /// The least number of requests, if the document has none.
@@ -51,10 +50,16 @@ const fn burn(budget_percent: f64, long: &'static str, long_ms: u64, short: &'st
 const URGENT: [Burn; 2] = [burn(2.0, "1h", HOUR_MS, "5m"), burn(5.0, "6h", 6 * HOUR_MS, "30m")];
 const SLOW: [Burn; 2] = [burn(10.0, "1d", DAY_MS, "2h"), burn(10.0, "3d", 3 * DAY_MS, "6h")];
 
+/// A rate would never reach the least number of requests. Other queries stay as they are, because a rejected rule calls nobody.
+fn events(query: &str) -> String {
+    counting(query).unwrap_or_else(|_| query.to_owned())
+}
+
 impl ServiceLevelDocument {
     /// The condition in PromQL.
     pub(crate) fn expression(&self, severity: &str) -> Result<String, String> {
-        let Self { objective, errors, total, .. } = self;
+        let (objective, errors, total) =
+            (&self.objective, &events(&self.errors), &events(&self.total));
         if !(*objective > 0.0 && *objective < 100.0) {
             return Err(format!(
                 "the objective {objective} must be more than 0 and less than 100 percent"
@@ -87,7 +92,8 @@ impl ServiceLevelDocument {
 
     /// Whether there are requests, as an expression of [`super::data::DataRule`].
     pub(crate) fn data(&self) -> String {
-        let [recent, hour] = [RECENT, "1h"].map(|window| self.total.replace(WINDOW, window));
+        let [recent, hour] =
+            [RECENT, "1h"].map(|window| events(&self.total).replace(WINDOW, window));
         let requests = self.requests.unwrap_or(REQUESTS_DEFAULT).max(1);
         format!("count(({recent}) > 0) * 0 or sum({hour}) >= {requests}")
     }
@@ -128,6 +134,8 @@ mod tests {
                 assert!(expression.contains(limit), "{limit}: {expression}");
             }
         }
+        let rates = service_level(r#"{"total": "sum(rate(all[$window]))"}"#);
+        assert_eq!(rates.expression("critical").unwrap(), critical);
         let data = service_level(r#"{"requests": 0}"#).data();
         let expected =
             "count((sum(increase(all[5m]))) > 0) * 0 or sum(sum(increase(all[1h]))) >= 1";

@@ -2,18 +2,18 @@
 //!
 //! ```text
 //!   batch of a member      added if its number is higher than the stored one of this member
-//!   answers of a query     added if they begin where the stored ones end
+//!   answers of a query     added if they begin where the stored ones end; the first ones of other queries replace them
 //! ```
 //!
 //! Both conditions are compared again when the transaction is applied, with everything that it writes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
-use meridian_core::level::OPERATING_RECORDS;
+use meridian_core::level::{MEASURED_DEFINITIONS, OPERATING_RECORDS};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
 use meridian_core::txn::Txn;
@@ -22,25 +22,23 @@ use meridian_core::view::View;
 
 use crate::budget;
 use crate::burn::{self, Ratio};
-use crate::calendar::{DAY_MS, HOUR_MS, Month, Period};
-use crate::documents::{KnownLevels, Objective, Source};
-use crate::level::{Level, MINUTES_KEPT_HOURS};
-use crate::month::MonthResult;
+use crate::calendar::{DAY_MS, HOUR_MS, Month};
+use crate::documents::{Definition, KnownLevels, Objective, Source};
+use crate::level::{BEHIND_MS, Level, MINUTES_KEPT_HOURS, Measured, hour_buckets, hours};
+use crate::month::{MonthResult, Origin};
 use crate::name::ObjectiveName;
+use crate::reading::{History, STEP_MS};
 use crate::rows::{
-    Buckets, Edits, Merged, Series, merged_key, month_key, months, state_key, states,
+    Buckets, Edits, Merged, Series, definition_key, merged_key, month_key, months, state_key,
+    states,
 };
-use crate::state::{ObjectiveState, RECENT_MS};
+use crate::state::{Fit, ObjectiveState, RECENT_MS};
 use crate::tally::{Counts, MINUTE_MS, MINUTES_MAX, Signal, Tally};
 
 /// Results of months are kept as long.
 const MONTHS_KEPT: u32 = 14;
-/// The shortest interval in which the events of a query are counted.
-const STEP_MS: u64 = 300_000;
-/// Prometheus receives the last values a little later.
-const LAG_MS: u64 = 30_000;
-/// The maximum number of intervals that are counted at once.
-const INTERVALS_MAX: u64 = 1_000;
+/// The definition of events that an earlier version has counted wrongly.
+const MISCOUNTED: &str = "queries that an earlier version has counted wrongly";
 /// The maximum number of members whose last batch is remembered.
 const MEMBERS_MAX: usize = 64;
 
@@ -55,35 +53,16 @@ pub struct Batch {
     pub counts: Counts,
 }
 
-/// Intervals of equal length, in milliseconds since 1970.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Intervals {
-    pub from_ms: u64,
-    pub step_ms: u64,
-    pub count: u64,
-}
-
-impl Intervals {
-    pub fn end_ms(self) -> u64 {
-        self.from_ms.saturating_add(self.step_ms.saturating_mul(self.count))
-    }
-}
-
-/// The answers of Prometheus about an objective.
-#[derive(Clone, Debug, PartialEq)]
+/// The answers of Prometheus about an objective. Windows and history fail independently.
+#[derive(Clone, Debug)]
 pub struct QueryAnswer {
     pub name: ObjectiveName,
-    /// `Err`: why there is no answer.
-    pub counts: Result<QueryCounts, String>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct QueryCounts {
-    /// The next intervals, with the good and the bad events of those that have any: the start of each in milliseconds since 1970.
-    pub intervals: Option<Intervals>,
-    pub events: Vec<(u64, u64, u64)>,
+    /// What was asked.
+    pub definition: Definition,
     /// The events of the last milliseconds.
-    pub windows: Vec<(u64, Ratio)>,
+    pub windows: Option<Vec<(u64, Ratio)>>,
+    pub history: Option<History>,
+    pub problem: Option<String>,
 }
 
 /// See the [module](self).
@@ -99,35 +78,6 @@ pub struct AdvanceServiceLevels {
 #[derive(Debug)]
 pub struct IsDue<'a>(pub &'a AdvanceServiceLevels);
 
-/// The intervals to count next for an objective with queries. At first, those of the whole period: Prometheus has them.
-pub fn next_intervals(state: &ObjectiveState, period: Period, now_ms: u64) -> Option<Intervals> {
-    let end_ms = now_ms.saturating_sub(LAG_MS);
-    let from_ms = match state.counted_ms {
-        0 => {
-            let start_ms = period.start_ms(now_ms);
-            start_ms - start_ms % HOUR_MS
-        }
-        counted_ms => counted_ms,
-    };
-    let left_ms = end_ms.saturating_sub(from_ms);
-    let (step_ms, count) = if from_ms.is_multiple_of(HOUR_MS) && left_ms >= HOUR_MS {
-        (HOUR_MS, (left_ms / HOUR_MS).min(INTERVALS_MAX))
-    } else {
-        let to_hour_ms = HOUR_MS - from_ms % HOUR_MS;
-        (STEP_MS, (left_ms / STEP_MS).min(to_hour_ms / STEP_MS))
-    };
-    (count > 0).then_some(Intervals { from_ms, step_ms, count })
-}
-
-/// The lengths of the windows that Prometheus computes for an objective, in milliseconds.
-pub fn windows(objective: &Objective) -> Vec<u64> {
-    let alerts = objective.alerts.iter().flat_map(|alert| [alert.long_ms, alert.short_ms]);
-    let mut windows: Vec<u64> = alerts.chain([RECENT_MS, crate::state::BEFORE_MS]).collect();
-    windows.sort_unstable();
-    windows.dedup();
-    windows
-}
-
 type States = BTreeMap<ObjectiveName, ObjectiveState>;
 
 /// The changed rows of a step.
@@ -135,13 +85,18 @@ struct Step<'a, 'v> {
     rows: Edits<'v>,
     levels: &'a KnownLevels,
     states: States,
+    /// The months whose measured time may have changed.
+    touched: BTreeSet<(ObjectiveName, Month)>,
+    /// Whether all members can read definitions.
+    has_definitions: bool,
     now_ms: u64,
 }
 
 impl Step<'_, '_> {
     fn load(&mut self) -> Result<(), Rejection> {
         for objective in &self.levels.objectives {
-            let mut state: ObjectiveState = self.rows.get(&state_key(&objective.name))?;
+            self.adopt(objective)?;
+            let mut state = self.rows.state(objective)?;
             if state.first_ms == 0 {
                 state.first_ms = self.now_ms;
             }
@@ -151,6 +106,7 @@ impl Step<'_, '_> {
             }
             state.announce(&objective.maintenance, self.now_ms);
             self.states.insert(objective.name.clone(), state);
+            self.open_month(objective)?;
         }
         // Objectives that were removed from their documents.
         for (key, _) in self.rows.scan::<ObjectiveState>(&states())? {
@@ -158,11 +114,95 @@ impl Step<'_, '_> {
             if name.as_ref().is_none_or(|name| !self.states.contains_key(name)) {
                 self.rows.delete(&key)?;
                 if let Some(name) = name {
+                    self.rows.delete(&definition_key(&name))?;
                     self.rows.expire(Series::of_objective(&name).days(0, u64::from(u32::MAX)));
                 }
             }
         }
         Ok(())
+    }
+
+    /// Stores the definition of events that need no answer first: those of the store, and those that an earlier version has counted.
+    fn adopt(&mut self, objective: &Objective) -> Result<(), Rejection> {
+        let key = definition_key(&objective.name);
+        let (stored, mut present): (Definition, _) = (self.rows.get(&key)?, objective.definition());
+        if stored.text == present.text && !present.text.is_empty() {
+            // Hours before a shorter period expire.
+            present.period_ms = present.period_ms.min(stored.period_ms);
+        } else if !matches!(objective.source, Source::Store(_)) {
+            let state = self.rows.state(objective)?;
+            if stored != Definition::default() || state.counted_ms == 0 || !self.has_definitions {
+                return Ok(());
+            }
+            let sum = Level::read(&self.rows, objective, &state, self.now_ms)?.sum;
+            let has_events = matches!(&objective.source, Source::Queries(it) if !it.has_rates);
+            if !has_events || sum.good == 0 {
+                present.text = MISCOUNTED.into();
+            }
+        }
+        if self.has_definitions { self.rows.set(&key, &present) } else { Ok(()) }
+    }
+
+    /// Gives the present month the terms of an objective. Earlier months keep theirs.
+    fn open_month(&mut self, objective: &Objective) -> Result<(), Rejection> {
+        let month = Month::of(self.now_ms);
+        let key = month_key(month, &objective.name);
+        let is_listed = self.has_definitions && !matches!(objective.source, Source::Nothing(_));
+        if self.rows.is_new(&key)? && !is_listed {
+            return Ok(());
+        }
+        let mut result = self.month(objective, month)?;
+        result.define(objective, self.now_ms);
+        self.rows.set(&key, &result)?;
+        if matches!(objective.source, Source::Store(_)) && self.restart_month(objective)? {
+            // The requests are stored independently of objectives.
+            let buckets = hour_buckets(&self.rows, objective, month.start_ms()..month.end_ms())?;
+            let state = self.states.get(&objective.name).cloned().unwrap_or_default();
+            let counted: BTreeMap<u64, Ratio> =
+                hours(&buckets, objective, &state).into_iter().collect();
+            let mut result: MonthResult = self.rows.get(&key)?;
+            for (start_ms, tally) in &buckets {
+                let counted = counted.get(start_ms).copied().unwrap_or_default();
+                let excluded = objective.measure(tally).total().saturating_sub(counted.total());
+                result.add(&counted, false, *start_ms);
+                result.add(&Ratio::of_events(excluded, 0), true, *start_ms);
+            }
+            self.rows.set(&key, &result)?;
+        }
+        Ok(())
+    }
+
+    /// Reads the result of a month, or begins it.
+    fn month(&mut self, objective: &Objective, month: Month) -> Result<MonthResult, Rejection> {
+        let key = month_key(month, &objective.name);
+        let mut result: MonthResult = self.rows.get(&key)?;
+        let is_new = result == MonthResult::default();
+        if is_new {
+            self.rows.expire(months(Month(0), Month(month.0.saturating_sub(MONTHS_KEPT))));
+            result.define(objective, self.now_ms);
+        }
+        let is_open = is_new || month == Month::of(self.now_ms);
+        if self.has_definitions && result.origin.is_none() && is_open {
+            let counted: Definition = self.rows.get(&definition_key(&objective.name))?;
+            let definition = if is_new { "".into() } else { counted.text };
+            result.origin = Some(Origin { definition, ..Origin::default() });
+            self.touched.insert((objective.name.clone(), month));
+        }
+        Ok(result)
+    }
+
+    /// Empties the present month if another definition has counted it, and says so.
+    fn restart_month(&mut self, objective: &Objective) -> Result<bool, Rejection> {
+        let month = Month::of(self.now_ms);
+        let key = month_key(month, &objective.name);
+        let mut result: MonthResult = self.rows.get(&key)?;
+        if result.is_counted_by(objective) {
+            return Ok(false);
+        }
+        result.restart(objective, self.now_ms);
+        self.touched.insert((objective.name.clone(), month));
+        self.rows.set(&key, &result)?;
+        Ok(true)
     }
 
     /// Where counting continues if the counted intervals end in the future: after the last one with events.
@@ -230,7 +270,7 @@ impl Step<'_, '_> {
             row.0.entry((minute % 60) as u8).or_default().add(tally);
             self.rows.set(&key, &row)?;
         }
-        self.add_hour(&series, start_ms, tally)?;
+        self.edit_hour(&series, start_ms, |sum| sum.add(tally))?;
         for objective in &self.levels.objectives {
             if matches!(&objective.source, Source::Store(signals) if signals.contains(&signal)) {
                 self.add_to_month(objective, start_ms, &objective.measure(tally))?;
@@ -242,7 +282,12 @@ impl Step<'_, '_> {
         Ok(())
     }
 
-    fn add_hour(&mut self, series: &Series, at_ms: u64, tally: &Tally) -> Result<(), Rejection> {
+    fn edit_hour(
+        &mut self,
+        series: &Series,
+        at_ms: u64,
+        edit: impl FnOnce(&mut Tally),
+    ) -> Result<(), Rejection> {
         let key = series.day(at_ms / DAY_MS);
         if self.rows.is_new(&key)? {
             let periods = self.levels.objectives.iter().map(|objective| objective.period.length_ms);
@@ -250,7 +295,7 @@ impl Step<'_, '_> {
             self.rows.expire(series.days(0, self.now_ms.saturating_sub(kept_ms) / DAY_MS));
         }
         let mut row: Buckets = self.rows.get(&key)?;
-        row.0.entry((at_ms % DAY_MS / HOUR_MS) as u8).or_default().add(tally);
+        edit(row.0.entry((at_ms % DAY_MS / HOUR_MS) as u8).or_default());
         self.rows.set(&key, &row)
     }
 
@@ -264,54 +309,68 @@ impl Step<'_, '_> {
         let first_ms = state.map_or(0, |state| state.first_ms);
         let (month, first) = (Month::of(at_ms), Month::of(first_ms));
         // Nothing was promised before the objective existed.
-        if ratio.total() == 0 || month < first {
+        if month < first || ratio.total() == 0 && !self.has_definitions {
             return Ok(());
         }
         let is_excluded = state.is_some_and(|state| state.is_maintenance(at_ms));
-        let key = month_key(month, &objective.name);
-        if self.rows.is_new(&key)? {
-            let oldest = Month(month.0.saturating_sub(MONTHS_KEPT));
-            self.rows.expire(months(Month(0), oldest));
+        let mut result = self.month(objective, month)?;
+        // A month that is over takes late events, but only those of its own definition, unless it has none yet.
+        if result.first_ms == 0 && !result.is_counted_by(objective) {
+            result.restart(objective, self.now_ms);
         }
-        let mut result: MonthResult = self.rows.get(&key)?;
-        result.define(objective);
+        if !result.is_counted_by(objective) {
+            return Ok(());
+        }
         result.add(ratio, is_excluded, at_ms);
-        self.rows.set(&key, &result)
+        self.touched.insert((objective.name.clone(), month));
+        self.rows.set(&month_key(month, &objective.name), &result)
     }
 
     fn add_answer(&mut self, answer: &QueryAnswer) -> Result<(), Rejection> {
-        let Some(objective) = self.levels.find(&answer.name) else {
+        let objective = self.levels.find(&answer.name);
+        let objective = objective.filter(|objective| objective.definition() == answer.definition);
+        let Some((objective, state)) = objective.zip(self.states.get_mut(&answer.name)) else {
             return Ok(());
         };
-        let Some(state) = self.states.get_mut(&answer.name) else {
-            return Ok(());
-        };
-        let counts = match &answer.counts {
-            Ok(counts) => counts,
-            Err(problem) => {
-                state.problem = problem.as_str().into();
-                return Ok(());
-            }
-        };
-        state.problem = "".into();
-        state.windows.clone_from(&counts.windows);
-        let Some(intervals) = counts.intervals else {
-            return Ok(());
-        };
-        let next = next_intervals(state, objective.period, self.now_ms);
-        let is_next = next.is_some_and(|next| next.from_ms == intervals.from_ms);
-        if state.counted_ms != 0 && !is_next {
-            // Another leader has counted them.
-            return Ok(());
+        state.problem = answer.problem.as_deref().unwrap_or_default().into();
+        if let Some(windows) = &answer.windows {
+            state.windows.clone_from(windows);
         }
-        state.counted_ms = intervals.end_ms();
+        // Otherwise another leader has counted them.
+        let Some(history) = answer.history.as_ref().filter(|it| it.after_ms == state.resume_ms())
+        else {
+            return Ok(());
+        };
+        state.counted_ms = history.end_ms;
+        let fit = std::mem::take(&mut state.fit);
         let series = Series::of_objective(&answer.name);
-        for (start_ms, good, bad) in &counts.events {
-            let tally = Tally { good: *good, bad: *bad, ..Tally::default() };
-            self.add_hour(&series, *start_ms, &tally)?;
+        if fit == Fit::Other {
+            for (key, _) in self.rows.scan::<Buckets>(&series.days(0, u64::from(u32::MAX)))? {
+                self.rows.delete(&key)?;
+            }
+        }
+        if history.after_ms == 0 && self.has_definitions {
+            self.rows.set(&definition_key(&answer.name), &answer.definition)?;
+            self.restart_month(objective)?;
+        }
+        let mut added_ms = history.after_ms;
+        for interval in &history.intervals {
+            let (start_ms, events) = (interval.start_ms, interval.events);
+            if events.total() == 0 && interval.measured_ms == 0 {
+                continue;
+            }
+            // Zero would mean that an earlier version has counted the hour.
+            let up_ms = interval.measured_ms.max(1);
+            let tally = Tally { good: events.good, bad: events.bad, up_ms, ..Tally::default() };
+            // For a longer period, hours are read again. Those that Prometheus does not have any more stay.
+            let is_first = start_ms - start_ms % HOUR_MS >= added_ms;
+            added_ms = start_ms + 1;
+            self.edit_hour(&series, start_ms, |sum| {
+                if is_first { *sum = tally } else { sum.add(&tally) }
+            })?;
             // An objective that was removed and added again counts its whole period again. The months have these events.
-            if !self.is_in_month(&answer.name, *start_ms)? {
-                self.add_to_month(objective, *start_ms, &objective.measure(&tally))?;
+            if !self.is_in_month(&answer.name, start_ms)? {
+                self.add_to_month(objective, start_ms, &events)?;
             }
         }
         Ok(())
@@ -329,21 +388,52 @@ impl Step<'_, '_> {
             let Some(mut state) = self.states.remove(&objective.name) else {
                 continue;
             };
-            if let Source::Nothing(why) = &objective.source {
-                state.problem.clone_from(why);
-            }
             let level = Level::read(&self.rows, objective, &state, self.now_ms)?;
             let recently_ms = self.now_ms.saturating_sub(RECENT_MS);
             let is_maintenance =
                 state.is_maintenance(self.now_ms) || state.is_maintenance(recently_ms);
-            // Without an answer, nobody knows whether the problem is solved.
-            if state.problem.is_empty() {
-                state.severity = burn::severity(&level.alerts).filter(|_| !is_maintenance);
-                state.traffic = state.traffic.after(&level.recent, &level.before);
-            }
-            state.action =
-                budget::action(&objective.policy, &level.hours, level.left, state.action);
+            // Without an answer, the windows stay as they were: nobody knows whether the problem is solved.
+            state.severity = burn::severity(&level.alerts).filter(|_| !is_maintenance);
+            state.traffic = state.traffic.after(&level.recent, &level.before);
+            let action = budget::action(&objective.policy, &level.hours, level.left, state.action);
+            let is_behind = matches!(objective.source, Source::Queries(_))
+                && state.resume_ms() + BEHIND_MS < self.now_ms;
+            // Only complete figures begin a restriction. One that they have begun lasts while Prometheus is away.
+            state.action = match (state.problem.is_empty(), level.sum.good) {
+                (true, _) if !is_behind => action,
+                // An earlier version has taken a query without a series for failures.
+                (false, 0) => None,
+                _ => action.min(state.action),
+            };
+            self.update_origins(objective, &state)?;
             self.rows.set(&state_key(&objective.name), &state)?;
+        }
+        Ok(())
+    }
+
+    /// Stores with the months how much of them is measured, because they are kept longer than the hours.
+    fn update_origins(
+        &mut self,
+        objective: &Objective,
+        state: &ObjectiveState,
+    ) -> Result<(), Rejection> {
+        let (name, present) = (&objective.name, Month::of(self.now_ms));
+        let touched = self.touched.range((name.clone(), Month(0))..=(name.clone(), present));
+        let touched: BTreeSet<Month> = touched.map(|(_, month)| *month).collect();
+        for &month in touched.union(&BTreeSet::from([present])) {
+            let key = month_key(month, name);
+            let mut result: MonthResult = self.rows.get(&key)?;
+            let is_measured = touched.contains(&month) && result.is_counted_by(objective);
+            let Some(origin) = &mut result.origin else { continue };
+            origin.problem.clone_from(&state.problem);
+            if is_measured {
+                let buckets =
+                    hour_buckets(&self.rows, objective, month.start_ms()..month.end_ms())?;
+                let measured = Measured::of(&buckets, objective, state);
+                // The hours of an objective that was removed for a while are gone, but not its events.
+                origin.measured = Measured { ms: measured.ms.max(origin.measured.ms), ..measured };
+            }
+            self.rows.set(&key, &result)?;
         }
         Ok(())
     }
@@ -360,8 +450,14 @@ impl AdvanceServiceLevels {
             read = KnownLevels::read(view)?;
             &read
         };
-        let mut step =
-            Step { rows: Edits::new(view), levels, states: BTreeMap::new(), now_ms: call.now_ms };
+        let mut step = Step {
+            rows: Edits::new(view),
+            levels,
+            states: BTreeMap::new(),
+            touched: BTreeSet::new(),
+            has_definitions: view.cluster().level() >= MEASURED_DEFINITIONS,
+            now_ms: call.now_ms,
+        };
         step.load()?;
         step.add_batches(&self.batches)?;
         for answer in &self.answers {

@@ -29,6 +29,10 @@ pub struct Ratio {
 }
 
 impl Ratio {
+    pub fn of_events(good: u64, bad: u64) -> Self {
+        Self { good, bad, events: good.saturating_add(bad), failures: bad }
+    }
+
     pub fn add(&mut self, other: &Self) {
         self.good = self.good.saturating_add(other.good);
         self.bad = self.bad.saturating_add(other.bad);
@@ -49,6 +53,12 @@ impl Ratio {
     pub fn rate(&self, target: f64) -> Option<f64> {
         (self.total() > 0).then(|| self.bad as f64 / self.total() as f64 / (1.0 - target))
     }
+}
+
+/// A share in percent, with enough digits for five nines.
+pub(crate) fn percent(share: f64) -> String {
+    let text = format!("{:.4}", share * 100.0);
+    text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

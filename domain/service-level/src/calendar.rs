@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use chrono::{DateTime, Datelike as _, NaiveDate, Utc};
+use chrono::{DateTime, Datelike as _, NaiveDate, Timelike as _, Utc};
 
 pub const HOUR_MS: u64 = 3_600_000;
 pub const DAY_MS: u64 = 24 * HOUR_MS;
@@ -63,6 +63,20 @@ fn start_of(year: i32, month: u32) -> u64 {
 pub fn time(text: &str) -> Option<u64> {
     let time = DateTime::parse_from_rfc3339(text).ok()?;
     u64::try_from(time.timestamp_millis()).ok()
+}
+
+/// A time for people: `2026-11-05 22:00 UTC`.
+pub(crate) fn time_in_words(unix_ms: u64) -> String {
+    let (month, at) = (Month::of(unix_ms), date(unix_ms));
+    format!("{month}-{:02} {:02}:{:02} UTC", at.day(), at.hour(), at.minute())
+}
+
+/// A duration for people, in whole minutes: `2 d 5 min`.
+pub fn length_in_words(ms: u64) -> String {
+    let parts = [(ms / DAY_MS, "d"), (ms % DAY_MS / HOUR_MS, "h"), (ms % HOUR_MS / 60_000, "min")];
+    let parts = parts.into_iter().filter(|(count, _)| *count > 0);
+    let parts: Vec<String> = parts.map(|(count, unit)| format!("{count} {unit}")).collect();
+    if parts.is_empty() { "0 min".into() } else { parts.join(" ") }
 }
 
 /// The period of an error budget.

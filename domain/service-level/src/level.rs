@@ -8,7 +8,7 @@
 //!
 //! For objectives with queries, Prometheus computes the windows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use meridian_core::rejection::Rejection;
@@ -18,12 +18,44 @@ use crate::burn::{self, MeasuredAlert, Ratio, Severity};
 use crate::calendar::{DAY_MS, HOUR_MS};
 use crate::documents::{Maintenance, Objective, Source};
 use crate::rows::{Buckets, Edits, Series, number_of};
-use crate::state::{BEFORE_MS, ObjectiveState, RECENT_MS, Traffic};
-use crate::tally::MINUTE_MS;
+use crate::state::{BEFORE_MS, Fit, ObjectiveState, RECENT_MS, Traffic};
+use crate::tally::{MINUTE_MS, Tally};
 
 /// Longer windows are computed from hours.
 pub(crate) const MINUTES_KEPT_HOURS: u64 = 8;
 const MINUTES_USED_MS: u64 = 6 * HOUR_MS;
+
+/// Counting is behind the clock by up to this time although nothing is wrong.
+pub(crate) const BEHIND_MS: u64 = 15 * MINUTE_MS;
+
+/// The time that was measured: that with samples for queries, and the hours with requests for the store itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Measured {
+    pub ms: u64,
+    /// The end of the counted time, in milliseconds since 1970.
+    pub until_ms: u64,
+}
+
+impl Measured {
+    pub(crate) fn of(buckets: &HourBuckets, objective: &Objective, state: &ObjectiveState) -> Self {
+        let has_queries = matches!(objective.source, Source::Queries(_));
+        let last_ms = buckets.keys().next_back().map_or(0, |start_ms| start_ms + HOUR_MS);
+        let until_ms = if has_queries { state.counted_ms } else { last_ms };
+        let each = buckets.iter().map(|(start_ms, tally)| match tally.up_ms {
+            ms @ 1.. if has_queries => ms,
+            // Earlier versions have stored only the events of queries.
+            _ => until_ms.saturating_sub(*start_ms).min(HOUR_MS),
+        });
+        Self { ms: each.sum(), until_ms }
+    }
+
+    /// The rest of a time, as far as it has passed, in whole minutes.
+    pub(crate) fn rest_ms(self, time: Range<u64>, now_ms: u64) -> u64 {
+        let end_ms = if self.until_ms + BEHIND_MS >= now_ms { self.until_ms } else { now_ms };
+        let rest_ms = end_ms.min(time.end).saturating_sub(time.start).saturating_sub(self.ms);
+        (rest_ms + MINUTE_MS / 2) / MINUTE_MS * MINUTE_MS
+    }
+}
 
 /// What to tell people first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +95,8 @@ pub struct Level {
     pub sum: Ratio,
     /// The share of the budget that is left.
     pub left: Option<f64>,
+    /// The time of the period that was not measured.
+    pub unmeasured_ms: u64,
     pub(crate) recent: Ratio,
     pub(crate) before: Ratio,
 }
@@ -74,11 +108,21 @@ impl Level {
         state: &ObjectiveState,
         now_ms: u64,
     ) -> Result<Self, Rejection> {
-        let hours = hours(rows, objective, state, now_ms)?;
+        let begin_ms = objective.period.start_ms(now_ms) / HOUR_MS * HOUR_MS;
+        let mut buckets = HourBuckets::new();
+        if state.fit != Fit::Other {
+            buckets = hour_buckets(rows, objective, begin_ms..now_ms + 1)?;
+        }
+        let hours = hours(&buckets, objective, state);
+        let measured = Measured::of(&buckets, objective, state);
+        let unmeasured_ms = match measured.ms {
+            0 => now_ms.saturating_sub(objective.period.start_ms(now_ms)),
+            _ => measured.rest_ms(begin_ms..u64::MAX, now_ms).min(objective.period.length_ms),
+        };
         let minutes = minutes(rows, objective, state, now_ms)?;
         let window = |length_ms: u64| match objective.source {
             Source::Queries { .. } => state.window(length_ms),
-            Source::Store(_) | Source::Nothing(_) => {
+            Source::Store(_) | Source::Rejected(_) | Source::Nothing(_) => {
                 let (buckets, bucket_ms) = if length_ms <= MINUTES_USED_MS {
                     (&minutes, MINUTE_MS)
                 } else {
@@ -95,6 +139,7 @@ impl Level {
             sum: total(hours.iter()),
             left: budget::left(&hours, objective.target, objective.period, now_ms),
             hours,
+            unmeasured_ms,
             objective: objective.clone(),
             state: state.clone(),
         })
@@ -124,7 +169,7 @@ fn series(objective: &Objective) -> Vec<Series> {
     match &objective.source {
         Source::Store(signals) => signals.iter().map(|signal| Series::of_signal(*signal)).collect(),
         Source::Queries { .. } => vec![Series::of_objective(&objective.name)],
-        Source::Nothing(_) => vec![],
+        Source::Rejected(_) | Source::Nothing(_) => vec![],
     }
 }
 
@@ -160,31 +205,36 @@ fn merge(found: &mut Hours, start_ms: u64, ratio: Ratio) {
     }
 }
 
-/// The events of the period by hour. Maintenance is left out; of an hour that belongs to it in part, the same share.
-fn hours(
+/// What is stored for hours, by their start in milliseconds since 1970.
+pub(crate) type HourBuckets = BTreeMap<u64, Tally>;
+
+/// The hours of an objective that begin within a time.
+pub(crate) fn hour_buckets(
     rows: &Edits<'_>,
     objective: &Objective,
-    state: &ObjectiveState,
-    now_ms: u64,
-) -> Result<Hours, Rejection> {
-    let begin_ms = objective.period.start_ms(now_ms);
-    let mut found = vec![];
+    time: Range<u64>,
+) -> Result<HourBuckets, Rejection> {
+    let mut found = HourBuckets::new();
     for series in series(objective) {
-        let days = series.days(begin_ms / DAY_MS, now_ms / DAY_MS + 1);
+        let days = series.days(time.start / DAY_MS, time.end / DAY_MS + 1);
         for (key, Buckets(buckets)) in rows.scan::<Buckets>(&days)? {
             for (hour, tally) in buckets {
                 let start_ms = number_of(&key) * DAY_MS + u64::from(hour) * HOUR_MS;
-                if start_ms + HOUR_MS <= begin_ms || start_ms > now_ms {
-                    continue;
-                }
-                let counted_ms = HOUR_MS - excluded_ms(state, start_ms);
-                if counted_ms > 0 {
-                    merge(&mut found, start_ms, part(objective.measure(&tally), counted_ms));
+                if time.contains(&start_ms) {
+                    found.entry(start_ms).or_default().add(&tally);
                 }
             }
         }
     }
     Ok(found)
+}
+
+/// The hours with events. Maintenance is left out; of an hour that belongs to it in part, the same share.
+pub(crate) fn hours(buckets: &HourBuckets, objective: &Objective, state: &ObjectiveState) -> Hours {
+    let each = buckets.iter().map(|(start_ms, tally)| {
+        (*start_ms, part(objective.measure(tally), HOUR_MS - excluded_ms(state, *start_ms)))
+    });
+    each.filter(|(_, ratio)| *ratio != Ratio::default()).collect()
 }
 
 /// The time of an hour that belongs to announced maintenance.

@@ -37,12 +37,15 @@ pub mod figures;
 pub mod level;
 pub mod month;
 
+pub mod reading;
+
 pub mod advance;
+pub mod preview;
 pub mod request;
 
 mod description;
 
-pub use advance::{AdvanceServiceLevels, Batch, IsDue, QueryAnswer, QueryCounts};
+pub use advance::{AdvanceServiceLevels, Batch, IsDue, QueryAnswer};
 pub use calendar::Month;
 pub use documents::{KnownLevels, Objective, Source};
 pub use level::{Level, Standing};

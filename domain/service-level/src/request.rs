@@ -26,16 +26,17 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::budget::{Action, recovery_ms};
+use crate::burn::{Severity, percent};
 use crate::calendar::{DAY_MS, Month};
 use crate::documents::{KnownLevels, Source};
-use crate::level::{Level, Standing, days_without_events};
+use crate::level::{Level, days_without_events};
 use crate::month::MonthResult;
 use crate::name::ObjectiveName;
 use crate::rejection::ServiceLevelRejection;
 use crate::rows::{
     Edits, ROWS, archive, archive_key, months, name_of_archive_row, name_of_month_row, state_key,
 };
-use crate::state::ObjectiveState;
+use crate::state::{ObjectiveState, Traffic};
 
 /// The end of a restriction may move as much before it is written again, in milliseconds.
 const MOVED_MS: u64 = 6 * 3_600_000;
@@ -171,10 +172,7 @@ fn read_level(
 ) -> Result<Level, Rejection> {
     let missing = || ServiceLevelRejection::NotFound { name: name.to_string() };
     let objective = known.find(name).ok_or_else(missing)?;
-    let mut state: ObjectiveState = rows.get(&state_key(name))?;
-    if let Source::Nothing(why) = &objective.source {
-        state.problem.clone_from(why);
-    }
+    let state = rows.state(objective)?;
     Level::read(rows, objective, &state, now_ms)
 }
 
@@ -351,8 +349,7 @@ impl Read for ReadForLeader {
         let mut rows = Edits::new(view);
         let mut states = BTreeMap::new();
         for objective in &known.objectives {
-            let state = rows.get(&state_key(&objective.name))?;
-            states.insert(objective.name.clone(), state);
+            states.insert(objective.name.clone(), rows.state(objective)?);
         }
         Ok(LeaderView { known, states })
     }
@@ -364,12 +361,6 @@ fn levels(view: &dyn View, now_ms: u64) -> Result<Vec<Level>, Rejection> {
     let mut rows = Edits::new(view);
     let names = known.objectives.iter().map(|objective| &objective.name);
     names.map(|name| read_level(&mut rows, &known, name, now_ms)).collect()
-}
-
-fn percent(share: f64) -> String {
-    // Enough digits for five nines.
-    let text = format!("{:.4}", share * 100.0);
-    text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
 fn alerts(level: &Level) -> Vec<LevelAlert> {
@@ -384,22 +375,19 @@ fn alerts(level: &Level) -> Vec<LevelAlert> {
     let target = percent(level.objective.target);
     let command = format!("`meridian slo show {name}` shows the rates and the budget.");
     let mut found = vec![];
-    match level.standing() {
-        standing @ (Standing::Page | Standing::Ticket) => {
-            let is_urgent = standing == Standing::Page;
-            let summary = format!("{name}: errors use up the budget of {target} % too fast");
-            found.push(alert(AlertKind::Burn { is_urgent }, summary, command.clone()));
-        }
-        Standing::NoTraffic => {
-            let summary = format!("{name}: there are no requests any more");
-            let description = "Requests do not arrive, or are not counted. Until they return, nobody knows whether the objective holds.";
-            found.push(alert(AlertKind::NoTraffic, summary, description.into()));
-        }
-        Standing::Unanswered if !matches!(level.objective.source, Source::Nothing(_)) => {
-            let summary = format!("{name} cannot be measured");
-            found.push(alert(AlertKind::Unanswered, summary, level.state.problem.to_string()));
-        }
-        _ => {}
+    let state = &level.state;
+    if let Some(severity) = state.severity {
+        let is_urgent = severity == Severity::Page;
+        let summary = format!("{name}: errors use up the budget of {target} % too fast");
+        found.push(alert(AlertKind::Burn { is_urgent }, summary, command.clone()));
+    } else if state.traffic == Traffic::Missing {
+        let summary = format!("{name}: there are no requests any more");
+        let description = "Requests do not arrive, or are not counted. Until they return, nobody knows whether the objective holds.";
+        found.push(alert(AlertKind::NoTraffic, summary, description.into()));
+    }
+    if !state.problem.is_empty() && !matches!(level.objective.source, Source::Nothing(_)) {
+        let summary = format!("{name} cannot be measured");
+        found.push(alert(AlertKind::Unanswered, summary, state.problem.to_string()));
     }
     if let Some(action) = level.state.action {
         let summary =
@@ -439,7 +427,12 @@ impl RestrictChanges {
             let name = &objective.name;
             let environment: Option<&Environment> = name.environment.as_ref();
             let key = restrictions::key(&name.application, environment);
-            if wanted.get(&key).is_some_and(|known| known.restriction >= restriction) {
+            if let Some(known) = wanted.get_mut(&key).filter(|it| it.restriction >= restriction) {
+                // The guard protects the objectives that it names.
+                if known.restriction == restriction {
+                    let separator = restrictions::SEPARATOR;
+                    known.objective = format!("{}{separator}{name}", known.objective).into();
+                }
                 continue;
             }
             let (policy, period) = (&objective.policy, objective.period);

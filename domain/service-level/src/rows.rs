@@ -3,6 +3,7 @@
 //! ```text
 //!   b                                    the last batch of each member that was added
 //!   o <objective>                        the state of an objective
+//!   c <objective>                        the definition that has counted its events
 //!   h <series> 0 <hour>                  the minutes of an hour, kept for 8 hours
 //!   d <series> 0 <day>                   the hours of a day, kept for the longest period
 //!   m <month> <objective>                what was reached in a month, kept for 14 months
@@ -10,7 +11,7 @@
 //!   t <month> <tenant> 0 <objective>     only in the tenant `default`: the results of all tenants, also of deleted ones
 //! ```
 //!
-//! A series has the requests of clients, or the events of an objective with queries. Writes of these rows create no revision of the
+//! A series has the requests of clients, or the events of an objective with queries and, as `up_ms`, the time with samples. Writes of these rows create no revision of the
 //! tenant, because they happen every few seconds. Therefore their guards compare versions of rows.
 
 use std::collections::BTreeMap;
@@ -27,10 +28,11 @@ use meridian_core::view::View;
 use crate::budget::Action;
 use crate::burn::{Ratio, Severity};
 use crate::calendar::Month;
-use crate::documents::{Credit, Kind, Maintenance};
-use crate::month::MonthResult;
+use crate::documents::{Credit, Definition, Kind, Maintenance, Objective, Source};
+use crate::level::Measured;
+use crate::month::{MonthResult, Origin};
 use crate::name::ObjectiveName;
-use crate::state::{Announcement, ObjectiveState, Traffic};
+use crate::state::{Announcement, Fit, ObjectiveState, Traffic};
 use crate::tally::{Signal, Tally};
 
 pub(crate) const ROWS: Space = Space::SERVICE_LEVEL;
@@ -47,8 +49,11 @@ encoding! {
     struct Buckets(buckets);
     struct Merged(members);
     struct ObjectiveState {
-        severity, traffic, action, problem, first_ms, counted_ms, windows, announced
+        severity, traffic, action, problem, first_ms, counted_ms, windows, announced; fit
     }
+    struct Definition { text, period_ms }
+    struct Origin { definition, measured, edits, problem }
+    struct Measured { ms, until_ms }
     enum Severity { 0 => Ticket, 1 => Page }
     enum Traffic { 0 => Waiting, 1 => Present, 2 => Quiet, 3 => Missing }
     enum Action {
@@ -61,7 +66,8 @@ encoding! {
     struct Announcement { period, announced_ms }
     struct Maintenance { from_ms, until_ms }
     struct MonthResult {
-        service, kind, unit, target as big_endian, agreed as big_endian, credits, good, bad, excluded, first_ms, last_ms, deleted_ms
+        service, kind, unit, target as big_endian, agreed as big_endian, credits, good, bad, excluded, first_ms, last_ms, deleted_ms,
+        origin as last_origin
     }
     struct Credit { below as big_endian, percent as big_endian }
     enum Kind {
@@ -74,6 +80,26 @@ encoding! {
     }
 }
 
+/// Without an origin, a month has the format that earlier versions read.
+mod last_origin {
+    use meridian_core::codec::{Encoding as _, Reader, Writer};
+
+    use crate::month::Origin;
+
+    #[expect(clippy::ref_option, reason = "the macro passes a reference to the field")]
+    pub(super) fn write(origin: &Option<Origin>, row: &mut Writer) {
+        if let Some(origin) = origin {
+            origin.write(row);
+        }
+    }
+
+    #[expect(clippy::option_option, reason = "the outer one says whether the row is valid")]
+    pub(super) fn read(row: &mut Reader<'_>) -> Option<Option<Origin>> {
+        if row.is_at_end() { Some(None) } else { Origin::read(row).map(Some) }
+    }
+}
+
+impl StoredRow for Definition {}
 impl StoredRow for Buckets {}
 impl StoredRow for Merged {}
 impl StoredRow for ObjectiveState {}
@@ -85,6 +111,10 @@ pub(crate) fn merged_key() -> Bytes {
 
 pub(crate) fn state_key(name: &ObjectiveName) -> Bytes {
     format!("o{name}").into()
+}
+
+pub(crate) fn definition_key(name: &ObjectiveName) -> Bytes {
+    format!("c{name}").into()
 }
 
 pub(crate) fn states() -> KeyRange {
@@ -206,6 +236,25 @@ impl<'v> Edits<'v> {
         Ok(held.after.as_ref().and_then(|row| R::decode(row)).unwrap_or_default())
     }
 
+    /// The state of an objective, as it applies to the present definition.
+    pub(crate) fn state(&mut self, objective: &Objective) -> Result<ObjectiveState, Rejection> {
+        let mut state: ObjectiveState = self.get(&state_key(&objective.name))?;
+        let counted: Definition = self.get(&definition_key(&objective.name))?;
+        match &objective.source {
+            Source::Rejected(why) | Source::Nothing(why) => state.problem.clone_from(why),
+            Source::Store(_) => state.problem = "".into(),
+            Source::Queries(_) if counted == Definition::default() => {}
+            Source::Queries(_) if counted.text != objective.definition().text => {
+                state.fit = Fit::Other;
+            }
+            Source::Queries(_) if counted.period_ms < objective.period.length_ms => {
+                state.fit = Fit::TooShort;
+            }
+            Source::Queries(_) => {}
+        }
+        Ok(state)
+    }
+
     pub(crate) fn set<R: StoredRow>(&mut self, key: &Bytes, row: &R) -> Result<(), Rejection> {
         self.held(key)?.after = Some(row.encode());
         Ok(())
@@ -307,10 +356,20 @@ mod tests {
             first_ms: 4,
             last_ms: 5,
             deleted_ms: 0,
+            origin: None,
         };
         let frozen = b"\x01\x01s\x01\x01u\x3f\xe0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x01\x3f\xe0\0\0\0\0\0\0\x3f\xf0\0\0\0\0\0\0\x01\x02\x03\x04\x05\0";
         assert_eq!(result.encode(), &frozen[..]);
-        assert_eq!(MonthResult::decode(frozen), Some(result));
+        assert_eq!(MonthResult::decode(frozen), Some(result.clone()));
+
+        let measured = Measured { ms: 6, until_ms: 7 };
+        let edits = vec![(8, "e".into())];
+        let origin = Origin { definition: "d".into(), measured, edits, problem: "p".into() };
+        let result = MonthResult { origin: Some(origin), ..result };
+        let frozen = [&frozen[..], b"\x01d\x06\x07\x01\x08\x01e\x01p"].concat();
+        assert_eq!(result.encode(), frozen);
+        assert_eq!(MonthResult::decode(&frozen), Some(result));
+        assert_eq!(Definition { text: "d".into(), period_ms: 9 }.encode(), &b"\x01\x01d\x09"[..]);
     }
 
     #[test]

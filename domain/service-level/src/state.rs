@@ -48,6 +48,17 @@ pub struct Announcement {
     pub announced_ms: u64,
 }
 
+/// How the stored events of an objective with queries fit its present definition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Fit {
+    #[default]
+    Same,
+    /// The period has become longer.
+    TooShort,
+    /// Other queries have counted them. They stay until the new queries have a result, so that a typing error destroys nothing.
+    Other,
+}
+
 /// All times are in milliseconds since 1970.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ObjectiveState {
@@ -65,9 +76,16 @@ pub struct ObjectiveState {
     /// For objectives with queries: the events of the last milliseconds.
     pub windows: Vec<(u64, Ratio)>,
     pub announced: Vec<Announcement>,
+    /// Not stored.
+    pub fit: Fit,
 }
 
 impl ObjectiveState {
+    /// Where counting continues; zero: at the start of the period.
+    pub fn resume_ms(&self) -> u64 {
+        if self.fit == Fit::Same { self.counted_ms } else { 0 }
+    }
+
     /// Remembers new announcements of maintenance.
     pub fn announce(&mut self, maintenance: &[Maintenance], now_ms: u64) {
         self.announced.retain(|known| maintenance.contains(&known.period));

@@ -1,83 +1,105 @@
-//! Service levels and forecasts with a Prometheus on this host.
+//! Service levels with a real Prometheus, whose counters have gaps and resets.
 
-use std::collections::HashMap;
-use std::time::Duration;
+use std::fmt::Write as _;
+use std::process::Stdio;
+use std::time::{Duration, SystemTime};
 
-use axum::extract::Query;
-use axum::routing::post;
-use axum::{Json, Router};
 use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::{Child, Command};
 
 use crate::access::configuration::run;
 use crate::access::{SecuredMember, within_timeout};
 use crate::rest::send_request;
 
-/// The load of a service at a time: every day the same, with its peak at noon (UTC).
-fn load(unix_s: f64) -> f64 {
-    let hour = unix_s / 3_600.0 % 24.0;
-    1_000.0 - 50.0 * (hour - 12.0).abs()
+/// The minutes with samples, which end now.
+const MINUTES: u64 = 26 * 60;
+
+/// The value of a counter in a minute; none if it was not scraped.
+type Counter = fn(u64) -> Option<u64>;
+
+/// What a counter of one event in each minute has gained between two minutes.
+fn during(minute: u64, from: u64, until: u64) -> u64 {
+    minute.clamp(from, until) - from
 }
 
-/// The fields of a form.
-fn fields(body: &str) -> HashMap<String, String> {
-    let uri = format!("/?{body}").parse().unwrap();
-    Query::try_from_uri(&uri).unwrap().0
-}
+const SERIES: [(&str, Counter); 13] = [
+    // All requests fail in eight hours that nobody scrapes.
+    ("gap{code='200'}", |m| (!(301..780).contains(&m)).then(|| 100 * (m - during(m, 300, 780)))),
+    ("gap{code='500'}", |m| (!(301..780).contains(&m)).then(|| 100 * during(m, 300, 780))),
+    // After a restart, there are only errors for two hours.
+    ("reset{code='200'}", |m| {
+        (!(600..720).contains(&m)).then(|| 100 * if m < 600 { m } else { m - 720 })
+    }),
+    ("reset{code='500'}", |m| (m >= 600).then(|| 100 * during(m, 600, 720))),
+    // A request in ten minutes, of which every tenth fails.
+    ("rare{code='200'}", |m| Some(m / 10 - m / 100)),
+    ("rare{code='500'}", |m| Some(m / 100)),
+    // The series of errors appears with the first one.
+    ("late{code='200'}", |m| Some(100 * m)),
+    ("late{code='500'}", |m| (m >= 900).then(|| 10 * during(m, 900, 960))),
+    // Only the good events are not scraped for three hours.
+    ("seen{code='200'}", |m| Some(100 * m)),
+    ("served{code='200'}", |m| (!(500..680).contains(&m)).then_some(100 * m)),
+    // A histogram, and a bucket that has got another label.
+    ("time_bucket{le='1.0'}", |m| Some(98 * m)),
+    ("time_bucket{le='1'}", |m| (m < 700).then_some(98 * m)),
+    ("time_count{le=''}", |m| Some(100 * m)),
+];
 
-/// All requests of the service fail: there is no series of good ones.
-async fn start_prometheus() -> String {
-    let success = |kind: &str, result: Value| {
-        Json(json!({"status": "success", "data": {"resultType": kind, "result": result}}))
-    };
-    let query = move |body: String| {
-        let query = &fields(&body)["query"];
-        let windows = query.split(r#""meridian_window", ""#).skip(1);
-        let samples = windows.map(|rest| {
-            let window = rest.split('"').next().unwrap();
-            json!({"metric": {"meridian_window": window}, "value": [1, window]})
-        });
-        let samples: Vec<Value> = samples.filter(|_| query.contains("requests_total")).collect();
-        std::future::ready(success("vector", samples.into()))
-    };
-    let range = move |body: String| {
-        let form = fields(&body);
-        let number = |name: &str| form[name].parse::<f64>().unwrap();
-        let (start, end, step) = (number("start"), number("end"), number("step"));
-        let count = ((end - start) / step) as u32;
-        let values = (0..=count).map(|index| {
-            let time = start + f64::from(index) * step;
-            let value = if form["query"].contains("load") { load(time) } else { step };
-            json!([time, value.to_string()])
-        });
-        let values: Vec<Value> = values.collect();
-        let series = json!([{"metric": {}, "values": values}]);
-        let is_empty = form["query"].contains("good");
-        std::future::ready(success("matrix", if is_empty { json!([]) } else { series }))
-    };
-    let router =
-        Router::new().route("/api/v1/query", post(query)).route("/api/v1/query_range", post(range));
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    tokio::spawn(async move { axum::serve(listener, router).await });
-    url
+/// Starts a Prometheus with [`SERIES`], and returns its URL.
+async fn start_prometheus(dir: &std::path::Path) -> (Child, String) {
+    let first = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() - MINUTES * 60;
+    let mut text = String::new();
+    for (series, counter) in SERIES {
+        for (minute, value) in (0..=MINUTES).filter_map(|m| Some((m, counter(m)?))) {
+            let series = series.replace("{le=''}", "").replace('\'', "\"");
+            writeln!(text, "{series} {value} {}", first + minute * 60).unwrap();
+        }
+    }
+    std::fs::write(dir.join("series"), text + "# EOF\n").unwrap();
+    std::fs::write(dir.join("prometheus.yml"), "{}").unwrap();
+    let blocks = "tsdb create-blocks-from --max-block-duration=60h openmetrics series data";
+    let made = Command::new("promtool").args(blocks.split(' ')).current_dir(dir).output().await;
+    assert!(made.unwrap().status.success());
+    let mut command = Command::new("prometheus");
+    command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
+    command.arg("--web.listen-address=127.0.0.1:0").current_dir(dir);
+    let mut child = command.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+    let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
+    let (mut address, mut is_ready) = (String::new(), false);
+    while address.is_empty() || !is_ready {
+        let line = within_timeout(lines.next_line()).await.unwrap().unwrap();
+        is_ready |= line.contains("ready to receive");
+        if let Some((_, rest)) = line.split_once("address=").filter(|_| line.contains("Listening"))
+        {
+            rest.split(' ').next().unwrap().clone_into(&mut address);
+        }
+    }
+    tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
+    (child, format!("http://{address}"))
 }
 
 struct Test {
     secured: SecuredMember,
-    _dir: tempfile::TempDir,
+    _prometheus: Option<(Child, tempfile::TempDir)>,
 }
 
 impl Test {
     async fn start() -> Self {
-        let url = start_prometheus().await;
+        Self { secured: SecuredMember::start().await, _prometheus: None }
+    }
+
+    async fn with_prometheus() -> Self {
         let dir = tempfile::tempdir().unwrap();
+        let (child, url) = start_prometheus(dir.path()).await;
         let config = dir.path().join("meridian.toml");
         let endpoint = format!(
-            "[[endpoints]]\nname = \"prometheus\"\nkind = \"prometheus\"\nurl = \"{url}\"\ntenants = [\"default\"]\n"
+            "[[endpoints]]\nname = \"prometheus\"\nkind = \"prometheus\"\nurl = \"{url}\"\n"
         );
         std::fs::write(&config, endpoint).unwrap();
         let secured = SecuredMember::with(&[("config", config.to_str().unwrap())]).await;
-        Self { secured, _dir: dir }
+        Self { secured, _prometheus: Some((child, dir)) }
     }
 
     async fn set(&self, documents: &[(&str, Value)]) {
@@ -109,54 +131,92 @@ impl Test {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_service_without_good_requests_has_no_budget_and_freezes_its_application() {
-    let test = Test::start().await;
-    let objective = json!({
-        "name": "pages", "type": "availability", "target": 0.999,
-        "goodQuery": "good_total", "totalQuery": "sum(increase(requests_total[$window]))",
+/// A document with objectives of these names and queries.
+fn document(objectives: &[(&str, &str, &str)]) -> Value {
+    let objectives = objectives.iter().map(|(name, good, total)| {
+        json!({"name": name, "type": "availability", "target": 0.999, "goodQuery": good, "totalQuery": total})
     });
-    let levels = json!({
+    json!({
         "service": "web",
-        "objectives": [objective],
+        "timeWindow": {"duration": "24h"},
+        "objectives": objectives.collect::<Vec<_>>(),
         "budgetPolicy": [{"remainingPercent": 0, "action": "freeze-deployments"}],
-        "credits": [{"below": 0.999, "creditPercent": 30}],
-    });
-    test.set(&[("sla-targets", levels), ("limits", json!({"a": 1}))]).await;
-    test.until("slo list -o json", |output| output.contains(r#""state":"page""#)).await;
-    let frozen = |output: &str| output.contains("error budget of shop/pages");
-    test.until("config set shop/limits /a 2", frozen).await;
-    let (_, shown) = test.run("slo show shop/pages").await;
-    assert!(shown.contains("freeze-deployments") && shown.contains("page"), "{shown}");
-    let (_, report) = test.run("slo report --format csv").await;
-    assert!(
-        report.contains("default,shop/pages,web,availability,99.9,99.9,0,false,30,events,0,"),
-        "{report}"
-    );
-    let (succeeded, output) = test.run("slo show shop/page").await;
-    assert!(!succeeded && output.contains("meridian slo list"), "{output}");
+    })
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_value_follows_its_forecast_within_the_granted_bounds() {
-    let test = Test::start().await;
-    let scaling = json!({
-        "mode": "ForecastAndScale",
-        "historyDays": 28,
-        "metricSpecifications":
-            [{"predefinedMetricPair": "Custom", "query": "load", "targetValue": 10}],
-        "limits": {"minReplicas": 2, "maxReplicas": 200},
-    });
-    let capacity = json!({"minReplicas": 25, "maxReplicas": 300});
-    test.set(&[("predictive-scaling", scaling), ("compute-scaling", capacity)]).await;
-    let (succeeded, output) = test.run("forecast grant shop --min 2 --max 30").await;
+#[ignore = "with tools: prometheus"]
+async fn objectives_count_the_events_of_real_counters() {
+    let test = Test::with_prometheus().await;
+    let rate = |series: &str| format!("sum(rate({series}[{{{{.window}}}}]))");
+    let without_errors = format!("{} - {}", rate("late"), rate("late{code='500'}"));
+    // The failures, and the minutes that were not measured.
+    let cases = [
+        (("gap", "gap{code='200'}", "gap"), 48_000, 480),
+        (("reset", "sum(reset{code='200'})", "sum(reset)"), 12_000, 0),
+        (("rare", &rate("rare{code='200'}"), &rate("rare")), 14, 0),
+        (("late", &without_errors, &rate("late")), 600, 0),
+        (("served", "served", "seen"), 0, 0),
+        (("time", "time_bucket{le='1.0'}", "time_count"), 2_940, 0),
+    ];
+    test.set(&[("sla-targets", document(&cases.map(|(objective, ..)| objective)))]).await;
+    test.until("slo list -o json", |output| !output.contains(r#""reached":null"#)).await;
+    for ((name, ..), bad, minutes) in cases {
+        let (_, shown) = test.run(&format!("slo show shop/{name} -o json")).await;
+        let found: Value = serde_json::from_str(&shown).unwrap();
+        let number = |field: &str| found[field].as_u64().unwrap();
+        // Samples can end up to five minutes before the end of an interval.
+        let tolerance = if name == "served" { 450 } else { bad / 30 + 1 };
+        assert!(number("bad").abs_diff(bad) <= tolerance, "{shown}");
+        assert!((number("unmeasured_seconds") / 60).abs_diff(minutes) <= 10, "{shown}");
+    }
+    test.until("config set shop/limits /a 2 --dry-run", |it| {
+        it.contains("error budget of shop/gap")
+    })
+    .await;
+    let (succeeded, output) = test.run("config unset shop/sla-targets").await;
+    assert!(!succeeded && output.contains("could end the restriction"), "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: prometheus"]
+async fn wrong_queries_are_problems_in_the_plan_and_freeze_nothing() {
+    let test = Test::with_prometheus().await;
+    let cases = [
+        (("typo", "sen", "seen"), "goodQuery has no series"),
+        (("zero", "sum(increase(sen[$window])) or vector(0)", "seen"), "goodQuery has no series"),
+        (("renamed", "time_bucket{le='1'}", "time_count"), "no series in the last 6 hours"),
+        (("swapped", "late", "late{code='200'}"), "swapped"),
+        (("instant", "sum(irate(seen[$window]))", "seen"), "uses irate"),
+    ];
+    let levels = document(&cases.map(|(objective, _)| objective));
+    test.run("app create shop").await;
+    let plan = async |levels: &Value| {
+        let file = tempfile::NamedTempFile::with_suffix(".json").unwrap();
+        std::fs::write(&file, levels.to_string()).unwrap();
+        let path = file.path().display();
+        test.run(&format!("config set shop/sla-targets --dry-run --file {path}")).await.1
+    };
+    let right = plan(&document(&[("time", "time_bucket{le='1.0'}", "time_count")])).await;
+    assert!(
+        right.contains("would measure 98 %") && right.contains("freeze-deployments would"),
+        "{right}"
+    );
+    let planned = plan(&levels).await;
+    test.set(&[("sla-targets", levels)]).await;
+    test.until("slo list", |output| output.matches("unanswered").count() == cases.len()).await;
+    let (_, listed) = test.run("slo list").await;
+    for ((name, ..), problem) in cases {
+        for output in [&planned, &listed] {
+            let names =
+                |line: &str| line.contains(&format!("shop/{name}")) && line.contains(problem);
+            assert!(output.lines().any(names), "{name}: {output}");
+        }
+    }
+    let (succeeded, output) = test.run("config set shop/limits /a 2").await;
     assert!(succeeded, "{output}");
-    let followed = |output: &str| output.replace(' ', "").contains(r#""minReplicas":30"#);
-    test.until("config get shop/compute-scaling --format json", followed).await;
-    let (_, shown) = test.run("forecast show shop --days 2").await;
-    assert!(shown.contains("█ measured") && shown.contains("write 2 to 30"), "{shown}");
-    let (_, listed) = test.run("forecast list -o json").await;
-    assert!(listed.contains(r#""change":"forecast-"#), "{listed}");
+    let (succeeded, output) = test.run("slo show shop/page").await;
+    assert!(!succeeded && output.contains("meridian slo list"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

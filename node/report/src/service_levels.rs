@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use meridian_domain::service_level::Month;
-use meridian_domain::service_level::calendar::{DAY_MS, HOUR_MS};
+use meridian_domain::service_level::calendar::{DAY_MS, HOUR_MS, length_in_words};
 use meridian_domain::service_level::request::{Gaps, NamedResult};
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ use crate::csv::{line, text as written};
 use crate::facts::time;
 use crate::template::{self, TemplateError};
 
-const HEADER: &str = "tenant,objective,service,type,target_percent,agreed_percent,reached_percent,kept,credit_percent,unit,good,bad,excluded";
+const HEADER: &str = "tenant,objective,service,type,target_percent,agreed_percent,reached_percent,kept,credit_percent,unit,good,bad,excluded,unmeasured_seconds,notes";
 
 /// Five nines need three decimals; trailing zeros are left out.
 fn percent(share: f64) -> String {
@@ -43,7 +43,7 @@ fn date(day: u64) -> String {
 /// What the results do not cover of an objective; none if they cover all days.
 fn gap_note(gaps: &Gaps, results: &[NamedResult]) -> Option<String> {
     let name = &gaps.name;
-    if !results.iter().any(|found| found.name == *name) {
+    if !results.iter().any(|found| found.name == *name && found.result.first_ms > 0) {
         return Some(format!("{name} has no result, because no events were counted"));
     }
     let periods = gaps.days.chunk_by(|day, next| day + 1 == *next).filter_map(|days| match days {
@@ -55,10 +55,10 @@ fn gap_note(gaps: &Gaps, results: &[NamedResult]) -> Option<String> {
     (!periods.is_empty()).then(|| format!("{name} has no events for {}", periods.join(", ")))
 }
 
-/// Writes the page. `is_complete`: the month is over.
+/// Writes the page.
 pub fn html(
     month: Month,
-    is_complete: bool,
+    now_ms: u64,
     results: &[NamedResult],
     gaps: &[Gaps],
 ) -> Result<String, TemplateError> {
@@ -77,6 +77,9 @@ pub fn html(
             "excluded": result.excluded > 0,
             "all": amount(result.good.saturating_add(result.bad), &result.unit),
             "bad": amount(result.bad, &result.unit),
+            "unmeasured": result.unmeasured_ms(month, now_ms).map(length_in_words),
+            "definition": result.origin.as_ref().map(|origin| &*origin.definition),
+            "notes": result.notes(),
         })
     });
     let rows: Vec<Value> = rows.collect();
@@ -84,7 +87,8 @@ pub fn html(
     let notes: Vec<String> = gaps.iter().filter_map(|gaps| gap_note(gaps, results)).collect();
     let facts = json!({
         "month": month.to_string(),
-        "is_complete": is_complete,
+        "is_complete": month.end_ms() <= now_ms,
+        "unknown": results.iter().filter(|found| found.result.reached().is_none()).count(),
         "has_tenants": results.iter().any(|found| !found.tenant.is_empty()),
         "broken": broken,
         "results": rows,
@@ -94,10 +98,11 @@ pub fn html(
 }
 
 /// Writes one line for each result.
-pub fn csv(results: &[NamedResult]) -> String {
+pub fn csv(results: &[NamedResult], now_ms: u64) -> String {
     let mut text = format!("{HEADER}\r\n");
     for found in results {
         let result = &found.result;
+        let unmeasured_ms = result.unmeasured_ms(found.month, now_ms);
         let cells = [
             written(&found.tenant).into_owned(),
             written(&found.name.to_string()).into_owned(),
@@ -112,6 +117,8 @@ pub fn csv(results: &[NamedResult]) -> String {
             result.good.to_string(),
             result.bad.to_string(),
             result.excluded.to_string(),
+            unmeasured_ms.map(|ms| (ms / 1_000).to_string()).unwrap_or_default(),
+            written(&result.notes().join(". ")).into_owned(),
         ];
         text += &line(cells.map(Cow::from));
     }
@@ -127,6 +134,8 @@ mod tests {
 
     use super::*;
 
+    const LATER: u64 = 2_000_000_000_000;
+
     fn results() -> Vec<NamedResult> {
         let month = Month::parse("2026-11").unwrap();
         let result = MonthResult {
@@ -135,6 +144,7 @@ mod tests {
             agreed: 0.999,
             good: 997,
             bad: 3,
+            first_ms: month.start_ms(),
             ..MonthResult::default()
         };
         vec![NamedResult {
@@ -147,12 +157,12 @@ mod tests {
 
     #[test]
     fn texts_of_users_stay_texts() {
-        let text = csv(&results());
+        let text = csv(&results(), LATER);
         let line = text.lines().nth(1).unwrap();
         let expected =
-            "acme,shop/a@prod,'=web<script>,availability,99.95,99.9,99.7,false,0,,997,3,0";
+            "acme,shop/a@prod,'=web<script>,availability,99.95,99.9,99.7,false,0,,997,3,0,,";
         assert_eq!(line, expected);
-        let page = html(Month::parse("2026-11").unwrap(), true, &results(), &[]).unwrap();
+        let page = html(Month::parse("2026-11").unwrap(), LATER, &results(), &[]).unwrap();
         assert!(page.contains("=web&lt;script&gt;") && page.contains("99.7 %"), "{page}");
         assert!(page.contains("1,000") && page.contains("One objective"), "{page}");
         assert_eq!(amount(5_400_000, "client-ms"), "1.5 hours");
@@ -160,9 +170,9 @@ mod tests {
         assert!(!page.contains(">0"), "there is no credit: {page}");
         let mut owed = results();
         owed[0].result.credits = vec![Credit { below: 0.999, percent: 10.0 }];
-        let page = html(Month::parse("2026-11").unwrap(), true, &owed, &[]).unwrap();
+        let page = html(Month::parse("2026-11").unwrap(), LATER, &owed, &[]).unwrap();
         assert!(page.contains(">10 %<"), "{page}");
-        let empty = html(Month::parse("2026-11").unwrap(), false, &[], &[]).unwrap();
+        let empty = html(Month::parse("2026-11").unwrap(), 0, &[], &[]).unwrap();
         assert!(empty.contains("not over yet"), "{empty}");
     }
 
@@ -174,10 +184,10 @@ mod tests {
             Gaps { name: "shop/a@prod".parse().unwrap(), days: vec![first, first + 4, first + 5] },
             Gaps { name: "shop/b".parse().unwrap(), days: vec![] },
         ];
-        let page = html(month, true, &results(), &gaps).unwrap();
+        let page = html(month, LATER, &results(), &gaps).unwrap();
         assert!(page.contains("no events for 2026-11-01, 2026-11-05 to 2026-11-06"), "{page}");
         assert!(page.contains("b has no result"), "{page}");
         let complete = [Gaps { name: "shop/a@prod".parse().unwrap(), days: vec![] }];
-        assert!(!html(month, true, &results(), &complete).unwrap().contains("Not measured"));
+        assert!(!html(month, LATER, &results(), &complete).unwrap().contains("Not measured"));
     }
 }

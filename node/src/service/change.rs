@@ -51,6 +51,7 @@ use crate::service::flag_usage::effect::add_reassigned_users;
 use crate::service::protections::broken_protections;
 use crate::service::segment::difference::add_replaced_keys;
 use crate::service::shifts::add_on_call_changes;
+use crate::service_level::preview::measurements;
 use crate::status::RequestError;
 
 /// The problem of a scheduled change that became due during a halt.
@@ -274,6 +275,7 @@ impl ChangeService for Changes {
         answer.aborts_rollouts = self.overtaken_rollouts(&ctx, &planned).await?;
         answer.problems.extend(self.paused_rollouts(&ctx).await?.remove(&planned.set.id));
         answer.problems.extend(broken_protections(&self.pipeline, &ctx, &planned).await?);
+        answer.warnings.extend(Box::pin(measurements(&self.pipeline, &ctx, &planned)).await?);
         Ok(Response::new(answer))
     }
 

@@ -116,8 +116,8 @@ impl ServiceLevelService for ServiceLevels {
         let complete = month.end_ms() <= now_ms;
         let content = match message.format.as_str() {
             "" => String::new(),
-            "csv" => service_levels::csv(&results),
-            "html" => service_levels::html(month, complete, &results, &gaps).map_err(|error| {
+            "csv" => service_levels::csv(&results, now_ms),
+            "html" => service_levels::html(month, now_ms, &results, &gaps).map_err(|error| {
                 tracing::error!(%error, "a template is wrong");
                 Status::internal(error.to_string())
             })?,
@@ -132,7 +132,7 @@ impl ServiceLevelService for ServiceLevels {
             file_name,
             month: month.to_string(),
             complete,
-            results: results.iter().map(|found| wire::result(found, tenant)).collect(),
+            results: results.iter().map(|found| wire::result(found, tenant, now_ms)).collect(),
             content,
         }))
     }

@@ -20,7 +20,7 @@ const INTERVAL: Duration = Duration::from_mins(5);
 /// Clients report failures up to a day later, also those of the last month.
 const LATE_MS: u64 = 26 * 3_600_000;
 /// The maximum number of results in one write.
-const RESULTS_MAX: usize = 500;
+const RESULTS_MAX: usize = 100;
 
 /// Begins the suffix under which the results of a deleted tenant stay when a new one has its name. No name of a tenant contains it.
 const SUFFIX: char = '#';
@@ -88,7 +88,11 @@ async fn copy(
             let own = pipeline.system_context(tenant.clone());
             let read = ReportMonth(month);
             let results = pipeline.read(&own, &read, Consistency::Serializable).await?.content;
-            for result in results {
+            for mut result in results {
+                // Queries can be long, and they and their errors are a matter of the tenant.
+                if let Some(origin) = &mut result.result.origin {
+                    (origin.definition, origin.problem) = ("".into(), "".into());
+                }
                 present.push(NamedResult { tenant: tenant.as_str().into(), ..result });
             }
         }

@@ -11,7 +11,9 @@
 //! objectives costs one comparison of revisions.
 
 pub mod archive;
+mod counters;
 pub mod figures;
+pub mod preview;
 mod queries;
 
 use std::collections::{HashMap, HashSet};

@@ -7,45 +7,54 @@
 //!
 //! Prometheus keeps the history, so nothing is lost while no leader asks.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use meridian_domain::name::TenantName;
-use meridian_domain::service_level::advance::{Intervals, next_intervals, windows};
-use meridian_domain::service_level::burn::Ratio;
-use meridian_domain::service_level::documents::WINDOW_LABEL;
+use meridian_domain::service_level::reading::{Reading, windows};
 use meridian_domain::service_level::request::LeaderView;
 use meridian_domain::service_level::state::ObjectiveState;
-use meridian_domain::service_level::{Objective, ObjectiveName, QueryAnswer, QueryCounts, Source};
-use meridian_notifier::prometheus::{Sample, query, range};
-use meridian_notifier::settings::find_prometheus;
-use meridian_notifier::{Client, Endpoint};
+use meridian_domain::service_level::{Objective, ObjectiveName, QueryAnswer, Source};
+use meridian_notifier::Client;
+use meridian_notifier::prometheus::Pieces;
 use tokio::sync::Semaphore;
 use tokio_util::task::JoinMap;
 
+use super::counters::Counters;
 use crate::authn::unix_ms;
 use crate::leader;
 use crate::pipeline::Pipeline;
 
 /// The time between two queries for an objective.
 const INTERVAL: Duration = Duration::from_secs(15);
+/// An objective that was not queried for so long does not exist any more.
+const FORGET_AFTER: Duration = Duration::from_mins(15);
 const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 /// The maximum number of objectives of all tenants that are queried at the same time.
 const CALLS_MAX: usize = 64;
 /// The maximum number of them that belong to one tenant.
 const TENANT_CALLS_MAX: usize = 16;
-/// Prometheus receives the last values a little later.
-const LAG_MS: u64 = 5_000;
+/// How long the history is read at once. The answer for the alerts waits as long.
+const HISTORY_TIME: Duration = Duration::from_secs(8);
 
 type Key = (TenantName, ObjectiveName);
+
+/// How far the history of an objective is read.
+#[derive(Default)]
+struct Progress {
+    reading: Reading,
+    pieces: Pieces,
+}
 
 pub struct Queries {
     pipeline: Arc<Pipeline>,
     client: Arc<Client>,
     calls: Arc<Semaphore>,
     started: HashMap<Key, Instant>,
-    running: JoinMap<Key, QueryAnswer>,
+    running: JoinMap<Key, (QueryAnswer, Progress)>,
+    /// Of the objectives that are not being queried.
+    progress: HashMap<Key, Progress>,
 }
 
 impl Queries {
@@ -56,6 +65,7 @@ impl Queries {
             calls: Arc::new(Semaphore::new(CALLS_MAX)),
             started: HashMap::new(),
             running: JoinMap::new(),
+            progress: HashMap::new(),
         }
     }
 
@@ -66,10 +76,13 @@ impl Queries {
     /// The answers since the last call.
     pub fn collect(&mut self) -> HashMap<TenantName, Vec<QueryAnswer>> {
         let mut found: HashMap<TenantName, Vec<QueryAnswer>> = HashMap::new();
-        for ((tenant, _), answer) in leader::finished(&mut self.running) {
-            found.entry(tenant).or_default().extend(answer);
+        for (key, ended) in leader::finished(&mut self.running) {
+            let Some((answer, progress)) = ended else { continue };
+            found.entry(key.0.clone()).or_default().push(answer);
+            self.progress.insert(key, progress);
         }
-        self.started.retain(|_, started| started.elapsed() < 10 * INTERVAL);
+        self.started.retain(|_, started| started.elapsed() < FORGET_AFTER);
+        self.progress.retain(|key, _| self.started.contains_key(key));
         found
     }
 
@@ -97,115 +110,47 @@ impl Queries {
             let state = view.states.get(&objective.name).cloned().unwrap_or_default();
             let (pipeline, client) = (Arc::clone(&self.pipeline), Arc::clone(&self.client));
             let (objective, calls) = (objective.clone(), Arc::clone(&self.calls));
-            let name = tenant.clone();
+            let (name, mut progress) =
+                (tenant.clone(), self.progress.remove(&key).unwrap_or_default());
             self.running.spawn(key, async move {
                 // Closed only when the process ends.
                 let _permit = calls.acquire().await;
                 let endpoints = &pipeline.settings.endpoints;
-                let counts = ask(&client, endpoints, &name, &objective, &state).await;
-                QueryAnswer { name: objective.name, counts }
+                let mut answer = QueryAnswer {
+                    name: objective.name.clone(),
+                    definition: objective.definition(),
+                    windows: None,
+                    history: None,
+                    problem: None,
+                };
+                if let Source::Queries(queries) = &objective.source {
+                    let asked = match Counters::find(&client, endpoints, &name, queries) {
+                        Ok(counters) => {
+                            ask(&counters, (&objective, &state), &mut progress, &mut answer).await
+                        }
+                        Err(why) => Err(why),
+                    };
+                    answer.problem = asked.err().or(answer.problem.take());
+                }
+                (answer, progress)
             });
         }
     }
 }
 
+/// Asks for the windows, and then for the history. A failure of the history leaves the answer for the windows.
 async fn ask(
-    client: &Client,
-    endpoints: &[Endpoint],
-    tenant: &TenantName,
-    objective: &Objective,
-    state: &ObjectiveState,
-) -> Result<QueryCounts, String> {
-    let Source::Queries { endpoint: name, part, counts_bad, total } = &objective.source else {
-        return Ok(QueryCounts::default());
-    };
-    let endpoint = find_prometheus(endpoints, tenant.as_str(), name);
-    let endpoint = endpoint.map_err(|why| why.to_string())?;
+    counters: &Counters<'_>,
+    (objective, state): (&Objective, &ObjectiveState),
+    Progress { reading, pieces }: &mut Progress,
+    answer: &mut QueryAnswer,
+) -> Result<(), String> {
     let now_ms = unix_ms();
-    let lengths = windows(objective);
-    let ask_windows = async |text: String| {
-        let samples = query(client, endpoint, &text, now_ms - LAG_MS).await;
-        by_window(&samples.map_err(|why| why.to_string())?)
-    };
-    let all = ask_windows(total.within_each(lengths.iter().copied())).await?;
-    if all.is_empty() && state.counted_ms == 0 {
-        return Err("totalQuery has no result; check the name of the metric and its labels".into());
-    }
-    let some = ask_windows(part.within_each(lengths.iter().copied())).await?;
-    let value = |found: &BTreeMap<u64, f64>, key: u64| found.get(&key).copied().unwrap_or_default();
-    let windows = lengths.into_iter().map(|length_ms| {
-        let (good, bad) = split(value(&all, length_ms), value(&some, length_ms), *counts_bad);
-        (length_ms, Ratio { good, bad, events: good + bad, failures: bad })
-    });
-    let mut counts = QueryCounts { windows: windows.collect(), ..QueryCounts::default() };
-    let Some(intervals) = next_intervals(state, objective.period, now_ms) else {
-        return Ok(counts);
-    };
-    let Intervals { from_ms, step_ms, .. } = intervals;
-    let ends = (from_ms + step_ms, intervals.end_ms());
-    let ask_range = async |text: String| {
-        let values = range(client, endpoint, &text, ends, step_ms).await;
-        let values = values.map_err(|why| why.to_string())?;
-        Ok::<BTreeMap<u64, f64>, String>(values.into_iter().collect())
-    };
-    let all = ask_range(total.within(step_ms)).await?;
-    let some = ask_range(part.within(step_ms)).await?;
-    counts.intervals = Some(intervals);
-    counts.events = all
-        .iter()
-        .map(|(end_ms, total)| {
-            let (good, bad) = split(*total, value(&some, *end_ms), *counts_bad);
-            (end_ms.saturating_sub(step_ms), good, bad)
-        })
-        .filter(|(_, good, bad)| good + bad > 0)
-        .collect();
-    Ok(counts)
-}
-
-/// The values by the window that the query has written into a label.
-fn by_window(samples: &[Sample]) -> Result<BTreeMap<u64, f64>, String> {
-    let mut found = BTreeMap::new();
-    for sample in samples {
-        let window = sample.labels.get(WINDOW_LABEL).and_then(|window| window.parse().ok());
-        let window = window.ok_or("the result has no window; the query must return one series")?;
-        if found.insert(window, sample.value).is_some() {
-            return Err(
-                "the result has several series; aggregate them, for example with `sum`".into()
-            );
-        }
-    }
-    Ok(found)
-}
-
-/// The good and the bad events. Prometheus extrapolates, so a part can be a little larger than the whole.
-fn split(total: f64, part: f64, counts_bad: bool) -> (u64, u64) {
-    let total = total.max(0.0).round() as u64;
-    let part = (part.max(0.0).round() as u64).min(total);
-    if counts_bad { (total - part, part) } else { (part, total - part) }
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-
-    use super::*;
-
-    #[test]
-    fn events_are_never_negative_or_more_than_all() {
-        assert_eq!(split(100.4, 99.0, false), (99, 1));
-        assert_eq!(split(100.0, 100.7, false), (100, 0));
-        assert_eq!(split(100.0, 2.0, true), (98, 2));
-        assert_eq!(split(-1.0, f64::NAN, true), (0, 0));
-    }
-
-    #[test]
-    fn duplicate_series_are_no_answer() {
-        let sample = |window: &str| Sample {
-            labels: BTreeMap::from([(WINDOW_LABEL.to_owned(), window.to_owned())]),
-            value: 2.0,
-        };
-        assert_eq!(by_window(&[sample("60000")]), Ok(BTreeMap::from([(60_000, 2.0)])));
-        assert!(by_window(&[sample("60000"), sample("60000")]).is_err());
-        assert!(by_window(&[sample("x")]).is_err());
-    }
+    reading.resume(objective, state.resume_ms(), now_ms);
+    let found = counters.windows(&windows(objective), now_ms).await?;
+    (answer.windows, answer.problem) = reading.judge_windows(counters.queries, &found);
+    let deadline = tokio::time::Instant::now() + HISTORY_TIME;
+    let read = counters.read((&mut *reading, pieces), &state.announced, now_ms, deadline).await;
+    answer.history = reading.history(counters.queries, now_ms)?;
+    read.map(drop).map_err(|why| format!("the history cannot be read: {why}"))
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use meridian_domain::service_level::burn::{MeasuredAlert, Ratio};
 use meridian_domain::service_level::calendar::DAY_MS;
 use meridian_domain::service_level::delivery::Own;
+use meridian_domain::service_level::documents::Queries;
 use meridian_domain::service_level::figures::KeyFigure;
 use meridian_domain::service_level::request::NamedResult;
 use meridian_domain::service_level::tally::{CLASSES_MS, MINUTE_MS, MINUTES_MAX};
@@ -40,6 +41,7 @@ pub fn service_level(level: &Level) -> v1::ServiceLevel {
         problem: state.problem.to_string(),
         counted_unix_ms: state.counted_ms,
         threshold_ms: objective.counted_threshold_ms().unwrap_or_default(),
+        unmeasured_ms: Some(level.unmeasured_ms),
     }
 }
 
@@ -72,13 +74,15 @@ pub fn days(level: &Level) -> Vec<v1::ServiceLevelDay> {
 /// Where the events of an objective come from.
 pub fn source(level: &Level) -> v1::ServiceLevelSource {
     match &level.objective.source {
-        Source::Queries { endpoint, part, counts_bad, total } => v1::ServiceLevelSource {
-            endpoint: endpoint.to_string(),
-            total_query: total.within(DAY_MS),
-            part_query: part.within(DAY_MS),
-            counts_bad: *counts_bad,
-        },
-        Source::Store(_) | Source::Nothing(_) => v1::ServiceLevelSource::default(),
+        Source::Queries(Queries { endpoint, part, counts_bad, total, .. }) => {
+            v1::ServiceLevelSource {
+                endpoint: endpoint.to_string(),
+                total_query: total.within(DAY_MS),
+                part_query: part.within(DAY_MS),
+                counts_bad: *counts_bad,
+            }
+        }
+        _ => v1::ServiceLevelSource::default(),
     }
 }
 
@@ -113,7 +117,7 @@ pub fn own_figure(own: Own, value: Result<f64, String>) -> v1::KeyFigure {
 }
 
 /// Converts the result of a month. `tenant`: the tenant of results that name none.
-pub fn result(found: &NamedResult, tenant: &str) -> v1::ServiceLevelResult {
+pub fn result(found: &NamedResult, tenant: &str, now_ms: u64) -> v1::ServiceLevelResult {
     let result = &found.result;
     v1::ServiceLevelResult {
         tenant: if found.tenant.is_empty() { tenant.into() } else { found.tenant.to_string() },
@@ -132,6 +136,9 @@ pub fn result(found: &NamedResult, tenant: &str) -> v1::ServiceLevelResult {
         first_unix_ms: result.first_ms,
         last_unix_ms: result.last_ms,
         deleted_unix_ms: result.deleted_ms,
+        unmeasured_ms: result.unmeasured_ms(found.month, now_ms),
+        definition: result.origin.as_ref().map(|it| it.definition.to_string()).unwrap_or_default(),
+        notes: result.notes(),
     }
 }
 

@@ -93,6 +93,15 @@ fn length(duration: Duration) -> String {
     }
 }
 
+/// The time that was not measured, in whole minutes: `2 d 5 min`.
+fn unmeasured(time: Option<Duration>) -> String {
+    let Some(minutes) = time.map(|time| time.as_secs() / 60) else { return "unknown".into() };
+    let parts = [(minutes / 1_440, "d"), (minutes / 60 % 24, "h"), (minutes % 60, "min")];
+    let parts = parts.into_iter().filter(|(count, _)| *count > 0);
+    let parts: Vec<String> = parts.map(|(count, unit)| format!("{count} {unit}")).collect();
+    if parts.is_empty() { "0 min".into() } else { parts.join(" ") }
+}
+
 fn to_json(level: &ServiceLevel) -> Value {
     let counted = level.counted.map(rfc3339);
     json!({
@@ -112,6 +121,7 @@ fn to_json(level: &ServiceLevel) -> Value {
         "problem": level.problem,
         "counted": counted,
         "threshold_ms": level.threshold.map(|threshold| threshold.as_millis() as u64),
+        "unmeasured_seconds": level.unmeasured.map(|time| time.as_secs()),
     })
 }
 
@@ -128,9 +138,10 @@ fn list(out: &mut Out, found: &ServiceLevels) -> Result<(), Failure> {
                 level.reached.map(percent).unwrap_or_default(),
                 level.budget_left.map(budget).unwrap_or_default(),
                 length(level.period),
+                unmeasured(level.unmeasured),
             ]
         });
-        let header = ["OBJECTIVE", "STATE", "TARGET", "REACHED", "BUDGET LEFT", "PERIOD"];
+        let header = ["OBJECTIVE", "STATE", "TARGET", "REACHED", "BUDGET LEFT", "PERIOD", "NOT MEASURED"];
         out.table(&header, rows.collect())?;
         if found.levels.is_empty() && found.problems.is_empty() {
             out.line("Objectives are defined in the documents `sla-targets` of applications; see docs/service-levels.md.")?;

@@ -8,8 +8,8 @@ use meridian_client::service_level::{ReportQuery, ServiceLevelReport, ServiceLev
 use serde_json::{Value, json};
 
 use super::super::failure::Failure;
-use super::super::out::Out;
-use super::percent;
+use super::super::out::{Out, plain};
+use super::{percent, unmeasured};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Report {
@@ -77,18 +77,27 @@ fn show(out: &mut Out, report: &ServiceLevelReport, has_tenants: bool) -> Result
         let rows = report.results.iter().map(|result| {
             let deleted = if result.is_deleted { " (deleted)" } else { "" };
             let tenant = has_tenants.then(|| format!("{}{deleted}", result.tenant));
+            let kept = if result.is_kept { "yes" } else { "no" };
+            let kept = result.reached.map_or("unknown", |_| kept);
             let cells = [
                 result.name.clone(),
                 percent(result.agreed),
                 reached(result),
-                if result.is_kept { "yes".into() } else { "no".into() },
+                kept.into(),
                 format!("{} %", result.credit_percent),
+                unmeasured(result.unmeasured),
             ];
             tenant.into_iter().chain(cells).collect()
         });
-        let header = ["OBJECTIVE", "AGREED", "REACHED", "KEPT", "CREDIT"];
+        let header = ["OBJECTIVE", "AGREED", "REACHED", "KEPT", "CREDIT", "NOT MEASURED"];
         let header: Vec<&str> = has_tenants.then_some("TENANT").into_iter().chain(header).collect();
         out.table(&header, rows.collect())?;
+        for result in &report.results {
+            let tenant = if has_tenants { format!("{}, ", result.tenant) } else { String::new() };
+            for note in &result.notes {
+                out.line(plain(&format!("{tenant}{}: {note}", result.name)))?;
+            }
+        }
         let state = if report.is_complete { "" } else { ", which is not over yet" };
         Ok(out.line(format!("Results of {}{state}.", report.month))?)
     })
@@ -109,5 +118,8 @@ fn to_json(result: &ServiceLevelResult) -> Value {
         "good": result.good,
         "bad": result.bad,
         "excluded": result.excluded,
+        "unmeasured_seconds": result.unmeasured.map(|time| time.as_secs()),
+        "definition": result.definition,
+        "notes": result.notes,
     })
 }

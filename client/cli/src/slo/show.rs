@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::super::failure::Failure;
 use super::super::out::Out;
-use super::{budget, length, percent, to_json};
+use super::{budget, length, percent, to_json, unmeasured};
 use crate::time::rfc3339;
 
 /// The bars of a chart, from nothing to everything.
@@ -40,6 +40,7 @@ pub(super) fn show(out: &mut Out, found: &ServiceLevelDetails) -> Result<(), Fai
         );
         rows.extend(level.reached.map(|reached| ("reached", percent(reached))));
         rows.extend(level.budget_left.map(|left| ("budget left", budget(left))));
+        rows.push(("not measured", unmeasured(level.unmeasured)));
         if !level.action.is_empty() {
             rows.push(("action", level.action.clone()));
         }

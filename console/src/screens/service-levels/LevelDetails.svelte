@@ -11,7 +11,7 @@
   import Table from '../../parts/Table.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { actionOf, budgetByDay, type Details, percent, promise, stateOf, TARGETS, unitOf } from './level';
+  import { actionOf, budgetByDay, type Details, percent, promise, stateOf, TARGETS, unitOf, unmeasured } from './level';
 
   const { name }: { name: string } = $props();
 
@@ -40,6 +40,7 @@
           {#if level.reached != null}
             <p>Reached: <strong>{percent(level.reached)}</strong>, {count(level.good)} good and {count(level.bad)} other {unitOf(level)}. Counted <When unixMs={level.counted_unix_ms} />.</p>
           {/if}
+          <p>Not measured: {unmeasured(level)}.</p>
         </section>
 
         {#if budget.length > 0}

@@ -10,7 +10,7 @@
   import State from '../../parts/State.svelte';
   import Table from '../../parts/Table.svelte';
   import { router } from '../../router.svelte';
-  import { percent, type Report, unitOf } from './level';
+  import { percent, type Report, unitOf, unmeasured } from './level';
 
   const month = $derived(router.get('month'));
   const report = new Resource(() => {
@@ -46,18 +46,19 @@
         <Table>
           <table>
             <thead>
-              <tr><th>Objective</th><th class="number">Agreed</th><th class="number">Reached</th><th>Result</th><th class="number">Credit</th><th class="number">Events</th><th class="number">Others</th></tr>
+              <tr><th>Objective</th><th class="number">Agreed</th><th class="number">Reached</th><th>Result</th><th class="number">Credit</th><th class="number">Events</th><th class="number">Others</th><th class="number">Not measured</th></tr>
             </thead>
             <tbody>
               {#each data.results as one (`${one.tenant} ${one.name}`)}
                 <tr>
-                  <td class="data"><a class="strong" href={router.with({ of: one.name, view: undefined, month: undefined })}>{one.name}</a><div class="muted">{one.service}, {one.kind}</div></td>
+                  <td class="data"><a class="strong" href={router.with({ of: one.name, view: undefined, month: undefined })}>{one.name}</a><div class="muted">{one.service}, {one.kind}</div>{#each one.notes as note, place (place)}<div><State tone="warning">{note}</State></div>{/each}</td>
                   <td class="number">{percent(one.agreed || one.target)}</td>
                   <td class="number">{one.reached == null ? 'no events' : percent(one.reached)}</td>
-                  <td><State tone={one.kept ? 'good' : 'bad'}>{one.kept ? 'kept' : 'not kept'}</State></td>
+                  <td>{#if one.reached == null}<State tone="neutral">unknown</State>{:else}<State tone={one.kept ? 'good' : 'bad'}>{one.kept ? 'kept' : 'not kept'}</State>{/if}</td>
                   <td class="number">{one.credit_percent > 0 ? `${one.credit_percent} %` : 'none'}</td>
                   <td class="number">{count(one.good + one.bad)} <span class="muted">{unitOf(one)}</span></td>
                   <td class="number">{count(one.bad)}{#if one.excluded > 0}<div class="muted">{count(one.excluded)} in maintenance</div>{/if}</td>
+                  <td class="number">{unmeasured(one)}</td>
                 </tr>
               {/each}
             </tbody>

@@ -11,7 +11,7 @@
   import State from '../../parts/State.svelte';
   import Tabs from '../../parts/Tabs.svelte';
   import { router } from '../../router.svelte';
-  import { actionOf, percent, promise, readLevels, type ServiceLevel, stateOf } from './level';
+  import { actionOf, percent, promise, readLevels, type ServiceLevel, stateOf, unmeasured } from './level';
   import KeyFigures from './KeyFigures.svelte';
   import LevelDetails from './LevelDetails.svelte';
   import Results from './Results.svelte';
@@ -62,7 +62,7 @@
           {@const [tone, text] = stateOf(one)}
           <td class="data"><a class="strong" href={router.with({ of: one.name })}>{one.name}</a>{#if one.service && one.service !== one.application}<div class="muted">{one.service}</div>{/if}</td>
           <td class="data">{promise(one)}</td>
-          <td class="number">{one.reached == null ? 'none yet' : percent(one.reached)}</td>
+          <td class="number">{one.reached == null ? 'none yet' : percent(one.reached)}{#if one.unmeasured_ms}<div class="muted">{unmeasured(one)} not measured</div>{/if}</td>
           <td class="budget">
             {#if one.budget_left == null}<span class="muted">none yet</span>
             {:else}<Gauge share={one.budget_left} {tone} />{percent(Math.round(1000 * one.budget_left) / 1000)}{/if}

@@ -39,6 +39,14 @@ export const actionOf = ({ action }: ServiceLevel): string => ACTIONS[action] ??
 const percentage = new Intl.NumberFormat('en', { maximumFractionDigits: 4 });
 export const percent = (share: number): string => `${percentage.format(100 * share)} %`;
 
+/** The time that was not measured: `2 d 5 min`. Earlier versions have not stored it. */
+export function unmeasured({ unmeasured_ms: ms }: ServiceLevel | Result): string {
+  if (ms == null) return 'unknown';
+  const minutes = Math.floor(ms / 60_000);
+  const parts = [[Math.floor(minutes / 1440), 'd'], [Math.floor(minutes / 60) % 24, 'h'], [minutes % 60, 'min']] as const;
+  return parts.flatMap(([count, unit]) => (count > 0 ? [`${count} ${unit}`] : [])).join(' ') || '0 min';
+}
+
 /** What is counted: `client-ms` is the time of clients. */
 const isTime = ({ unit }: { unit: string }): boolean => unit.endsWith('-ms');
 export const unitOf = (one: { unit: string }): string => (isTime(one) ? 'ms of clients' : one.unit);

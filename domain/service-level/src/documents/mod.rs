@@ -16,7 +16,7 @@ use meridian_schema::format::duration;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-pub use self::query::{Query, WINDOW_LABEL};
+pub use self::query::{Queries, Query, WINDOW_LABEL};
 use crate::budget::{Action, PolicyStep};
 use crate::burn::{BurnAlert, Ratio, Severity, usual_alerts};
 use crate::calendar::{self, DAY_MS, HOUR_MS, Period};
@@ -73,17 +73,25 @@ impl Kind {
 pub enum Source {
     /// The requests of clients of this store.
     Store(Vec<Signal>),
-    /// Queries to Prometheus.
-    Queries {
-        /// The name of the endpoint.
-        endpoint: Box<str>,
-        /// The good events; or the bad ones, if `counts_bad`.
-        part: Query,
-        counts_bad: bool,
-        total: Query,
-    },
+    Queries(Queries),
+    /// Its queries do not count events, for this reason.
+    Rejected(Box<str>),
     /// Nothing measures it, for this reason.
     Nothing(Box<str>),
+}
+
+impl Source {
+    fn of(queries: Result<Queries, String>) -> Self {
+        queries.map_or_else(|why| Self::Rejected(why.into()), Self::Queries)
+    }
+}
+
+/// What decides which events an objective counts. Stored figures belong to one definition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Definition {
+    /// For people, too. Empty: nothing is counted.
+    pub text: Box<str>,
+    pub period_ms: u64,
 }
 
 /// A step of the credits for customers.
@@ -127,8 +135,28 @@ impl Objective {
             (Source::Store(_), Kind::Availability) => "client-ms",
             (Source::Store(_), Kind::Freshness) => "changes",
             (Source::Store(_), _) => "requests",
-            (Source::Queries { .. } | Source::Nothing(_), _) => "events",
+            _ => "events",
         }
+    }
+
+    pub fn definition(&self) -> Definition {
+        let text = match &self.source {
+            Source::Queries(queries) => queries.describe(),
+            Source::Store(signals) => {
+                let counted = match signals.as_slice() {
+                    [Signal::Writes] => "writes",
+                    [Signal::Reads] => "reads",
+                    [Signal::Effects] => "changes",
+                    _ => "requests",
+                };
+                let has_limit = matches!(self.kind, Kind::Latency | Kind::Freshness);
+                let limit = self.counted_threshold_ms().filter(|_| has_limit);
+                let limit = limit.map(|ms| format!(" within {ms} ms")).unwrap_or_default();
+                format!("{} of the {counted} of this store{limit}", self.kind.name())
+            }
+            Source::Rejected(_) | Source::Nothing(_) => String::new(),
+        };
+        Definition { text: text.into(), period_ms: self.period.length_ms }
     }
 
     /// The events of the objective in a bucket of its series.
@@ -151,7 +179,7 @@ impl Objective {
     pub fn counted_threshold_ms(&self) -> Option<u64> {
         match self.source {
             Source::Store(_) => self.threshold_ms.map(counted_threshold),
-            Source::Queries { .. } | Source::Nothing(_) => self.threshold_ms,
+            _ => self.threshold_ms,
         }
     }
 }
@@ -410,12 +438,7 @@ fn source(
     };
     match (&document.good_query, &document.total_query) {
         (Some(good), Some(total)) => {
-            return Ok(Source::Queries {
-                endpoint: endpoint.into(),
-                part: Query::parse("goodQuery", good)?,
-                counts_bad: false,
-                total: Query::parse("totalQuery", total)?,
-            });
+            return Ok(Source::of(Queries::parse(endpoint, (good, false), total)));
         }
         (None, None) => {}
         _ => return Err("goodQuery and totalQuery require each other".into()),
@@ -432,7 +455,7 @@ fn source(
     })
 }
 
-fn parse(document: &ScopedDocument) -> (Vec<Objective>, Problems) {
+pub(crate) fn parse(document: &ScopedDocument) -> (Vec<Objective>, Problems) {
     let mut problems = vec![];
     let parsed = document.content.clone();
     let parsed = parsed.and_then(|content| {

@@ -6,7 +6,7 @@ use meridian_configuration::scoped::ScopedDocument;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::{Kind, Objective, Problems, Query, Source, each, share, unique};
+use super::{Kind, Objective, Problems, Queries, Source, each, share, unique};
 use crate::burn::usual_alerts;
 use crate::calendar::{DAY_MS, HOUR_MS, Period};
 use crate::name::ObjectiveName;
@@ -54,11 +54,6 @@ fn length_ms(text: &str) -> Option<u64> {
     number.checked_mul(unit_ms)
 }
 
-fn query(ratio: &Json, part: &str) -> Option<Result<Query, String>> {
-    let text = ratio.pointer(&format!("/{part}/metricSource/spec/query"))?.as_str()?;
-    Some(Query::parse(part, text))
-}
-
 fn source(indicator: Option<&Json>) -> Result<Source, String> {
     let missing = "only indicators with a ratioMetric and queries for Prometheus are measured";
     let ratio = indicator.and_then(|indicator| indicator.pointer("/spec/ratioMetric"));
@@ -66,12 +61,17 @@ fn source(indicator: Option<&Json>) -> Result<Source, String> {
     let counts_bad = ratio.get("good").is_none();
     let part = if counts_bad { "bad" } else { "good" };
     let reference = ratio.pointer("/total/metricSource/metricSourceRef").and_then(Json::as_str);
-    Ok(Source::Queries {
-        endpoint: reference.unwrap_or(super::DEFAULT_ENDPOINT).into(),
-        part: query(ratio, part).ok_or(missing)??,
-        counts_bad,
-        total: query(ratio, "total").ok_or(missing)??,
-    })
+    let query = |part: &str| {
+        let text = ratio.pointer(&format!("/{part}/metricSource/spec/query"));
+        text.and_then(Json::as_str).ok_or(missing)
+    };
+    let (part, total) = (query(part)?, query("total")?);
+    if ratio.get("counter") == Some(&Json::Bool(false)) && !total.contains('[') {
+        let why = "the metrics are no counters, so their increase is no number of events";
+        return Ok(Source::Rejected(why.into()));
+    }
+    let endpoint = reference.unwrap_or(super::DEFAULT_ENDPOINT);
+    Ok(Source::of(Queries::parse(endpoint, (part, counts_bad), total)))
 }
 
 /// A name from a text for people: `99.9 % of all requests` becomes `99.9-of-all-requests`.

@@ -3,30 +3,83 @@
 //! ```text
 //!   sum(increase(http_requests_total[$window]))     the place of the window, also as {{.window}}, as in OpenSLO files
 //!   http_requests_total{code!~"5.."}                a counter: the same as sum(increase(..[$window]))
+//!   sum(http_requests_total)                        the same, as OpenSLO writes it
 //! ```
 
-const WINDOW: &str = "$window";
+use meridian_alert_rules::events::{self, WINDOW};
+
 /// The label that distinguishes the windows in one result.
 pub const WINDOW_LABEL: &str = "meridian_window";
+
+/// The queries of an objective to Prometheus.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Queries {
+    /// The name of the endpoint.
+    pub endpoint: Box<str>,
+    /// The good events; or the bad ones, if `counts_bad`.
+    pub part: Query,
+    pub counts_bad: bool,
+    pub total: Query,
+    /// Whether `part` has no series while there are no errors. Counters of errors often appear with the first one.
+    pub needs_errors: bool,
+    /// Whether the document has rates, which earlier versions took for events.
+    pub(crate) has_rates: bool,
+}
+
+impl Queries {
+    pub(super) fn parse(
+        endpoint: &str,
+        (part, counts_bad): (&str, bool),
+        total: &str,
+    ) -> Result<Self, String> {
+        // Without a series, there would seem to be no good event. No bad event is what the author means.
+        let part = if counts_bad { part } else { events::without_default(part) };
+        let (part, part_has_rates) = Query::parse(part_name(counts_bad), part)?;
+        let (total, has_rates) = Query::parse("totalQuery", events::without_default(total))?;
+        let needs_errors = counts_bad || events::subtracts(&part.0);
+        let has_rates = has_rates || part_has_rates;
+        Ok(Self { endpoint: endpoint.into(), part, counts_bad, total, needs_errors, has_rates })
+    }
+
+    /// The name of `part` for people.
+    pub fn part_name(&self) -> &'static str {
+        part_name(self.counts_bad)
+    }
+
+    pub(super) fn describe(&self) -> String {
+        let (part, total, endpoint) = (&self.part.0, &self.total.0, &self.endpoint);
+        let kind = if self.counts_bad { "bad" } else { "good" };
+        format!("{kind}: {part}; total: {total}; endpoint: {endpoint}")
+    }
+}
+
+fn part_name(counts_bad: bool) -> &'static str {
+    if counts_bad { "the query for bad events" } else { "goodQuery" }
+}
 
 /// A query for a number of events, with a place for the window.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query(Box<str>);
 
 impl Query {
-    pub(super) fn parse(field: &str, text: &str) -> Result<Self, String> {
-        let text = ["{{.window}}", "{{ .window }}", "{{.Window}}"]
+    /// Also returns whether the text has rates.
+    fn parse(field: &str, text: &str) -> Result<(Self, bool), String> {
+        let mut text = ["{{.window}}", "{{ .window }}", "{{.Window}}", "{{ .Window }}"]
             .into_iter()
             .fold(text.trim().to_owned(), |text, form| text.replace(form, WINDOW));
-        if text.contains(WINDOW) {
-            return Ok(Self(text.into()));
+        let summed = text.strip_prefix("sum(").and_then(|rest| rest.strip_suffix(')'));
+        let counter = summed.map_or(&*text, str::trim);
+        if is_counter(counter) && !counter.contains(WINDOW) {
+            text = format!("sum(increase({counter}[{WINDOW}]))");
         }
-        if is_counter(&text) {
-            return Ok(Self(format!("sum(increase({text}[{WINDOW}]))").into()));
+        if !text.contains(WINDOW) {
+            return Err(format!(
+                "{field} needs a range with {WINDOW}, such as sum(increase(http_requests_total[{WINDOW}]))"
+            ));
         }
-        Err(format!(
-            "{field} needs a range with {WINDOW}, such as sum(increase(http_requests_total[{WINDOW}]))"
-        ))
+        let counting = events::counting(&text).map_err(|why| format!("{field} {why}"))?;
+        let has_rates = counting != text;
+        Ok((Self(counting.into()), has_rates))
     }
 
     /// The events within a window.
@@ -69,16 +122,17 @@ mod tests {
     fn a_query_has_a_place_for_its_window() {
         for (text, expected) in [
             ("sum(increase(a[$window]))", "sum(increase(a[300000ms]))"),
-            ("sum(rate(a[{{.window}}]))", "sum(rate(a[300000ms]))"),
+            ("sum(rate(a[{{.window}}]))", "sum(increase(a[300000ms]))"),
+            ("sum(a{b='c'})", "sum(increase(a{b='c'}[300000ms]))"),
             (r#"a_total{code!~"5.."}"#, r#"sum(increase(a_total{code!~"5.."}[300000ms]))"#),
             ("job:errors", "sum(increase(job:errors[300000ms]))"),
         ] {
-            assert_eq!(Query::parse("q", text).unwrap().within(300_000), expected);
+            assert_eq!(Query::parse("q", text).unwrap().0.within(300_000), expected);
         }
-        for text in ["", "sum(a)", "a[5m]", "a + b", "7", "a{b} or c{d}[1m]"] {
+        for text in ["", "max(a)", "job:a:rate5m", "a[5m]", "a + b", "7", "a{b} or c{d}[1m]"] {
             assert!(Query::parse("q", text).is_err(), "{text}");
         }
-        let all = Query::parse("q", "a").unwrap().within_each([60_000, 300_000]);
+        let all = Query::parse("q", "a").unwrap().0.within_each([60_000, 300_000]);
         let expected = "label_replace(sum(increase(a[60000ms]))\n, \"meridian_window\", \"60000\", \"\", \"\") or ";
         assert!(all.starts_with(expected), "{all}");
     }

@@ -97,7 +97,7 @@ fn an_open_slo_file_is_read() {
     let objective = &objectives[0];
     assert_eq!(objective.name.to_string(), "checkout/most-requests@prod");
     assert!((objective.target - 0.995).abs() < 1e-9);
-    let Source::Queries { counts_bad, total, .. } = &objective.source else {
+    let Source::Queries(Queries { counts_bad, total, .. }) = &objective.source else {
         panic!("{objective:?}");
     };
     let expected = "sum(increase(http_requests_total[1000ms]))";

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
+mod definitions;
 mod store;
 
 use std::sync::Arc;
@@ -9,14 +10,13 @@ use std::sync::Arc;
 use meridian_access::principal::Principal;
 use meridian_access::request::Call;
 use meridian_access::request::FeatureWrite as _;
-use meridian_configuration::change::budget::Restriction;
 
 use self::store::Store;
-use crate::advance::{AdvanceServiceLevels, Batch, Intervals, IsDue, QueryAnswer, QueryCounts};
-use crate::burn::Ratio;
+use crate::advance::{AdvanceServiceLevels, Batch, IsDue, QueryAnswer};
 use crate::calendar::{DAY_MS, HOUR_MS, Month, time};
-use crate::documents::KnownLevels;
+use crate::documents::{KnownLevels, Source};
 use crate::name::ObjectiveName;
+use crate::reading::{Observation, Reading, Sums, windows};
 use crate::request::{
     AlertKind, AreRestrictionsDue, FindAlerts, ListLevels, ReportGaps, ReportMonth,
     RestrictChanges, ShowLevel,
@@ -212,7 +212,7 @@ fn a_clock_that_jumps_loses_no_counts() {
 
 const QUERIES: &str = r#"{"service": "web", "timeWindow": {"duration": "720h"}, "objectives": [
     {"name": "pages", "type": "availability", "target": 0.99,
-     "goodQuery": "good[$window]", "totalQuery": "all[$window]"}],
+     "goodQuery": "good", "totalQuery": "all"}],
     "budgetPolicy": [{"remainingPercent": 0, "action": "freeze-deployments"}],
     "credits": [{"below": 0.99, "creditPercent": 10}]}"#;
 
@@ -222,22 +222,23 @@ fn answer(cluster: &Cluster, bad_percent: u64) -> QueryAnswer {
     let known = KnownLevels::read(&cluster.store).unwrap();
     let objective = known.find(&name).unwrap();
     let view = cluster.store.read(&crate::request::ReadForLeader::default());
-    let intervals =
-        crate::advance::next_intervals(&view.states[&name], objective.period, cluster.store.now_ms);
-    let events = intervals.into_iter().flat_map(|Intervals { from_ms, step_ms, count }| {
-        (0..count).map(move |index| {
-            let total = step_ms / 1_000;
-            let bad = total * bad_percent / 100;
-            (from_ms + index * step_ms, total - bad, bad)
-        })
-    });
-    let window = |length_ms: u64| {
-        let (total, bad) = (length_ms / 1_000, length_ms / 1_000 * bad_percent / 100);
-        (length_ms, Ratio { good: total - bad, bad, events: total, failures: bad })
+    let Source::Queries(queries) = &objective.source else { unreachable!() };
+    let (mut reading, now_ms) = (Reading::default(), cluster.store.now_ms);
+    reading.resume(objective, view.states[&name].resume_ms(), now_ms);
+    let sums = |length_ms: u64| {
+        let total = (length_ms / 1_000) as f64;
+        Sums { total: Some(total), part: Some(total * (100 - bad_percent) as f64 / 100.0) }
     };
-    let windows = crate::advance::windows(objective).into_iter().map(window).collect();
-    let counts = QueryCounts { intervals, events: events.collect(), windows };
-    QueryAnswer { name, counts: Ok(counts) }
+    while let Some(next) = reading.next(&[], 168, now_ms) {
+        let (length_ms, after) = (next.step_ms, sums(next.step_ms));
+        let found =
+            Observation { length_ms, before: sums(0), after, last: after, measured_ms: length_ms };
+        (0..next.count).for_each(|_| reading.add(queries, &found));
+    }
+    let found = windows(objective).into_iter().map(|ms| (ms, sums(ms))).collect();
+    let (windows, problem) = reading.judge_windows(queries, &found);
+    let history = reading.history(queries, now_ms).unwrap();
+    QueryAnswer { name, definition: objective.definition(), windows, history, problem }
 }
 
 #[test]
@@ -271,14 +272,11 @@ fn a_used_budget_freezes_one_application_until_it_is_back() {
     assert_eq!(frozen.code(), "FROZEN");
     assert!(frozen.to_string().contains("error budget of shop/pages"), "{frozen}");
     set("other", "limits", r#"{"a": 2}"#).unwrap();
-    // The objective itself can be changed, and without it nothing is frozen.
-    set("shop", "sla-targets", &QUERIES.replace("freeze-deployments", "slow-rollouts")).unwrap();
-    let step = cluster.step(vec![], vec![]);
+    // The restriction ends when the errors have left the period.
+    cluster.store.now_ms += 31 * DAY_MS;
+    let step = cluster.step(vec![], vec![answer(&cluster, 0)]);
     cluster.store.write(&step).unwrap();
     cluster.store.write(&RestrictChanges).unwrap();
-    let application = name("shop/pages").application;
-    let found = meridian_configuration::change::budget::find(&cluster.store, &application, None);
-    assert_eq!(found.unwrap().unwrap().restriction, Restriction::SlowRollouts);
     cluster.store.set("shop", "limits", r#"{"a": 2}"#).unwrap();
     // The report has the credit, and keeps the objective when its document is removed.
     cluster.store.set("shop", "sla-targets", r#"{"service": "web", "objectives": []}"#).unwrap();
@@ -317,8 +315,8 @@ fn a_query_without_an_answer_changes_no_alert_and_leaves_no_gap() {
     let step = cluster.step(vec![], vec![answer(&cluster, 50)]);
     cluster.store.write(&step).unwrap();
     assert!(cluster.alerts().contains(&AlertKind::Burn { is_urgent: true }));
-    let counts = Err("Prometheus is away".to_owned());
-    let failed = QueryAnswer { name: name("shop/pages"), counts };
+    let problem = Some("Prometheus is away".to_owned());
+    let failed = QueryAnswer { windows: None, history: None, problem, ..answer(&cluster, 0) };
     cluster.store.now_ms += 5 * HOUR_MS;
     let step = cluster.step(vec![], vec![failed]);
     cluster.store.write(&step).unwrap();
@@ -341,11 +339,17 @@ fn a_report_names_the_days_without_events() {
     cluster.store.write(&step).unwrap();
     let hole = start() / DAY_MS - 5..start() / DAY_MS - 2;
     let mut found = answer(&cluster, 0);
-    let events = &mut found.counts.as_mut().unwrap().events;
-    events.retain(|(start_ms, ..)| !hole.contains(&(start_ms / DAY_MS)));
+    let intervals = &mut found.history.as_mut().unwrap().intervals;
+    intervals.retain(|interval| !hole.contains(&(interval.start_ms / DAY_MS)));
     let step = cluster.step(vec![], vec![found]);
     cluster.store.write(&step).unwrap();
     let month = Month::of(start());
+    let level = cluster.store.read(&ShowLevel { name: name("shop/pages") });
+    let result = cluster.store.read(&ReportMonth(month)).remove(0).result;
+    assert_eq!(
+        (level.unmeasured_ms, result.unmeasured_ms(month, start())),
+        (3 * DAY_MS, Some(3 * DAY_MS))
+    );
     cluster.store.now_ms = start() + HOUR_MS;
     let gaps = cluster.store.read(&ReportGaps { month });
     assert_eq!(gaps[0].days, hole.collect::<Vec<u64>>());
@@ -360,7 +364,9 @@ fn queries_count_each_event_once_after_a_clock_was_wrong() {
         cluster.store.now_ms = clock_ms;
         for _ in 0..4 {
             let mut found = answer(cluster, 0);
-            found.counts.as_mut().unwrap().events.retain(|(start_ms, ..)| *start_ms < true_ms);
+            if let Some(history) = &mut found.history {
+                history.intervals.retain(|interval| interval.start_ms < true_ms);
+            }
             let step = cluster.step(vec![], vec![found]);
             cluster.store.write(&step).unwrap();
         }

@@ -26,6 +26,7 @@ use meridian_core::view::{ClusterView, LeaseView, View};
 pub struct Store {
     /// The time of requests.
     pub now_ms: u64,
+    pub level: u32,
     record: TenantRecord,
     rows: BTreeMap<(Space, Bytes), KeyValue>,
     revision: Revision,
@@ -40,7 +41,7 @@ impl Store {
             retention: Retention::default(),
             created: Stamp::default(),
         };
-        Self { now_ms, record, rows: BTreeMap::new(), revision: 1 }
+        Self { now_ms, level: level::NEWEST, record, rows: BTreeMap::new(), revision: 1 }
     }
 
     /// Applies a transaction. Returns whether its guards hold.
@@ -112,6 +113,11 @@ impl Store {
             Edit::SetApplication { name, state: ApplicationState::default(), base: None },
             Edit::SetContent { layer, content, source: None, base: None },
         ];
+        self.commit(edits)
+    }
+
+    /// Commits a change, whose name is `c` and the present revision.
+    pub fn commit(&mut self, edits: Vec<Edit>) -> Result<(), Rejection> {
         let set = ChangeSet::new(ChangeId::new(&format!("c{}", self.revision))?, edits);
         let operation = ChangeOperation::Commit(set);
         self.write(&ConfigIntent { operation })
@@ -180,6 +186,6 @@ impl ClusterView for Store {
         vec![]
     }
     fn level(&self) -> u32 {
-        level::NEWEST
+        self.level
     }
 }
