@@ -16,6 +16,8 @@ use super::digest::hash;
 use super::markdown;
 use super::reconcile::{Outcome, Reconciliation};
 use super::state::{ClusterState, ConfigObject};
+use super::switches::Switches;
+use super::texts;
 use super::tree::Tree;
 use crate::config::{ChangeMode, ChangeOptions, SecretFiles, plan, submit_files};
 use crate::failure::Failure;
@@ -95,8 +97,12 @@ impl Files {
                 .fetch_more(client, |key| key.1 == FLAGS || self.prune && is_recorded(key))
                 .await?;
             let bases = base::find(client, (&self.file, &owner), &current, &recorded).await;
-            Reconciliation { files, current: &current, bases: &bases, recorded: &recorded, options }
-                .outcome()
+            let switches = &Switches::find(client, &mut current, (&self.owner, &owner)).await?;
+            let (current, bases, recorded) = (&current, &bases, &recorded);
+            let mut found =
+                Reconciliation { files, current, bases, recorded, switches, options }.outcome();
+            found.files.extend(texts::changed(&self.file, files, recorded));
+            found
         } else {
             // Without a base, an edit of the store cannot be told from one of a file.
             Outcome { difference: compare(files, &current, options), ..Outcome::default() }

@@ -55,24 +55,34 @@ impl Tree {
     }
 }
 
-/// The digests that the cluster has of an owner, each with its revision.
+/// What the cluster has stored for an owner.
 #[derive(Debug, Default)]
-pub(super) struct Recorded(BTreeMap<Bytes, (Digest, i64)>);
+pub(super) struct Recorded {
+    /// Each with its revision.
+    digests: BTreeMap<Bytes, (Digest, i64)>,
+    /// The other rows, such as the [texts of files](super::texts).
+    pub(super) texts: BTreeMap<Bytes, Bytes>,
+}
 
 impl Recorded {
     pub(super) async fn fetch(client: &Client, owner: &str) -> Result<Self, Failure> {
-        let files = applied_files(client, owner).await?.files.into_iter();
-        let each =
-            files.filter_map(|it| Some((it.object, (Digest::decode(&it.digest)?, it.revision))));
-        Ok(Self(each.collect()))
+        let mut recorded = Self::default();
+        for file in applied_files(client, owner).await?.files {
+            if let Some(digest) = Digest::decode(&file.digest) {
+                recorded.digests.insert(file.object, (digest, file.revision));
+            } else {
+                recorded.texts.insert(file.object, file.digest);
+            }
+        }
+        Ok(recorded)
     }
 
     pub(super) fn of(&self, object: &ConfigObject) -> Option<&(Digest, i64)> {
-        self.0.get(&object.key()?)
+        self.digests.get(&object.key()?)
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = &Bytes> {
-        self.0.keys()
+        self.digests.keys()
     }
 }
 

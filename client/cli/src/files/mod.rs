@@ -21,6 +21,8 @@ mod reconcile;
 mod restored;
 mod settings_file;
 mod state;
+mod switches;
+mod texts;
 mod tree;
 
 use std::path::{Path, PathBuf};
@@ -107,9 +109,11 @@ pub(super) async fn edits_for_directory(
 impl Export {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         let current = ClusterState::fetch(client, None).await?;
+        let recorded = Recorded::fetch(client, &self.owner).await?;
+        texts::restore(&self.directory, &current.tree, &recorded)?;
         let files = current.tree.write(&self.directory)?;
         let outdated = outdated::remove(client, &current.tree, &self.directory).await?;
-        base::note_export(&self.directory, &current, &Recorded::fetch(client, &self.owner).await?)?;
+        base::note_export(&self.directory, &current, &recorded)?;
         let secrets = current.tree.secrets();
         let json = json!({
             "files": files.count,

@@ -13,6 +13,7 @@ use super::compare::{CompareOptions, Difference, compare, last_write, removals, 
 use super::digest::Digest;
 use super::merge;
 use super::state::{ClusterState, ConfigObject};
+use super::switches::{Switches, without_ended};
 use super::tree::{LayerKey, Tree};
 
 /// The maximum number of paths that a note or a conflict names for one layer.
@@ -24,6 +25,7 @@ pub(super) struct Reconciliation<'r> {
     pub(super) current: &'r ClusterState,
     pub(super) bases: &'r BTreeMap<ConfigObject, Base>,
     pub(super) recorded: &'r Recorded,
+    pub(super) switches: &'r Switches,
     pub(super) options: CompareOptions<'r>,
 }
 
@@ -40,13 +42,13 @@ pub(super) struct Outcome {
 impl Reconciliation<'_> {
     pub(super) fn outcome(&self) -> Outcome {
         let (mut wanted, mut outcome) = (Tree::default(), Outcome::default());
-        let (stored, off) = (self.current.tree.digests(), self.flags_that_are_off());
+        let stored = self.current.tree.digests();
         let mut keys = BTreeSet::new();
         for (object, digest) in self.files.digests() {
             let kept_before = outcome.kept.len();
             match (&object, stored.get(&object)) {
                 (ConfigObject::Document(key), Some(_)) => {
-                    self.merge_layer((key, &digest), &off, &mut wanted, &mut outcome);
+                    self.merge_layer((key, &digest), &mut wanted, &mut outcome);
                 }
                 (_, None) if self.stays_deleted(&object, &digest) => {
                     outcome.kept.push(format!("{object} stays deleted"));
@@ -68,7 +70,7 @@ impl Reconciliation<'_> {
         let options = CompareOptions { prune: false, overwrite: true, ..self.options };
         outcome.difference.edits = compare(&wanted, self.current, options).edits;
         if self.options.prune {
-            self.prune((&stored, &off), &mut outcome);
+            self.prune(&stored, &mut outcome);
             let gone = self.recorded.keys().filter(|key| !keys.contains(*key));
             let gone =
                 gone.map(|key| api::AppliedFile { object: key.clone(), ..Default::default() });
@@ -83,18 +85,6 @@ impl Reconciliation<'_> {
 
     fn last_write(&self, object: &ConfigObject) -> String {
         self.current.stamps.get(object).map(last_write).unwrap_or_default()
-    }
-
-    /// The flags with a switch that must stay, by application.
-    fn flags_that_are_off(&self) -> BTreeMap<String, BTreeSet<Box<str>>> {
-        let mut off: BTreeMap<String, BTreeSet<Box<str>>> = BTreeMap::new();
-        for (key, json) in self.current.tree.documents.iter().filter(|(key, _)| key.1 == FLAGS) {
-            let base = self.base(&ConfigObject::Document(key.clone()));
-            for (name, _) in merge::switches(&base, &values(json).unwrap_or_default()) {
-                off.entry(key.0.clone()).or_default().insert(name);
-            }
-        }
-        off
     }
 
     /// Whether somebody has removed a layer whose file is unchanged. With its application, a layer is created again.
@@ -132,7 +122,6 @@ impl Reconciliation<'_> {
     fn merge_layer(
         &self,
         (key, digest): (&LayerKey, &Digest),
-        off: &BTreeMap<String, BTreeSet<Box<str>>>,
         wanted: &mut Tree,
         outcome: &mut Outcome,
     ) {
@@ -141,15 +130,11 @@ impl Reconciliation<'_> {
             |tree: &Tree| tree.documents.get(key).and_then(|json| values(json)).unwrap_or_default();
         let (base, file, store) = (self.base(&object), of(self.files), of(&self.current.tree));
         let mut merged = file.clone();
-        if key.1 == FLAGS {
-            merge::keep_switches(
-                &mut merged,
-                &base,
-                &store,
-                off.get(&key.0).unwrap_or(&BTreeSet::new()),
-            );
+        for flag in self.switches.keep(key, &mut merged, &store) {
+            outcome.kept.push(format!("{object}: {flag} stays off until `meridian flag on`"));
         }
         if !self.options.overwrite {
+            let store = without_ended(key, &base, &merged, &store);
             merged = match merge::three_way(&base, &merged, &store) {
                 Ok(merged) => merged,
                 Err(paths) => {
@@ -177,11 +162,7 @@ impl Reconciliation<'_> {
     }
 
     /// Deletes what the owner has applied and nobody has edited since.
-    fn prune(
-        &self,
-        (stored, off): (&BTreeMap<ConfigObject, Digest>, &BTreeMap<String, BTreeSet<Box<str>>>),
-        outcome: &mut Outcome,
-    ) {
+    fn prune(&self, stored: &BTreeMap<ConfigObject, Digest>, outcome: &mut Outcome) {
         let is_owned = |object: &ConfigObject, stamp: &api::ConfigStamp| {
             self.recorded.of(object).is_some()
                 || self.current.is_written_by(self.options.owner, stamp)
@@ -192,9 +173,9 @@ impl Reconciliation<'_> {
         };
         let has_switch = |object: &ConfigObject| match object {
             ConfigObject::Document((application, document, _)) if document == FLAGS => {
-                off.contains_key(application)
+                !self.switches.off(application).is_empty()
             }
-            ConfigObject::Application(application) => off.contains_key(application),
+            ConfigObject::Application(application) => !self.switches.off(application).is_empty(),
             _ => false,
         };
         let in_files = self.files.digests();

@@ -90,18 +90,28 @@ impl ClusterState {
     /// Finds the changes of a directory that got a name from a user. Without the permission to read a change, it belongs to
     /// somebody else.
     pub(super) async fn find_owned(&mut self, client: &Client, owner: &str) {
+        let changes = self.stamps.values().map(|stamp| stamp.change.clone()).collect();
+        self.find_owned_among(client, owner, changes).await;
+    }
+
+    /// The same for other changes than the last one of each object.
+    pub(super) async fn find_owned_among(
+        &mut self,
+        client: &Client,
+        owner: &str,
+        changes: BTreeSet<String>,
+    ) {
         /// Maximum number of concurrent requests.
         const AT_ONCE: usize = 8;
         let is_generated = |name: &str| name.starts_with("c-") || name.starts_with("apply-");
-        let named = self.stamps.values().map(|stamp| stamp.change.clone());
-        let named: BTreeSet<String> = named.filter(|name| !is_generated(name)).collect();
+        let named: Vec<String> = changes.into_iter().filter(|name| !is_generated(name)).collect();
         let requests = stream::iter(named).map(|id| async move {
             let request = api::ChangeHistoryRequest { id, ..api::ChangeHistoryRequest::default() };
             client.change_history(request).await.map(|found| found.changes).unwrap_or_default()
         });
         let changes: Vec<_> = requests.buffer_unordered(AT_ONCE).collect().await;
         let owned = changes.into_iter().flatten().filter(|change| change.owner == owner);
-        self.owned = owned.map(|change| change.id).collect();
+        self.owned.extend(owned.map(|change| change.id));
     }
 
     /// Whether a change of the directory has written an object last. `prefix` is that of the names of its changes.

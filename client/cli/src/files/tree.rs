@@ -506,9 +506,11 @@ pub(super) struct WrittenFiles {
     pub(super) without_comments: Vec<String>,
 }
 
+/// The extensions of files with values.
+pub(super) const FORMATS: [&str; 7] = ["yaml", "yml", "json", "jsonc", "toml", "properties", "env"];
+
 /// The files of an object in a directory, in any format.
-fn existing_files(folder: &Path, stem: &str) -> Vec<PathBuf> {
-    const FORMATS: [&str; 7] = ["yaml", "yml", "json", "jsonc", "toml", "properties", "env"];
+pub(super) fn existing_files(folder: &Path, stem: &str) -> Vec<PathBuf> {
     let extensions = FORMATS.into_iter().chain(TEXT_EXTENSIONS);
     let paths = extensions.map(|extension| folder.join(format!("{stem}.{extension}")));
     paths.filter(|path| path.is_file()).collect()

@@ -1,8 +1,9 @@
 //! What each directory of files has applied last, so that `meridian apply` can tell an edit of a file from an edit of the store.
 //!
-//! There is a row for each owner and object. It has a digest of the file, which only the command line interprets, and no values. The
-//! rows are written with the change that applies the files. They have no effect on programs, so they are no part of its record, and a
-//! revert leaves them alone: to the directory, it is an edit of the store like any other.
+//! There is a row for each owner and object. It has a digest of the file, which only the command line interprets, and no values of
+//! documents. Files without a layer, such as the list of environments, have a row with their text. The rows are written with the change that
+//! applies the files. They have no effect on programs, so they are no part of its record, and a revert
+//! leaves them alone: to the directory, it is an edit of the store like any other.
 
 use bytes::Bytes;
 use meridian_access::principal::{Caller, Principal};
@@ -27,7 +28,8 @@ use crate::visibility::Visibility;
 /// The state of one object in a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppliedFile {
-    /// The [key](Key) of an environment, an application, a schema, a binding or the content of a layer.
+    /// The [key](Key) of an environment, an application, a schema, a binding or the content of a layer; or that of a
+    /// [whole file](Self::key_of_text).
     pub object: Bytes,
     /// Empty: the directory does not contain the object any more.
     pub digest: Bytes,
@@ -37,7 +39,15 @@ encoding! {
     struct AppliedFile { object, digest }
 }
 
+/// The permission path of the texts of files. A list names many objects, so a grant for some of them does not cover it.
+const TEXTS: &str = "files";
+
 impl AppliedFile {
+    /// The object for the text of a file. `stem` is its path in the directory, without the extension.
+    pub fn key_of_text(stem: &str) -> Bytes {
+        Key::Setting { path: TEXTS.into(), what: stem.into() }.encode()
+    }
+
     fn key(&self) -> Option<Key> {
         Key::decode(&self.object).filter(|key| {
             matches!(
@@ -47,7 +57,7 @@ impl AppliedFile {
                     | Key::Schema(_)
                     | Key::Binding(_)
                     | Key::Content(_)
-            )
+            ) || matches!(key, Key::Setting { path, .. } if **path == *TEXTS)
         })
     }
 

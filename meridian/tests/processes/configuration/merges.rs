@@ -116,3 +116,69 @@ fn a_repeated_proposal_is_one_change_and_is_applied_when_approved() {
     wait_until("the change is applied", || member.limits() == r#"{"max":2,"wait":1}"#);
     assert!(member.run_ok("ci", &propose).contains("no differences"));
 }
+
+#[test]
+fn a_file_switches_on_only_what_it_has_switched_off() {
+    let (member, folder) = exported(&["flag create checkout pay", "flag rollout checkout pay 100"]);
+    let merge = |enabled: &str| {
+        let file = format!("flags: {{pay: {{owner: a{enabled}}}}}\n");
+        member.conf("documents/checkout/flags/environment/prod.yaml", &file);
+        let done = member.run_ok("ci", &format!("apply -f {folder}"));
+        let evaluate = "-o json flag evaluate checkout pay --env prod --targeting-key a";
+        let shown: serde_json::Value =
+            serde_json::from_str(&member.run_ok("ann", evaluate)).unwrap();
+        (shown["value"] == true, done.contains("pay stays off"))
+    };
+    assert_eq!(merge(", enabled: false"), (false, false));
+    member.run_ok("bob", "config set checkout/flags /flags/pay/description live --env prod");
+    assert_eq!(merge(""), (true, false));
+
+    // An export during the incident, which is merged and then reverted.
+    member.run_ok("bob", "flag off checkout pay --env prod -m incident");
+    member.run_ok("ann", &format!("export {folder}"));
+    member.run_ok("ci", &format!("apply -f {folder}"));
+    assert_eq!(merge(""), (false, true));
+    assert_eq!(merge(", enabled: true"), (false, true));
+    member.run_ok("bob", "flag on checkout pay --env prod");
+    assert_eq!(merge(", enabled: true"), (true, false));
+
+    // The file has switched it off, but the present switch is that of a person.
+    assert_eq!(merge(", enabled: false"), (false, false));
+    member.run_ok("bob", "flag on checkout pay --env prod");
+    member.run_ok("bob", "flag off checkout pay --env prod -m incident");
+    assert_eq!(merge(", enabled: true"), (false, true));
+}
+
+#[test]
+fn lists_and_schemas_keep_their_comments_in_a_new_directory() {
+    let member = Member::start();
+    let files = [
+        (
+            "environments.yml",
+            "# In this order.\nstaging: {}\nprod: {description: live} # careful\n",
+        ),
+        ("applications.toml", "# Ours.\n[checkout]\nprofiles = []\n"),
+        ("bindings.yaml", "- schema: limits # of the team\n  document: checkout/limits\n"),
+        ("schemas/limits.yaml", "type: object # always\nproperties: {max: {maximum: 5}}\n"),
+        (DEFAULTS, "max: 1 # small\n"),
+    ];
+    for (name, text) in files {
+        member.conf(name, text);
+    }
+    let path = |name: &str| member.dir.path().join(name);
+    let apply = format!("apply -f {}", path("conf").display());
+    let exported = |to: &str, name: &str| {
+        member.run_ok("ann", &format!("export {}", path(to).display()));
+        std::fs::read_to_string(path(to).join(name)).unwrap()
+    };
+    member.run_ok("ci", &apply);
+    for (name, text) in files {
+        assert_eq!(exported("first", name), text);
+    }
+    // A comment is no change, and an edit of the store replaces only its value.
+    member.conf("environments.yml", "staging: {}\nprod: {description: live} # very careful\n");
+    assert!(member.run_ok("ci", &apply).contains("no differences"));
+    member.run_ok("bob", "env change prod --description hot");
+    let expected = "staging: {}\nprod: {description: hot} # very careful\n";
+    assert_eq!(exported("second", "environments.yml"), expected);
+}
