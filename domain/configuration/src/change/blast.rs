@@ -353,8 +353,12 @@ impl Comparison<'_, '_> {
             return Ok(());
         };
         let old = if self.restored.contains(document) { Some(new) } else { old };
+        let after = self.after;
+        let exists = |name: &str| {
+            Environment::new(name).is_ok_and(|name| after.lineage(Some(&name)).is_ok())
+        };
         for mut violation in
-            validation::purpose::check(&bound, (document, &name), target, old, new)?
+            validation::purpose::check(&bound, (document, &name), target, (old, new), &exists)?
         {
             if !is_visible() {
                 (violation.path, violation.rule) = (String::new(), FIELDS.to_owned());

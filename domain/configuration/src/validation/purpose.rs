@@ -100,12 +100,16 @@ pub fn check(
     bound: &[BoundSchema],
     named: (&Document, &str),
     target: &Target,
-    before: Option<&Effective>,
-    after: &Effective,
+    (before, after): (Option<&Effective>, &Effective),
+    exists: readers::Exists<'_>,
 ) -> Result<Vec<Violation>, Rejection> {
     let unknown = check_fields(bound, named, target, before, after)?;
     // A misspelt field is also a missing one for the reader.
-    Ok(if unknown.is_empty() { readers::check(named, target, before, after) } else { unknown })
+    Ok(if unknown.is_empty() {
+        readers::check(named, target, (before, after), exists)
+    } else {
+        unknown
+    })
 }
 
 fn check_fields(

@@ -18,11 +18,23 @@ struct Reading {
     problems: Vec<String>,
 }
 
-fn read(purpose: Purpose, effective: &Effective) -> Option<Reading> {
+/// Whether an environment exists.
+pub type Exists<'e> = &'e dyn Fn(&str) -> bool;
+
+fn read(purpose: Purpose, effective: &Effective, exists: Exists<'_>) -> Option<Reading> {
     let json = || plain_json::from_value(&effective.template).ok();
     let problems = match purpose {
         Purpose::AlertRules => thresholds::parse(&Scope::default(), &json()?).1,
-        Purpose::NotificationChannels => channels::parse(&json()?).1,
+        Purpose::NotificationChannels => {
+            let (channels, mut problems) = channels::parse(&json()?);
+            let subscriptions = channels.iter().flat_map(channels::Channels::subscriptions);
+            let unknown =
+                subscriptions.flat_map(|each| &each.environments).filter(|name| !exists(name));
+            problems.extend(unknown.map(|name| {
+                format!("changes: the environment {name:?} does not exist; `meridian env list` shows the names")
+            }));
+            problems
+        }
         Purpose::Escalation => escalation::parse(&json()?).1,
         _ => return None,
     };
@@ -35,19 +47,21 @@ fn read(purpose: Purpose, effective: &Effective) -> Option<Reading> {
 pub fn check(
     (document, name): (&Document, &str),
     target: &Target,
-    before: Option<&Effective>,
-    after: &Effective,
+    (before, after): (Option<&Effective>, &Effective),
+    exists: Exists<'_>,
 ) -> Vec<Violation> {
     // The leader reads documents for environments only.
     if *target != (Target { environment: target.environment.clone(), ..Target::default() }) {
         return vec![];
     }
     let Some(purpose) = Purpose::of(document, &after.value) else { return vec![] };
-    let Some(Reading { is_incomplete, mut problems }) = read(purpose, after) else { return vec![] };
+    let Some(Reading { is_incomplete, mut problems }) = read(purpose, after, exists) else {
+        return vec![];
+    };
     if problems.is_empty() {
         return vec![];
     }
-    let before = before.and_then(|before| read(purpose, before));
+    let before = before.and_then(|before| read(purpose, before, exists));
     // A document may be written in steps, or be completed by the layers of environments.
     if is_incomplete && before.as_ref().is_none_or(|before| before.is_incomplete) {
         return vec![];

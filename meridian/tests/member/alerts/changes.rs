@@ -149,9 +149,16 @@ async fn a_change_of_many_documents_and_the_end_of_a_rollout_are_one_message_eac
     let incidents = r#"config set shop/notification-channels /changes [{"receiver":"on-call"}]"#;
     let misspelt = r#"config set shop/notification-channels /changes [{"receiver":"team","events":["aplied"]}]"#;
     let root = &*test.secured.root;
-    expect(
-        &test.secured,
-        &[(root, incidents, "no opens incidents"), (root, misspelt, "no aplied")],
-    )
-    .await;
+    let unknown = r#"config set shop/notification-channels /changes [{"receiver":"team","environments":["dev","prdo"]}]"#;
+    let followed = unknown.replace(r#","prdo""#, "");
+    let steps = [
+        (root, incidents, "no opens incidents"),
+        (root, misspelt, "no aplied"),
+        (root, unknown, "no prdo"),
+        // The deletion of a followed environment blocks nothing.
+        (root, &followed, "ok"),
+        (root, "env delete dev", "ok"),
+        (root, "config set shop/notification-channels /route/group_wait 2s", "ok"),
+    ];
+    expect(&test.secured, &steps).await;
 }
