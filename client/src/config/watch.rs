@@ -255,6 +255,7 @@ impl ConfigWatch {
         }
         if self.evaluates_flags {
             metadata.insert("meridian-masks", MetadataValue::from_static("flags"));
+            metadata.insert("meridian-flags", MetadataValue::from_static("0.2"));
         }
         metadata
     }

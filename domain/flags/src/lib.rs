@@ -46,6 +46,7 @@ pub mod evaluate;
 pub mod effect;
 pub mod staleness;
 
+pub mod earlier;
 pub mod flagd;
 pub mod protocol;
 

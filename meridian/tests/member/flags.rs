@@ -336,3 +336,41 @@ async fn large_definitions_are_divided_among_layers(secured: &SecuredMember, fil
     let again = run(secured, &secured.root, &divided).await;
     assert!(again.0 && again.1.contains("nothing changed"), "{again:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_released_rust_client_gets_the_flags_that_it_can_evaluate_and_all_kill_switches() {
+    use meridian_proto::api::v1::WatchConfigRequest;
+    use meridian_proto::api::v1::config_service_client::ConfigServiceClient;
+
+    use crate::access::{with, within_timeout};
+
+    let (secured, _) = start().await;
+    let recent = r#"config set checkout/flags /flags/colour/rules [{"name":"a","serve":"blue","if":{"attribute":"g","some":{"equals":"a"}}}]"#;
+    run_all(&secured, &[recent]).await;
+    let (application, document) = ("checkout".into(), "flags".into());
+    let watch = WatchConfigRequest { application, document, ..WatchConfigRequest::default() };
+    let mut request = with(&secured.root, watch);
+    request.metadata_mut().insert("meridian-masks", "flags".parse().unwrap());
+    let mut client = ConfigServiceClient::new(secured.member.channel().await);
+    let mut stream = client.watch(request).await.unwrap().into_inner();
+    let mut next = async || {
+        let message = within_timeout(stream.message()).await.unwrap().unwrap();
+        assert_eq!(message.masked_sha256, message.sha256, "its reports show no drift");
+        serde_json::from_slice::<Value>(&message.body.unwrap()).unwrap()["flags"].take()
+    };
+    let first = next().await;
+    assert!(first["colour"].is_null() && first["new-basket"]["rules"].is_array(), "{first}");
+
+    let options = meridian_client::Options {
+        token: Some(secured.root.as_str().into()),
+        ..Default::default()
+    };
+    let current =
+        meridian_client::Client::connect([secured.member.authority()], options).await.unwrap();
+    let flags = current.flags("checkout").await.unwrap();
+    assert_eq!(flags.string("colour", "none"), "red");
+
+    run_all(&secured, &["flag off checkout colour --everywhere -m incident"]).await;
+    let then = next().await;
+    assert!(then["colour"]["killed"] == true && then["colour"]["rules"].is_null(), "{then}");
+}

@@ -17,6 +17,7 @@
 //!   meridian-process       random number of its process, if it takes part in rollouts
 //!   meridian-masks: true   secrets that the caller may not read are masked in documents, instead of an error
 //!   meridian-masks: flags  the document has feature flags: those with such secrets are withheld, instead of an error
+//!   meridian-flags: 0.2    with it: the program knows all tests of conditions of that version
 //!   meridian-filter: true  return only the keys of ranges and watches that the caller may see
 //!   meridian-max-staleness-ms  a read of keys or documents may miss only writes of this time before the answer
 //! ```

@@ -24,9 +24,8 @@ use crate::input;
 use crate::out::{self, Out};
 
 /// Members cannot know which programs will read the definitions.
-const NEEDS_RECENT_CLIENTS: &str = "these conditions look into lists, or convert times or numbers. Rust programs need version 0.2 of \
-    the client for them: earlier ones ignore all further changes of this application's flags, also kill switches. flagd's in-process \
-    providers do not get every such flag";
+const NEEDS_RECENT_CLIENTS: &str = "some conditions look into lists, or convert times or numbers. Rust programs before version 0.2 \
+    do not get the flags that depend on them, and flagd's in-process providers only some; they use the default value in their code";
 
 #[derive(Debug, Args)]
 pub(super) struct Check {

@@ -33,7 +33,7 @@ use meridian_storage::store::Tenant;
 use tonic::{Request, Response, Status};
 
 use crate::audience::Observer;
-use crate::audience::outcome::{digest, with_versions};
+use crate::audience::outcome::{FlagEngine, digest, with_versions};
 use crate::authn::credentials::Peer;
 use crate::authn::unix_ms;
 use crate::context::{FLAT_NAMES_KEY, INSTANCE_KEY, add_staleness, consistency};
@@ -41,7 +41,7 @@ use crate::metering::RequestKind;
 use crate::pipeline::{Consistency, DatedAnswer};
 use crate::request::RequestContext;
 use crate::secrets::document::{SecretPlaces, all_places};
-use crate::secrets::recipient::Recipient;
+use crate::secrets::recipient::{Recipient, has_earlier_engine};
 use crate::service::Answer;
 use crate::service::audience::group::{DOCUMENTS_MAX, GroupObservation, Requested};
 use crate::service::audience::observation::{
@@ -148,9 +148,15 @@ fn followed_documents(
             target: request.target.clone(),
             ..WatchConfigRequest::default()
         }))?;
-        let (format, is_flagd) = ("json".into(), wants_definitions && followed.document == FLAGS);
-        let parameters =
-            WatchParameters { query, format, is_flagd, known_revision: 0, known_sum: 0 };
+        let is_flagd = wants_definitions && followed.document == FLAGS;
+        let engine = if is_flagd { FlagEngine::Flagd } else { FlagEngine::Native };
+        let parameters = WatchParameters {
+            query,
+            format: "json".into(),
+            engine,
+            known_revision: 0,
+            known_sum: 0,
+        };
         Ok((Requested::Document(parameters), known))
     });
     each.collect()
@@ -280,7 +286,10 @@ impl ConfigService for Configuration {
         let program = Program::of(&request);
         let has_flat_names = request.metadata().contains_key(FLAT_NAMES_KEY);
         let recipient = program.recipient;
-        let request = request.into_inner();
+        let (metadata, _, request) = request.into_parts();
+        let is_earlier = request.document == FLAGS
+            && matches!(&*request.format, "" | "json")
+            && has_earlier_engine(metadata.as_ref());
         let mut query = config_result(wire::watch(&request))?;
         query.flat_names |= has_flat_names;
         // One read barrier at the start. Later reads check the current access rules again.
@@ -301,7 +310,7 @@ impl ConfigService for Configuration {
         let requested = WatchParameters {
             query,
             format: request.format,
-            is_flagd: false,
+            engine: if is_earlier { FlagEngine::Earlier } else { FlagEngine::Native },
             known_revision: request.known_revision,
             known_sum: request.known_sum,
         };

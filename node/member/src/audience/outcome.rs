@@ -23,7 +23,7 @@ use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::outcome::Outcome;
 use meridian_domain::config::value::Value;
 use meridian_domain::drift::ContentDigest;
-use meridian_domain::flags::flagd;
+use meridian_domain::flags::{earlier, flagd};
 use meridian_domain::level::SECRET_VERSIONS_IN_REPORTS;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
@@ -104,20 +104,34 @@ pub struct DocumentForm {
     pub format: Box<str>,
     /// Whether the document has only one value for each flat name.
     pub flat_names: bool,
-    /// Whether the document has flags, which the observer evaluates as flagd's logic.
-    pub is_flagd: bool,
+    pub engine: FlagEngine,
+}
+
+/// What evaluates the flags of a document, if that needs them in another form.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FlagEngine {
+    /// The document stays as it is.
+    Native,
+    /// A Rust client of version 0.1.
+    Earlier,
+    /// An engine for flagd's logic.
+    Flagd,
 }
 
 impl DocumentForm {
     /// Encodes a document.
     pub fn body(&self, value: &Value) -> Result<Bytes, Rejection> {
-        if !self.is_flagd {
-            return Ok(wire::body(value, &self.format)?);
-        }
+        let convert = match self.engine {
+            FlagEngine::Native => return Ok(wire::body(value, &self.format)?),
+            FlagEngine::Earlier => earlier::reduced,
+            FlagEngine::Flagd => |text: &str| Some(flagd::for_sdk(text)),
+        };
         let text = json::write(value);
-        let write = || flagd::for_sdk(&text).into();
         let is_heavy = text.len() > LIGHT_FLAGS_BYTES_MAX;
-        Ok(if is_heavy { at_low_priority(write) } else { write() })
+        match if is_heavy { at_low_priority(|| convert(&text)) } else { convert(&text) } {
+            Some(converted) => Ok(converted.into()),
+            None => Ok(wire::body(value, &self.format)?),
+        }
     }
 }
 
@@ -340,8 +354,9 @@ fn answer(
     let body = form.body(value)?;
     // Instances report the hash of the whole document as JSON.
     let (whole, _) = outcome.value().map_err(Clone::clone)?;
-    let is_reported =
-        whole.is_identical(value) && !form.is_flagd && matches!(&*form.format, "" | "json");
+    let is_reported = whole.is_identical(value)
+        && form.engine == FlagEngine::Native
+        && matches!(&*form.format, "" | "json");
     let sha256 = if is_reported { ContentDigest::of(&body) } else { digest(whole)? };
     let sha256 = sha256.to_string();
     Ok(WatchConfigResponse {

@@ -47,11 +47,32 @@ impl Recipient {
     }
 }
 
+/// Whether a request for the document `flags` is from a Rust program of version 0.1. Later ones name their version in `meridian-flags`.
+pub fn has_earlier_engine(headers: &HeaderMap) -> bool {
+    match Recipient::of(headers) {
+        Recipient::FlagEvaluation => !headers.contains_key("meridian-flags"),
+        Recipient::Program => {
+            let agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+            agent.is_some_and(|agent| agent.split(' ').any(|part| part == "meridian-client/0.1.0"))
+        }
+        Recipient::Person => false,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
+
+    fn map(headers: &[(&str, &str)]) -> HeaderMap {
+        headers
+            .iter()
+            .map(|(name, value)| {
+                (name.parse::<http::HeaderName>().unwrap(), value.parse().unwrap())
+            })
+            .collect()
+    }
 
     #[test]
     fn only_clients_for_people_get_masks() {
@@ -71,13 +92,20 @@ mod tests {
             (&[("meridian-masks", "false")], Program),
             (&[("meridian-masks", "flags")], FlagEvaluation),
         ] {
-            let found: HeaderMap = headers
-                .iter()
-                .map(|(name, value)| {
-                    (name.parse::<http::HeaderName>().unwrap(), value.parse().unwrap())
-                })
-                .collect();
-            assert_eq!(Recipient::of(&found), expected, "{headers:?}");
+            assert_eq!(Recipient::of(&map(headers)), expected, "{headers:?}");
+        }
+    }
+
+    #[test]
+    fn released_engines_for_flags_are_recognised() {
+        for (headers, expected) in [
+            (&[("user-agent", "checkout/2 meridian-client/0.1.0 tonic/0.14.9")][..], true),
+            (&[("user-agent", "meridian/0.1.0 meridian-client/0.1.0")], false),
+            (&[("user-agent", "meridian-client/0.1.1")], false),
+            (&[("meridian-masks", "flags")], true),
+            (&[("meridian-masks", "flags"), ("meridian-flags", "0.2")], false),
+        ] {
+            assert_eq!(has_earlier_engine(&map(headers)), expected, "{headers:?}");
         }
     }
 }

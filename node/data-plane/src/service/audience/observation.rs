@@ -27,7 +27,8 @@ use meridian_storage::store::view::TenantView;
 use meridian_storage::watch::Filters;
 
 use crate::audience::outcome::{
-    CachedOutcome, DocumentForm, ObservedState, SharedOutcome, VisibleSecrets, sum, with_versions,
+    CachedOutcome, DocumentForm, FlagEngine, ObservedState, SharedOutcome, VisibleSecrets, sum,
+    with_versions,
 };
 use crate::audience::{Observer, ObserverRegistration, Topic};
 use crate::pipeline::Pipeline;
@@ -99,8 +100,7 @@ pub struct WatchParameters {
     pub query: Effective,
     /// The format of the document.
     pub format: String,
-    /// Whether the document has flags, which the client evaluates as flagd's logic.
-    pub is_flagd: bool,
+    pub engine: FlagEngine,
     /// The revision of the state that the client has; zero if it has none.
     pub known_revision: Revision,
     /// The checksum of that state; zero if unknown.
@@ -110,7 +110,8 @@ pub struct WatchParameters {
 impl WatchParameters {
     /// Replaces the permission of `query` for a client that gets flags for its engine.
     pub fn evaluation(&self) -> Option<FlagDefinitions> {
-        self.is_flagd.then(|| FlagDefinitions { document: self.query.clone(), known: None })
+        (self.engine == FlagEngine::Flagd)
+            .then(|| FlagDefinitions { document: self.query.clone(), known: None })
     }
 }
 
@@ -194,7 +195,7 @@ impl ObservedDocument {
             form: DocumentForm {
                 format: parameters.format.into(),
                 flat_names: parameters.query.flat_names,
-                is_flagd: parameters.is_flagd,
+                engine: parameters.engine,
             },
             query: parameters.query,
             last_rollout: None,
@@ -218,7 +219,7 @@ impl ObservedDocument {
     }
 
     fn recipient(&self) -> Recipient {
-        if self.form.is_flagd { Recipient::FlagEvaluation } else { self.caller.recipient }
+        if self.evaluation.is_some() { Recipient::FlagEvaluation } else { self.caller.recipient }
     }
 
     /// Whether the caller may not read one of its secrets. This is recorded already.
@@ -373,7 +374,7 @@ impl ObservedDocument {
         now: &ObservedState,
     ) -> Result<WatchConfigResponse, RequestError> {
         // The origins of changed values need the permission to read.
-        let last = self.last.as_ref().filter(|_| !self.form.is_flagd);
+        let last = self.last.as_ref().filter(|_| self.evaluation.is_none());
         let before = last.map(ObservedState::masked);
         let answer = cache.answer(found, before.as_ref(), &self.form);
         let mut answer = WatchConfigResponse { read_revision: view.revision(), ..answer.await? };
