@@ -33,6 +33,15 @@ public class EffectiveProperties {
         }
     }
 
+    /** A placeholder stays if nothing defines it: real files refer to variables of their deployment. */
+    private static String value(ConfigurableEnvironment environment, String name) {
+        try {
+            return environment.getProperty(name);
+        } catch (IllegalArgumentException unresolved) {
+            return environment.resolvePlaceholders("${" + name + "}");
+        }
+    }
+
     /** The values of all names that a config server or a local file sets. */
     private static Map<String, String> properties(ConfigurableEnvironment environment) {
         var found = new TreeMap<String, String>();
@@ -49,7 +58,7 @@ public class EffectiveProperties {
                     // Spring's server writes the name 404 of YAML as [404]. Programs must find the value with both spellings.
                     String dotted = name.replaceAll("\\[(\\d{3})]", ".$1");
                     for (String spelling : new String[] {name, dotted, dotted.replaceAll("\\.(\\d{3})$", "[$1]")}) {
-                        found.put(spelling, environment.getProperty(spelling));
+                        found.put(spelling, value(environment, spelling));
                     }
                 }
             }
