@@ -127,8 +127,8 @@ pub(super) fn member_of_0_1_1() -> Member {
     member
 }
 
-/// Runs a command as a user of 0.1.1, or with one of its files of tokens. Checks whether it succeeds, and a part of its output.
-pub(super) fn expect(member: &Member, who: &str, line: &str, succeeds: bool, expected: &str) {
+/// Runs a command as a user of 0.1.1, or with one of its files of tokens. Returns whether it succeeds, and its output.
+pub(super) fn run_as(member: &Member, who: &str, line: &str) -> (bool, String) {
     let mut command = Command::new(MERIDIAN);
     command.current_dir(member.dir.path()).env("MERIDIAN_ENDPOINTS", &member.client);
     match who.strip_prefix("token ") {
@@ -137,10 +137,13 @@ pub(super) fn expect(member: &Member, who: &str, line: &str, succeeds: bool, exp
     };
     let output = command.args(line.split(' ')).output().unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(
-        output.status.success() == succeeds && text.contains(expected),
-        "{who}: {line}: {text}"
-    );
+    (output.status.success(), text)
+}
+
+/// Checks whether such a command succeeds, and a part of its output.
+pub(super) fn expect(member: &Member, who: &str, line: &str, succeeds: bool, expected: &str) {
+    let (has_succeeded, text) = run_as(member, who, line);
+    assert!(has_succeeded == succeeds && text.contains(expected), "{who}: {line}: {text}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::Member;
-use super::releases::{expect, member_of_0_1_1, member_of_the_second_release};
+use super::releases::{expect, member_of_0_1_1, member_of_the_second_release, run_as};
 use crate::live::member::wait_until;
 
 fn status(member: &Member) -> Value {
@@ -33,10 +33,13 @@ fn an_upgrade_waits_for_the_operator() {
         ("root", "upgrade status", true, "No upgrade is in progress"),
         ("root", needs_level, true, ""),
         ("root", "access bind add aud meridian:cluster-auditor", true, ""),
-        ("aud", "audit search --cluster", true, "finish the upgrade"),
     ] {
         expect(&member, who, line, succeeds, expected);
     }
+    // The record goes through the journal of the member.
+    wait_until("the trail names the operator's request", || {
+        run_as(&member, "aud", "audit search --cluster").1.contains("finish the upgrade")
+    });
 }
 
 #[test]
