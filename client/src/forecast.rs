@@ -53,11 +53,11 @@ pub struct ForecastGrant {
 pub struct Forecast {
     /// The name, as app or app@environment.
     pub name: String,
-    /// `ok`, `waiting`, `unanswered`, `fallback` or `disabled`.
+    /// `ok`, `waiting`, `unanswered`, `fallback`, `disabled` or `suspended`.
     pub state: String,
     /// Why; empty if there is no problem.
     pub problem: String,
-    /// `week`, `day` or `histogram`.
+    /// `week`, `last-week`, `day` or `histogram`.
     pub method: String,
     /// None if there is too little history.
     pub accuracy: Option<ForecastAccuracy>,

@@ -27,7 +27,7 @@ fn forecasts(criterion: &mut Criterion) {
     });
     let history = History::new(&samples, zone);
     criterion.bench_function("forecast/outlook", |bencher| {
-        bencher.iter(|| outlook(black_box(&history), 0.95));
+        bencher.iter(|| outlook(black_box(&history), 28, 0.95));
     });
 }
 

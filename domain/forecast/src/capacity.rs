@@ -1,16 +1,15 @@
 //! From the expected load to a number of replicas.
 //!
 //! ```text
-//!   wanted = ceil(load with the confidence / load of a replica), within the limits of the document
-//!   next   = wanted, at most twice the value of an hour ago and at least 90 % of it, within the bounds of the grant
+//!   wanted = ceil(highest load of a slot, with the confidence / load of a replica), within the limits of the document
 //! ```
 //!
 //! The value is the lower limit of reactive scaling, which reacts to everything that no forecast knows.
 
-use crate::accuracy::{Accuracy, Backtest, Margin};
+use crate::accuracy::{Accuracy, Backtest, Margin, ROUNDING};
 use crate::documents::Scaling;
 use crate::history::{DAY, History, SLOT_MS};
-use crate::method::{Pattern, forecast};
+use crate::method::{Expected, Pattern, forecast};
 
 /// The length of a plan. It is used as long if the metric cannot be read.
 pub const PLANNED_SLOTS: usize = 2 * DAY;
@@ -21,37 +20,42 @@ const COMPARED_DAYS: usize = 28;
 #[derive(Clone, Debug, PartialEq)]
 pub struct Outlook {
     pub pattern: Pattern,
+    /// That of the method, also while the value a week earlier replaces it.
     pub accuracy: Accuracy,
     /// The expected values: those of the history as they would have been forecast, and of the slots after it.
-    pub expected: Vec<Option<f64>>,
+    pub expected: Vec<Option<Expected>>,
     /// Between an expected value and the one that is not exceeded with the confidence.
     pub margin: Margin,
 }
 
-/// Forecasts the slots after a history.
-pub fn outlook(history: &History, confidence: f64) -> Outlook {
+/// Forecasts the slots after a history. `days`: how far a forecast looks back.
+pub fn outlook(history: &History, days: u64, confidence: f64) -> Outlook {
     let slots = &history.slots;
-    let pattern = Pattern::of(history.days());
-    let backtest = Backtest::new(slots, DAY, COMPARED_DAYS);
-    let mut expected = backtest.expected.clone();
-    expected.extend(forecast(slots, DAY, pattern, PLANNED_SLOTS));
-    Outlook {
-        pattern,
-        accuracy: backtest.accuracy(slots, DAY, confidence),
-        margin: backtest.margin(confidence),
-        expected,
+    let pattern_after = |known| Pattern::of(known, days as usize);
+    let mut pattern = pattern_after(history.days());
+    let mut backtest = Backtest::new(slots, DAY, COMPARED_DAYS, pattern_after);
+    let accuracy = backtest.accuracy(slots, DAY, confidence);
+    if accuracy.is_worse_than_last_week() {
+        pattern = Pattern::LastWeek;
+        backtest = Backtest::new(slots, DAY, COMPARED_DAYS, |_| pattern);
     }
+    let margin = backtest.margin(confidence);
+    let mut expected = backtest.expected;
+    expected.extend(forecast(slots, DAY, pattern, PLANNED_SLOTS));
+    Outlook { pattern, accuracy, expected, margin }
 }
 
-/// The wanted replicas of the slots after a history.
-pub fn plan(scaling: &Scaling, history: &History, outlook: &Outlook) -> Vec<i64> {
-    let ahead = outlook.expected.iter().skip(history.slots.len());
+/// The wanted replicas of the slots from a time on, as far as the outlook reaches. They follow real time, in which clocks skip or repeat
+/// slots of the history.
+pub fn plan(scaling: &Scaling, history: &History, outlook: &Outlook, plan_ms: u64) -> Vec<i64> {
+    let times = (0..PLANNED_SLOTS as u64).map(|slot| plan_ms + slot * SLOT_MS);
+    let ahead = times.map_while(|at_ms| outlook.expected.get(history.index(scaling.zone, at_ms)));
     let mut last = scaling.min;
     let wanted = ahead.map(|expected| {
         // A gap in the forecast keeps the value before it.
         if let Some(load) = expected {
-            let replicas = (outlook.margin.above(*load) / scaling.load).ceil();
-            last = (replicas as i64).clamp(scaling.min, scaling.max);
+            let replicas = outlook.margin.above(*load) / scaling.load * (1.0 - ROUNDING);
+            last = (replicas.ceil() as i64).clamp(scaling.min, scaling.max);
         }
         last
     });
@@ -64,12 +68,6 @@ pub fn wanted(plan: &[i64], plan_ms: u64, lead_ms: u64, now_ms: u64) -> Option<i
     let last = (now_ms + lead_ms - plan_ms) / SLOT_MS;
     let part = plan.get(first as usize..)?;
     part.iter().take((last - first + 1) as usize).max().copied()
-}
-
-/// The next value after one that was present an hour ago.
-pub fn limited(wanted: i64, hour_ago: i64) -> i64 {
-    let lowest = (hour_ago as f64 * 0.9).floor() as i64;
-    wanted.clamp(lowest.min(hour_ago - 1).max(0), hour_ago.saturating_mul(2).max(1))
 }
 
 #[cfg(test)]
@@ -85,13 +83,5 @@ mod tests {
             (Some(2), Some(7), Some(7), Some(3))
         );
         assert_eq!((at(4, 0), wanted(&plan, 5, 0, 4)), (None, None));
-    }
-
-    #[test]
-    fn a_value_changes_by_limited_steps() {
-        let steps = [(100, 10, 20), (1, 10, 9), (1, 100, 90), (10, 10, 10), (5, 0, 1), (0, 1, 0)];
-        for (wanted, hour_ago, expected) in steps {
-            assert_eq!(limited(wanted, hour_ago), expected, "{wanted} after {hour_ago}");
-        }
     }
 }

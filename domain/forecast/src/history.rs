@@ -1,7 +1,7 @@
 //! The history of a metric, in slots of local days.
 //!
 //! Load follows the clocks of people. So a slot is the same time of the day before and after clocks change: a day with 23 hours has a
-//! gap, and the repeated hour of a day with 25 hours is averaged. A gap is not zero.
+//! gap, and the repeated hour of a day with 25 hours has the higher of its values. A gap is not zero.
 
 use chrono::{DateTime, NaiveDate, TimeDelta, Timelike as _, Utc};
 use chrono_tz::Tz;
@@ -26,7 +26,7 @@ fn local(zone: Tz, unix_ms: u64) -> (NaiveDate, usize) {
 }
 
 impl History {
-    /// Sorts samples into slots: pairs of a time in milliseconds since 1970 and a value.
+    /// Sorts samples into slots, which keep the highest: pairs of a time in milliseconds since 1970 and a value.
     pub fn new(samples: &[(u64, f64)], zone: Tz) -> Self {
         let placed = samples.iter().filter(|(_, value)| value.is_finite() && *value >= 0.0);
         let placed: Vec<(NaiveDate, usize, f64)> = placed
@@ -38,20 +38,16 @@ impl History {
         let Some(first) = placed.iter().map(|(date, ..)| *date).min() else {
             return Self::default();
         };
-        let mut sums: Vec<(f64, u32)> = vec![];
+        let mut slots: Vec<Option<f64>> = vec![];
         for (date, slot, value) in placed {
             let day = usize::try_from((date - first).num_days()).unwrap_or_default();
             let index = day * DAY + slot;
-            if sums.len() <= index {
-                sums.resize(index + 1, (0.0, 0));
-            }
-            if let Some((sum, count)) = sums.get_mut(index) {
-                *sum += value;
-                *count += 1;
+            slots.resize(slots.len().max(index + 1), None);
+            if let Some(highest) = slots.get_mut(index) {
+                *highest = Some(highest.map_or(value, |highest| highest.max(value)));
             }
         }
-        let mean = |(sum, count): (f64, u32)| (count > 0).then(|| sum / f64::from(count));
-        Self { first, slots: sums.into_iter().map(mean).collect() }
+        Self { first, slots }
     }
 
     /// The index of the slot that contains a time. It can be after the end of the history.
@@ -107,7 +103,7 @@ mod tests {
     fn a_gap_is_not_zero() {
         let samples = [(0, 5.0), (3 * SLOT_MS, 7.0), (3 * SLOT_MS + 1, 9.0), (SLOT_MS, f64::NAN)];
         let history = History::new(&samples, Tz::UTC);
-        assert_eq!(history.slots, [Some(5.0), None, None, Some(8.0)]);
+        assert_eq!(history.slots, [Some(5.0), None, None, Some(9.0)]);
         assert_eq!(History::new(&[], Tz::UTC).days(), 0);
     }
 }

@@ -21,8 +21,11 @@ pub mod documents;
 
 pub mod capacity;
 
+pub mod present;
 mod rejection;
 pub mod state;
+
+pub mod decision;
 
 pub mod request;
 
@@ -30,6 +33,7 @@ mod description;
 
 pub use accuracy::Accuracy;
 pub use chrono_tz::Tz as ScalingZone;
+pub use decision::KnownForecast;
 pub use documents::{ForecastName, KnownForecasts, Scaling};
 pub use history::History;
 pub use rejection::ForecastRejection;

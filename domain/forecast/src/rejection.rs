@@ -15,6 +15,9 @@ rejections! {
         #[error("meridian: the cluster may not follow the forecast {name}: {why}")]
         NotGranted { name: String, why: String } => Precondition "FORECAST_NOT_GRANTED",
             "allow it with `meridian forecast grant {name} --min 2 --max 20`";
+        /// Only the leader gets this rejection.
+        #[error("meridian: the forecast or its value has changed since the leader decided")]
+        Outdated => Precondition "FORECAST_NOT_GRANTED";
         /// A former change was not decided yet.
         #[error("meridian: the change {change} waits for a person")]
         Waiting { change: String } => Precondition "FORECAST_CHANGE_WAITING",

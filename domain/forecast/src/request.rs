@@ -23,24 +23,26 @@ use meridian_configuration::resolve::Resolver;
 use meridian_configuration::value::{Number, Value};
 use meridian_configuration::visibility::{Disclosure, Visibility};
 use meridian_core::codec::StoredRow;
+use meridian_core::key::KeyRange;
 use meridian_core::level::OPERATING_RECORDS;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirements, system_only};
+use meridian_core::revision::Revision;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
+use crate::decision::KnownForecast;
 use crate::documents::{ForecastName, KnownForecasts, Scaling};
+use crate::present::Present;
 use crate::rejection::ForecastRejection;
-use crate::state::{ForecastState, Grant, ROWS, grant_key, read, state_key};
+use crate::state::{ForecastState, Grant, ROWS, STATE_PREFIX, Status, grant_key, read, state_key};
 
-/// A forecast with everything that is stored about it.
+/// A forecast as a caller sees it.
 #[derive(Clone, Debug, PartialEq)]
-pub struct KnownForecast {
-    pub scaling: Scaling,
-    pub state: ForecastState,
-    pub grant: Option<Grant>,
-    /// The present value; none if there is none, or if it is no number.
+pub struct ShownForecast {
+    pub known: KnownForecast,
+    /// The present value; none if there is none, or if the caller may not read it.
     pub present: Option<i64>,
 }
 
@@ -51,7 +53,7 @@ pub struct ListForecasts(pub Option<Application>);
 /// The answer to [`ListForecasts`].
 #[derive(Clone, Debug, Default)]
 pub struct Forecasts {
-    pub forecasts: Vec<KnownForecast>,
+    pub forecasts: Vec<ShownForecast>,
     /// For people.
     pub problems: Vec<String>,
 }
@@ -73,6 +75,10 @@ pub struct LeaderView {
     pub forecasts: Vec<KnownForecast>,
 }
 
+/// Finds the forecasts that the value a week earlier has replaced. Only for the cluster itself.
+#[derive(Clone, Copy, Debug)]
+pub struct FindDisabled;
+
 /// Allows the cluster to change the value that follows a forecast, or ends this.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeGrant {
@@ -81,14 +87,15 @@ pub struct ChangeGrant {
     pub bounds: Option<(i64, i64, bool)>,
 }
 
-/// Stores the state of a forecast.
+/// Stores the state of a forecast, unless it has changed since it was read.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StoreState {
     pub name: ForecastName,
     pub state: ForecastState,
+    pub revision: Revision,
 }
 
-/// Changes the value that follows a forecast.
+/// Changes the value that follows a forecast, if it is still [the next one](KnownForecast::next_value).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FollowForecast {
     pub name: ForecastName,
@@ -120,16 +127,6 @@ fn required_to_change(
     permissions::write(view, &ChangeOperation::Commit(set))
 }
 
-fn present(resolver: &Resolver<'_>, scaling: &Scaling) -> Option<i64> {
-    let Scaling { name, document, path, .. } = scaling;
-    let target = Target { environment: name.environment.clone(), ..Target::default() };
-    let found = resolver.effective(&name.application, document, &target).ok()??;
-    match found.value.at(path)? {
-        Value::Number(number) => number.literal().parse().ok(),
-        _ => None,
-    }
-}
-
 /// Whether the caller may read the value that follows. It can be in another document than the forecast.
 fn may_read_value(visibility: Visibility<'_>, scaling: &Scaling) -> bool {
     let ForecastName { application, environment } = &scaling.name;
@@ -137,21 +134,22 @@ fn may_read_value(visibility: Visibility<'_>, scaling: &Scaling) -> bool {
     visibility.effective(application, &scaling.document, &target) == Disclosure::Full
 }
 
-fn known(
-    view: &dyn View,
-    scaling: &Scaling,
-    visibility: Visibility<'_>,
-) -> Result<KnownForecast, Rejection> {
-    let reader = RowReader::of(view);
-    let (state, _) = read(view, state_key(&scaling.name))?;
-    let (grant, _) = read(view, grant_key(&scaling.name))?;
+fn known(reader: &RowReader<'_>, scaling: &Scaling) -> Result<KnownForecast, Rejection> {
+    let (state, revision) = read(reader.view(), state_key(&scaling.name))?;
+    let (grant, _) = read(reader.view(), grant_key(&scaling.name))?;
     Ok(KnownForecast {
-        present: present(&Resolver::new(&reader), scaling)
-            .filter(|_| may_read_value(visibility, scaling)),
+        present: Present::read(&Resolver::new(reader), scaling),
         scaling: scaling.clone(),
         state: state.unwrap_or_default(),
+        revision,
         grant,
     })
+}
+
+fn shown(call: Call<'_>, scaling: &Scaling) -> Result<ShownForecast, Rejection> {
+    let known = known(&RowReader::of(call.view), scaling)?;
+    let may_read = may_read_value(Visibility::of(call.principal), scaling);
+    Ok(ShownForecast { present: known.present.filter(|_| may_read).map(|it| it.value), known })
 }
 
 impl Read for ListForecasts {
@@ -169,12 +167,12 @@ impl Read for ListForecasts {
         for scaling in &all.forecasts {
             let is_wanted = self.0.as_ref().is_none_or(|name| *name == scaling.name.application);
             if is_wanted && scaling.name.is_visible(visibility) {
-                found.forecasts.push(known(call.view, scaling, visibility)?);
+                found.forecasts.push(shown(call, scaling)?);
             } else {
                 hidden = true;
             }
         }
-        found.forecasts.sort_by(|a, b| a.scaling.name.cmp(&b.scaling.name));
+        found.forecasts.sort_by(|a, b| a.known.scaling.name.cmp(&b.known.scaling.name));
         // A problem names its document, which the caller may not see.
         if !hidden {
             found.problems = all.problems;
@@ -188,18 +186,14 @@ impl Read for ListForecasts {
 }
 
 impl Read for ShowForecast {
-    type Answer = KnownForecast;
+    type Answer = ShownForecast;
 
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         self.0.permission()
     }
 
-    fn answer(&self, call: Call<'_>) -> Result<KnownForecast, Rejection> {
-        known(
-            call.view,
-            KnownForecasts::read(call.view)?.find(&self.0)?,
-            Visibility::of(call.principal),
-        )
+    fn answer(&self, call: Call<'_>) -> Result<ShownForecast, Rejection> {
+        shown(call, KnownForecasts::read(call.view)?.find(&self.0)?)
     }
 
     fn revealed_keys(&self, _: &dyn View) -> Result<KeyRanges, Rejection> {
@@ -216,13 +210,34 @@ impl Read for ReadForLeader {
 
     fn answer(&self, call: Call<'_>) -> Result<LeaderView, Rejection> {
         let view = call.view;
-        let visibility = Visibility::of(call.principal);
         let all = match &self.known {
             Some(all) if all.is_valid_for(view)? => Arc::clone(all),
             _ => Arc::new(KnownForecasts::read(view)?),
         };
-        let forecasts = all.forecasts.iter().map(|scaling| known(view, scaling, visibility));
+        let forecasts = all.forecasts.iter().map(|scaling| known(&RowReader::of(view), scaling));
         Ok(LeaderView { forecasts: forecasts.collect::<Result<_, _>>()?, known: all })
+    }
+}
+
+impl Read for FindDisabled {
+    type Answer = Vec<ForecastName>;
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(system_only(Verb::Read))
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
+        let mut rows = ROWS.rows(call.view, KeyRange::prefix(STATE_PREFIX.into()))?;
+        rows.retain(|row| {
+            ForecastState::decode(&row.value)
+                .is_some_and(|it| it.accuracy.is_worse_than_last_week())
+        });
+        if rows.is_empty() {
+            return Ok(vec![]);
+        }
+        // A state stays when its forecast is removed.
+        let names = KnownForecasts::read(call.view)?.forecasts.into_iter().map(|it| it.name);
+        Ok(names.filter(|name| rows.iter().any(|row| row.key == state_key(name))).collect())
     }
 }
 
@@ -273,8 +288,14 @@ impl FeatureWrite for ChangeGrant {
             author: author(call)?,
             granted_ms: call.now_ms,
         };
-        let guards = vec![ROWS.unchanged(key.clone(), revision)];
-        Ok(Txn::guarded(guards, vec![ROWS.put(key, grant.encode())]))
+        // A grant accepts the present value, and so ends a suspension.
+        let KnownForecast { mut state, revision: stored, present, .. } =
+            known(&RowReader::of(view), scaling)?;
+        (state.seen, state.suspended_until_ms) = present.map_or((0, 0), |it| (it.value, 1));
+        let row = state_key(&self.name);
+        let guards =
+            vec![ROWS.unchanged(key.clone(), revision), ROWS.unchanged(row.clone(), stored)];
+        Ok(Txn::guarded(guards, vec![ROWS.put(key, grant.encode()), ROWS.put(row, state.encode())]))
     }
 }
 
@@ -300,6 +321,9 @@ impl FeatureWrite for StoreState {
         call.view.cluster().require_level(OPERATING_RECORDS)?;
         let key = state_key(&self.name);
         let (before, revision) = read::<ForecastState>(call.view, key.clone())?;
+        if revision != self.revision {
+            return Err(ForecastRejection::Outdated.into());
+        }
         if before.as_ref() == Some(&self.state) {
             return Ok(Txn::default());
         }
@@ -341,21 +365,35 @@ impl FeatureWrite for FollowForecast {
         if !(grant.min..=grant.max).contains(&self.value) {
             return Err(refuse(format!("{} is outside of its bounds", self.value)));
         }
+        // A person can have changed the value since the leader decided, and still can until the transaction is applied.
+        let reader = RowReader::of(view);
+        let forecast = known(&reader, scaling)?;
+        if forecast.next_value(call.now_ms) != Some(self.value) {
+            return Err(ForecastRejection::Outdated.into());
+        }
+        let KnownForecast { mut state, revision, .. } = forecast;
         let mandate = Mandate { author: &grant.author, since };
         let mut set = ChangeSet::new(self.change.clone(), vec![edit(scaling, self.value)]);
         set.reason = self.reason.clone();
-        let (state, _) = read::<ForecastState>(view, state_key(&self.name))?;
         let mut txn = if grant.proposes {
-            let last = state.map(|state| state.change).unwrap_or_default();
-            if let Ok(last) = ChangeId::new(&last)
+            if let Ok(last) = ChangeId::new(&state.change)
                 && read_waiting(&RowReader::of(view), &last).is_ok()
             {
                 return Err(ForecastRejection::Waiting { change: last.to_string() }.into());
             }
             propose_for(view, mandate, call.now_ms, &set)?
         } else {
+            state.seen = self.value;
             commit_for(view, mandate, call.now_ms, &set)?
         };
+        state.change = self.change.as_str().into();
+        if state.status == Status::Ok {
+            // An obstacle to earlier changes has ended.
+            state.problem = "".into();
+        }
+        txn.success.push(ROWS.put(state_key(&self.name), state.encode()));
+        txn.compares.extend(reader.guards()?);
+        txn.compares.push(ROWS.unchanged(state_key(&self.name), revision));
         txn.compares.push(ROWS.unchanged(grant_key(&self.name), since));
         Ok(txn)
     }

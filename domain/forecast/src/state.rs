@@ -17,6 +17,7 @@ use crate::accuracy::Accuracy;
 use crate::documents::ForecastName;
 
 pub(crate) const ROWS: Space = Space::FORECAST;
+pub(crate) const STATE_PREFIX: &str = "s";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Status {
@@ -28,7 +29,7 @@ pub enum Status {
     Unanswered,
     /// The last plan has ended.
     Fallback,
-    /// The value a week earlier was a better forecast.
+    /// The value a week earlier was a better forecast, and is used instead.
     Disabled,
 }
 
@@ -59,9 +60,10 @@ pub struct ForecastState {
     /// The wanted replicas by slot, from this time on.
     pub plan_ms: u64,
     pub plan: Vec<i64>,
-    /// The value of an hour ago, which limits the next one, and when it was present.
-    pub base: i64,
-    pub base_ms: u64,
+    /// The value that was last written or seen. Another one means that somebody has changed it.
+    pub seen: i64,
+    /// Until when such a change suspends the forecast; zero if no value was seen yet. Version 0.1.1 stored a past time here.
+    pub suspended_until_ms: u64,
     /// The last change that was made or proposed.
     pub change: Box<str>,
 }
@@ -81,7 +83,8 @@ pub struct Grant {
 
 encoding! {
     struct ForecastState {
-        status, problem, method, accuracy, read_ms, failures, plan_ms, plan, base, base_ms, change
+        status, problem, method, accuracy, read_ms, failures, plan_ms, plan, seen,
+        suspended_until_ms, change
     }
     enum Status { 0 => Waiting, 1 => Ok, 2 => Unanswered, 3 => Fallback, 4 => Disabled }
     struct Accuracy { relative_error as big_endian, exceeded as big_endian, slack as big_endian, values, worse_days }
@@ -92,7 +95,7 @@ impl StoredRow for ForecastState {}
 impl StoredRow for Grant {}
 
 pub(crate) fn state_key(name: &ForecastName) -> Bytes {
-    format!("s{name}").into()
+    format!("{STATE_PREFIX}{name}").into()
 }
 
 pub(crate) fn grant_key(name: &ForecastName) -> Bytes {
@@ -128,7 +131,7 @@ mod tests {
         let frozen = b"\x01\x01d\x02/p\x01\xac\x02\x01\x01a\x07";
         assert_eq!(grant.encode(), &frozen[..]);
         assert_eq!(Grant::decode(frozen), Some(grant));
-        let state = ForecastState { plan: vec![2, 300], base: 1, ..ForecastState::default() };
+        let state = ForecastState { plan: vec![2, 300], seen: 1, ..ForecastState::default() };
         let frozen = b"\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x02\x02\xac\x02\x01\0\0";
         assert_eq!(state.encode(), &frozen[..]);
         assert_eq!(ForecastState::decode(frozen), Some(state));

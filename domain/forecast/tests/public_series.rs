@@ -1,90 +1,80 @@
-//! The method on public series, compared with the value of the week before. `--nocapture` prints the figures.
+//! The method on public series and under growth, compared with the value of the week before. `--nocapture` prints the figures.
 //!
-//! | measure | electricity: week before, required | pedestrians: week before, required |
-//! |---|---|---|
-//! | mean absolute error, scaled with that of the first four weeks (MASE) | 0.64, 0.48 | 0.70, 0.52 |
-//! | pinball loss at 90 %, in relation to the mean | 0.019, 0.0124 | 0.053 |
-//! | values above the forecast with 95 % confidence | 5.3 % | |
-//! | how much this forecast is too high on average | 18 %, 12 % | |
-//!
-//! The required values are those of a median of the last four weeks with a correction for the last day, and a common factor for the
-//! confidence. The pedestrians have holidays and single
-//! events, which no forecast from the history knows.
+//! Each day is forecast at its beginning, from day 57 on. With `FORECAST_SERIES=FOLDER`, the figures of all files in this folder are
+//! printed as well: hourly values from midnight on, and `-` for a gap.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
-use meridian_forecast::accuracy::{Accuracy, Backtest};
+use meridian_forecast::accuracy::Backtest;
+use meridian_forecast::method::Pattern;
 
 const DAY: usize = 24;
-const WEEK: usize = 7 * DAY;
-const DAYS: usize = 150;
-/// The first forecast is that of day 29.
+/// The first forecast, and the first one with the errors of four weeks for its margin.
 const FIRST: usize = 28;
+const FIRST_COMPARED: usize = 56;
 
 fn series(text: &str) -> Vec<Option<f64>> {
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     lines.flat_map(str::split_whitespace).map(|value| value.parse().ok()).collect()
 }
 
-/// The mean absolute error of the forecasts.
-fn error(slots: &[Option<f64>], forecast: impl Fn(usize) -> f64) -> f64 {
-    let errors =
-        (FIRST * DAY..slots.len()).map(|index| (slots[index].unwrap() - forecast(index)).abs());
-    errors.sum::<f64>() / (slots.len() - FIRST * DAY) as f64
-}
-
 struct Figures {
-    mase: f64,
-    /// Of the value of the week before.
-    naive: f64,
-    pinball: f64,
-    accuracy: Accuracy,
+    /// The mean absolute error in relation to that of the value a week earlier.
+    error: f64,
+    /// The share of values above the forecast with 90 % confidence.
+    exceeded: f64,
+    /// The pinball loss of that forecast, in relation to the values.
+    loss: f64,
 }
 
-fn compare(text: &str) -> Figures {
-    let slots = series(text);
-    assert_eq!(slots.len(), DAYS * DAY);
-    let backtest = Backtest::new(&slots, DAY, DAYS - FIRST);
-    let scale = (WEEK..FIRST * DAY)
-        .map(|index| (slots[index].unwrap() - slots[index - WEEK].unwrap()).abs());
-    let scale = scale.sum::<f64>() / (FIRST * DAY - WEEK) as f64;
-    let naive = error(&slots, |index| slots[index - WEEK].unwrap()) / scale;
-    let mase = error(&slots, |index| backtest.expected[index].unwrap()) / scale;
-
-    let (mut loss, mut sum) = (0.0, 0.0);
-    for (index, measured) in slots.iter().enumerate().skip(FIRST * DAY) {
-        let measured = measured.unwrap();
-        let Some(margin) = backtest.margin_before(index / DAY - FIRST, 0.9) else {
-            continue;
-        };
-        let error = measured - margin.above(backtest.expected[index].unwrap());
-        loss += (0.9 * error).max(-0.1 * error);
-        sum += measured;
+fn measure(name: &str, slots: &[Option<f64>]) -> Figures {
+    let days = slots.len() / DAY;
+    let backtest = Backtest::new(slots, DAY, days - FIRST, |known| Pattern::of(known, 14));
+    let [mut error, mut naive, mut exceeded, mut loss, mut sum, mut count] = [0.0; 6];
+    for day in FIRST_COMPARED..days {
+        let margin = backtest.margin_before(day - FIRST, 0.9);
+        for index in day * DAY..(day + 1) * DAY {
+            let values = (slots[index], slots[index - 7 * DAY], backtest.expected[index], margin);
+            let (Some(measured), Some(last_week), Some(expected), Some(margin)) = values else {
+                continue;
+            };
+            let above = measured - margin.above(expected);
+            error += (measured - expected.value).abs();
+            naive += (measured - last_week).abs();
+            exceeded += f64::from(above > 0.0);
+            loss += (0.9 * above).max(-0.1 * above);
+            sum += measured;
+            count += 1.0;
+        }
     }
-    let pinball = loss / sum;
-    let accuracy = backtest.accuracy(&slots, DAY, 0.95);
-    println!(
-        "MASE {mase:.3}, of the week before {naive:.3}; pinball loss {pinball:.4}; {accuracy:?}"
-    );
-    Figures { mase, naive, pinball, accuracy }
+    let (error, exceeded, loss) = (error / naive, exceeded / count, loss / sum);
+    println!("{name}: error {error:.2}, exceeded {exceeded:.3}, pinball loss {loss:.4}");
+    assert!(!backtest.accuracy(slots, DAY, 0.9).is_worse_than_last_week(), "{name}");
+    Figures { error, exceeded, loss }
 }
 
 #[test]
-fn the_method_is_better_than_the_value_of_the_week_before() {
-    let Figures { mase, naive, pinball, accuracy } = compare(include_str!("data/vic_elec.txt"));
-    assert!((naive - 0.64).abs() < 0.01, "{naive}");
-    assert!(mase < 0.48 * 1.02 && pinball < 0.0124 * 1.02, "{mase} {pinball}");
-    assert!(
-        (0.03..0.056).contains(&accuracy.exceeded) && accuracy.slack < 0.12 * 1.02,
-        "{accuracy:?}"
-    );
-    assert!(!accuracy.is_worse_than_last_week());
+fn the_method_is_better_than_the_week_before_and_keeps_its_confidence() {
+    for (name, text, error_max, loss_max) in [
+        ("electricity", include_str!("data/vic_elec.txt"), 0.72, 0.0125),
+        ("pedestrians", include_str!("data/pedestrians.txt"), 0.78, 0.028),
+    ] {
+        let Figures { error, exceeded, loss } = measure(name, &series(text));
+        assert!(error < error_max && loss < loss_max && (0.08..0.12).contains(&exceeded), "{name}");
+    }
+    if let Some(folder) = std::env::var_os("FORECAST_SERIES") {
+        for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+            measure(&path.display().to_string(), &series(&std::fs::read_to_string(&path).unwrap()));
+        }
+    }
 }
 
 #[test]
-fn it_is_also_better_for_people_in_a_station() {
-    let Figures { mase, naive, pinball, accuracy } = compare(include_str!("data/pedestrians.txt"));
-    assert!((naive - 0.70).abs() < 0.01, "{naive}");
-    assert!(mase < 0.52 * 1.02 && pinball < 0.03, "{mase} {pinball}");
-    assert!(!accuracy.is_worse_than_last_week());
+fn growth_is_followed() {
+    let grown =
+        |(index, value): (usize, Option<f64>)| Some(value? * 1.02_f64.powf(index as f64 / 24.0));
+    let slots = series(include_str!("data/vic_elec.txt")).into_iter().enumerate().map(grown);
+    let Figures { error, exceeded, .. } =
+        measure("electricity, 2 % more each day", &slots.collect::<Vec<_>>());
+    assert!(error < 0.4 && (0.05..0.12).contains(&exceeded));
 }

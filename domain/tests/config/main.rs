@@ -18,6 +18,7 @@ mod erasure;
 mod experiments;
 mod feature_limits;
 mod files;
+mod forecasts;
 mod guard;
 mod incidents;
 mod limits;

@@ -20,6 +20,7 @@ mod delivery;
 mod drift;
 mod emergency;
 mod evaluation;
+mod forecast;
 mod metrics;
 mod rollout;
 mod service_level;

@@ -31,7 +31,7 @@ use meridian_proto::api::v1::MemberOverview;
 use prometheus::proto::MetricFamily;
 
 use super::evaluation::UNANSWERED;
-use super::{Shared, budget, control, drift, rollout, service_level};
+use super::{Shared, budget, control, drift, forecast, rollout, service_level};
 use crate::authn::unix_ms;
 use crate::background::growth;
 use crate::pipeline::Pipeline;
@@ -58,6 +58,7 @@ const QUOTAS: Id = Id(*b"quotas..........");
 const BUDGETS: Id = Id(*b"budgets.........");
 const CONTROLS: Id = Id(*b"controls........");
 const DRIFT: Id = Id(*b"drift...........");
+const FORECASTS: Id = Id(*b"forecasts.......");
 const ROLLOUTS: Id = Id(*b"rollouts........");
 const SERVICE_LEVELS: Id = Id(*b"service-levels..");
 const MEASUREMENTS: Id = Id(*b"measurements....");
@@ -215,6 +216,7 @@ impl Signals {
             BUDGETS,
             CONTROLS,
             DRIFT,
+            FORECASTS,
             ROLLOUTS,
             SERVICE_LEVELS,
             MEASUREMENTS,
@@ -288,7 +290,14 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
             if usage.keys > 0 {
                 let controls = control::conditions(&shared.pipeline, record.id);
                 observations.extend(controls.map(|found| observation(CONTROLS, 0, found)));
-                let (rollouts, levels) = if is_configured(&shared.pipeline, record.id) {
+                let is_configured = is_configured(&shared.pipeline, record.id);
+                let forecasts = if is_configured {
+                    forecast::conditions(&shared.pipeline, &name).await
+                } else {
+                    Some(vec![])
+                };
+                observations.extend(forecasts.map(|found| observation(FORECASTS, 0, found)));
+                let (rollouts, levels) = if is_configured {
                     let rollouts = rollout::conditions(&shared.pipeline, &name, now_ms).await;
                     (rollouts, service_level::conditions(&shared.pipeline, &name).await)
                 } else {
@@ -571,6 +580,6 @@ mod tests {
     #[test]
     fn ids_of_signals_are_unique() {
         let known = Signals::default().of(&TenantName::new("a").unwrap()).known;
-        assert_eq!(known.len(), METRICS.len() + 11);
+        assert_eq!(known.len(), METRICS.len() + 12);
     }
 }

@@ -1,7 +1,7 @@
 //! Forecasts load while this member is the leader, and changes the parameters that follow.
 //!
 //! ```text
-//!   every five minutes   history of the metric --Prometheus--> plan of the next two days --> row
+//!   every half-hour      history of the metric --Prometheus--> plan of the next two days --> row
 //!   every ten seconds    the value that the plan wants now --> change in the name of the user who allowed it
 //! ```
 //!
@@ -9,18 +9,14 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::rejection::ConfigRejection;
-use meridian_domain::forecast::capacity::{limited, outlook, plan, wanted};
 use meridian_domain::forecast::history::{DAY, SLOT_MS};
-use meridian_domain::forecast::method::Pattern;
-use meridian_domain::forecast::request::{
-    FollowForecast, KnownForecast, ReadForLeader, StoreState,
-};
+use meridian_domain::forecast::present::change_id;
+use meridian_domain::forecast::request::{FollowForecast, ReadForLeader, StoreState};
 use meridian_domain::forecast::{
-    ForecastName, ForecastRejection, ForecastState, History, KnownForecasts, Scaling, Status,
+    ForecastName, ForecastRejection, History, KnownForecast, KnownForecasts, Scaling,
 };
 use meridian_domain::incident::IncidentRejection;
 use meridian_domain::intent::Intent;
@@ -28,7 +24,7 @@ use meridian_domain::level;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View as _;
-use meridian_notifier::prometheus::range;
+use meridian_notifier::prometheus::{NoAnswer, range};
 use meridian_notifier::settings::find_prometheus;
 use meridian_notifier::{Client, Endpoint};
 use tokio::sync::Semaphore;
@@ -44,8 +40,8 @@ use crate::threads::block_in_place;
 const INTERVAL: Duration = Duration::from_secs(10);
 /// A new leader looks sooner.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
-/// The time between two reads of a metric.
-const READ_INTERVAL: Duration = Duration::from_mins(5);
+/// The time until a metric is read again after a failure. Otherwise it is read when a slot has ended.
+const RETRY_MS: u64 = 5 * 60_000;
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time until the next look while metrics are being read.
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
@@ -54,8 +50,7 @@ const READS_MAX: usize = 64;
 /// The maximum number of them that belong to one tenant.
 const TENANT_READS_MAX: usize = 16;
 const DAY_MS: u64 = DAY as u64 * SLOT_MS;
-const HOUR_MS: u64 = 3_600_000;
-/// Days before the history of the document, for the comparison with its forecasts.
+/// Days in addition to the history of the document, whose forecasts are compared with the values.
 const COMPARED_DAYS: u64 = 28;
 
 /// Runs until the task is aborted.
@@ -71,14 +66,20 @@ struct Leader {
     known: HashMap<TenantId, Arc<KnownForecasts>>,
     /// The revision at which a tenant had no forecasts.
     idle: HashMap<TenantId, i64>,
-    /// When the last read of each metric began.
-    read: HashMap<Key, Instant>,
+    /// When the last read of each metric began, and for which document.
+    read: HashMap<Key, (u64, Scaling)>,
     /// The reads of metrics. A slow service of one tenant must not delay the others.
     reads: JoinMap<Key, Result<History, String>>,
     calls: Arc<Semaphore>,
 }
 
-/// Reads the history of a metric, including the days that its accuracy needs.
+/// The highest value of a query in the slot that ends at the time of the evaluation. The offset excludes the first minute of the next
+/// slot, and the line break ends a comment.
+fn highest(query: &str) -> String {
+    format!("max_over_time(({query}\n)[{}s:1m] offset 1s)", SLOT_MS / 1_000)
+}
+
+/// Reads the highest value of a metric in each slot, including the days that its accuracy needs.
 pub async fn history(
     client: &Client,
     endpoints: &[Endpoint],
@@ -90,8 +91,18 @@ pub async fn history(
     let endpoint = endpoint.map_err(|why| why.to_string())?;
     let last_ms = now_ms - now_ms % SLOT_MS;
     let first_ms = last_ms.saturating_sub((scaling.history_days + COMPARED_DAYS) * DAY_MS);
-    let found = range(client, endpoint, &scaling.query, (first_ms, last_ms), SLOT_MS).await;
-    let samples = found.map_err(|why| why.to_string())?;
+    let span = (first_ms, last_ms);
+    let mut found = range(client, endpoint, &highest(&scaling.query), span, SLOT_MS).await;
+    // Subqueries need a vector.
+    if matches!(&found, Err(NoAnswer::Refused { text, .. }) if text.contains("got scalar")) {
+        let query = highest(&format!("vector({}\n)", scaling.query));
+        found = range(client, endpoint, &query, span, SLOT_MS).await;
+    }
+    let mut samples = found.map_err(|why| why.to_string())?;
+    samples.retain(|(end_ms, _)| (first_ms..=last_ms).contains(end_ms));
+    for (at_ms, _) in &mut samples {
+        *at_ms = at_ms.saturating_sub(SLOT_MS);
+    }
     Ok(History::new(&samples, scaling.zone))
 }
 
@@ -133,7 +144,8 @@ impl LeaderWork for Leader {
                 }
             }
         }
-        self.read.retain(|_, at| at.elapsed() < 10 * READ_INTERVAL);
+        let now_ms = unix_ms();
+        self.read.retain(|_, (at_ms, _)| *at_ms / SLOT_MS == now_ms / SLOT_MS);
         if self.reads.is_empty() { INTERVAL } else { SHORT_PAUSE }
     }
 }
@@ -152,14 +164,17 @@ impl Leader {
     }
 
     /// Begins to read the history of a metric if that is due.
-    fn begin_read(&mut self, tenant: &TenantName, scaling: &Scaling) {
+    fn begin_read(&mut self, tenant: &TenantName, forecast: &KnownForecast, now_ms: u64) {
+        let (scaling, has_failed) = (&forecast.scaling, forecast.state.failures > 0);
         let key = (tenant.clone(), scaling.name.clone());
-        let is_recent = self.read.get(&key).is_some_and(|at| at.elapsed() < READ_INTERVAL);
+        let is_recent = self.read.get(&key).is_some_and(|(at_ms, read)| {
+            read == scaling && !(has_failed && now_ms >= at_ms + RETRY_MS)
+        });
         let running = self.reads.keys().filter(|(name, _)| name == tenant).count();
         if is_recent || self.reads.contains_key(&key) || running >= TENANT_READS_MAX {
             return;
         }
-        self.read.insert(key.clone(), Instant::now());
+        self.read.insert(key.clone(), (now_ms, scaling.clone()));
         let (pipeline, client) = (Arc::clone(&self.pipeline), Arc::clone(&self.client));
         let (tenant, scaling, calls) = (tenant.clone(), scaling.clone(), Arc::clone(&self.calls));
         self.reads.spawn(key, async move {
@@ -173,64 +188,78 @@ impl Leader {
     async fn advance(
         &mut self,
         tenant: &TenantName,
-        forecast: KnownForecast,
+        mut forecast: KnownForecast,
         history: Option<Result<History, String>>,
     ) -> Result<(), RequestError> {
-        let KnownForecast { scaling, state: before, present, grant } = forecast;
-        let (mut state, now_ms) = (before.clone(), unix_ms());
+        let (stored, now_ms) = (forecast.state.clone(), unix_ms());
+        let is_renewed = history.is_some();
         if let Some(found) = history {
-            update(&mut state, &scaling, found, now_ms);
+            block_in_place(|| forecast.renew(found, now_ms));
         }
-        self.begin_read(tenant, &scaling);
-        let next = next_value(&mut state, &scaling, present, now_ms);
-        let bounds = grant.map(|grant| (grant.min, grant.max)).filter(|_| scaling.scales);
-        if let (Some(next), Some((min, max))) = (next, bounds) {
-            let next = next.clamp(min, max).clamp(scaling.min, scaling.max);
-            if present != Some(next) {
-                self.follow(tenant, &scaling, &mut state, next, now_ms).await?;
+        self.begin_read(tenant, &forecast, now_ms);
+        forecast.observe(now_ms);
+        if forecast.state != stored {
+            let is_stored = self.store(tenant, &forecast).await;
+            if is_renewed && is_stored.is_err() {
+                // Otherwise the plan would be missing until the next slot.
+                self.read.remove(&(tenant.clone(), forecast.scaling.name.clone()));
             }
+            forecast.revision = is_stored?;
         }
-        if state != before {
-            let ctx = self.pipeline.system_context(tenant.clone());
-            let store = StoreState { name: scaling.name, state };
-            self.pipeline.write(&ctx, Intent::feature(store)).await?;
+        if let Some(value) = forecast.next_value(now_ms)
+            && let Some(problem) = self.follow(tenant, &forecast.scaling.name, value).await?
+            && *forecast.state.problem != problem
+        {
+            forecast.state.problem = problem.into();
+            self.store(tenant, &forecast).await?;
         }
         Ok(())
     }
 
+    /// Stores the state, and returns its revision.
+    async fn store(
+        &self,
+        tenant: &TenantName,
+        forecast: &KnownForecast,
+    ) -> Result<i64, RequestError> {
+        let ctx = self.pipeline.system_context(tenant.clone());
+        let (name, state) = (forecast.scaling.name.clone(), forecast.state.clone());
+        let store = StoreState { name, state, revision: forecast.revision };
+        Ok(self.pipeline.write(&ctx, Intent::feature(store)).await?.revision)
+    }
+
+    /// Writes a value. Returns the obstacle if people should know it.
     async fn follow(
         &self,
         tenant: &TenantName,
-        scaling: &Scaling,
-        state: &mut ForecastState,
+        name: &ForecastName,
         value: i64,
-        now_ms: u64,
-    ) -> Result<(), RequestError> {
-        let change = ChangeId::new(&format!("forecast-{now_ms:x}")).map_err(rejection)?;
+    ) -> Result<Option<String>, RequestError> {
+        let change = change_id(unix_ms())?;
         let follow = FollowForecast {
-            name: scaling.name.clone(),
+            name: name.clone(),
             value,
             change: change.clone(),
-            reason: format!("The forecast of the load needs {value} replicas").into(),
+            reason: format!("The forecast of the load leads to {value} replicas").into(),
         };
         let ctx = self.pipeline.system_context(tenant.clone());
         match self.pipeline.write(&ctx, Intent::feature(follow)).await {
             Ok(_) => {
-                state.change = change.as_str().into();
-                state.problem = "".into();
-                let forecast = &scaling.name;
-                tracing::info!(%tenant, %forecast, %change, value, "a value follows its forecast");
+                tracing::info!(%tenant, forecast = %name, %change, value, "a value follows its forecast");
             }
             // It continues after the halt.
             Err(RequestError::Rejection(why))
                 if matches!(why.feature(), Some(IncidentRejection::Halted { .. })) => {}
-            // The proposal is still there.
+            // The proposal is still there, or a person was faster.
             Err(RequestError::Rejection(why))
-                if matches!(why.feature(), Some(ForecastRejection::Waiting { .. })) => {}
-            Err(RequestError::Rejection(why)) => state.problem = obstacle(&why).into(),
+                if matches!(
+                    why.feature(),
+                    Some(ForecastRejection::Waiting { .. } | ForecastRejection::Outdated)
+                ) => {}
+            Err(RequestError::Rejection(why)) => return Ok(Some(obstacle(&why))),
             Err(error) => return Err(error),
         }
-        Ok(())
+        Ok(None)
     }
 }
 
@@ -241,128 +270,5 @@ fn obstacle(why: &Rejection) -> String {
             format!("changes are frozen by {window:?}: {reason}")
         }
         _ => why.to_string(),
-    }
-}
-
-fn rejection(error: impl Into<Rejection>) -> RequestError {
-    error.into().into()
-}
-
-/// Computes the plan again, or notes why that is not possible.
-fn update(
-    state: &mut ForecastState,
-    scaling: &Scaling,
-    found: Result<History, String>,
-    now_ms: u64,
-) {
-    let history = match found {
-        Ok(history) if !history.slots.is_empty() => history,
-        Ok(_) => {
-            failed(state, "the query has no result; check the name of the metric and its labels");
-            return;
-        }
-        Err(why) => {
-            failed(state, &why);
-            return;
-        }
-    };
-    let outlook = block_in_place(|| outlook(&history, scaling.confidence));
-    state.plan = plan(scaling, &history, &outlook);
-    state.plan_ms = history.start_ms(scaling.zone, history.slots.len());
-    // A metric that ended some time ago says nothing about now.
-    if state.plan_ms + DAY_MS < now_ms {
-        failed(state, "the metric has no values of the last day");
-        return;
-    }
-    (state.read_ms, state.failures, state.problem) = (now_ms, 0, "".into());
-    (state.method, state.accuracy) = (outlook.pattern.name().into(), outlook.accuracy);
-    state.status = if outlook.accuracy.is_worse_than_last_week() {
-        state.problem =
-            "the value a week earlier was a better forecast on each of the last seven days".into();
-        Status::Disabled
-    } else if outlook.pattern == Pattern::Flat {
-        state.problem = "a pattern needs at least two days of history".into();
-        Status::Waiting
-    } else {
-        Status::Ok
-    };
-}
-
-fn failed(state: &mut ForecastState, why: &str) {
-    if matches!(state.status, Status::Waiting | Status::Disabled) {
-        // The last plan must not be followed. It would be from now on, because its status is lost.
-        state.plan.clear();
-    }
-    state.failures = state.failures.saturating_add(1);
-    state.problem = why.into();
-    if state.status != Status::Fallback {
-        state.status = Status::Unanswered;
-    }
-}
-
-/// The value that the forecast wants now; none if nothing must change.
-fn next_value(
-    state: &mut ForecastState,
-    scaling: &Scaling,
-    present: Option<i64>,
-    now_ms: u64,
-) -> Option<i64> {
-    if matches!(state.status, Status::Waiting | Status::Disabled) {
-        return None;
-    }
-    // The present slot is not in the history yet.
-    let planned = wanted(&state.plan, state.plan_ms, scaling.lead_ms, now_ms.max(state.plan_ms));
-    let target = match planned {
-        Some(planned) => planned,
-        None => {
-            let fallback = scaling.fallback.filter(|it| state.failures >= it.failures)?;
-            state.status = Status::Fallback;
-            fallback.replicas
-        }
-    };
-    let present = present?;
-    if now_ms.abs_diff(state.base_ms) >= HOUR_MS {
-        (state.base, state.base_ms) = (present, now_ms);
-    }
-    Some(limited(target, state.base))
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-
-    use meridian_domain::config::name::Document;
-    use meridian_domain::config::pointer::Pointer;
-    use meridian_domain::forecast::ScalingZone;
-
-    use super::*;
-
-    #[test]
-    fn a_bad_forecast_is_not_followed_when_its_metric_cannot_be_read() {
-        let scaling = Scaling {
-            name: "shop".parse().unwrap(),
-            query: "load".into(),
-            endpoint: "prometheus".into(),
-            load: 1.0,
-            confidence: 0.9,
-            lead_ms: 0,
-            history_days: 14,
-            min: 1,
-            max: 9,
-            fallback: None,
-            scales: true,
-            document: Document::new("compute-scaling").unwrap(),
-            path: Pointer::parse("/minReplicas").unwrap(),
-            zone: ScalingZone::UTC,
-        };
-        for (status, expected) in
-            [(Status::Ok, Some(4)), (Status::Disabled, None), (Status::Waiting, None)]
-        {
-            let mut state =
-                ForecastState { status, plan: vec![4; DAY], base: 4, ..ForecastState::default() };
-            update(&mut state, &scaling, Err("no connection".into()), 0);
-            assert_eq!(state.status, Status::Unanswered);
-            assert_eq!(next_value(&mut state, &scaling, Some(4), 0), expected, "{status:?}");
-        }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use meridian_data_plane::service::Answer;
 use meridian_domain::config::name::Application;
 use meridian_domain::forecast::capacity::outlook;
-use meridian_domain::forecast::request::{ChangeGrant, KnownForecast, ListForecasts, ShowForecast};
+use meridian_domain::forecast::request::{ChangeGrant, ListForecasts, ShowForecast, ShownForecast};
 use meridian_domain::forecast::{ForecastName, ForecastRejection};
 use meridian_notifier::Client;
 use meridian_proto::api::forecast as wire;
@@ -38,9 +38,9 @@ fn name(text: &str) -> Result<ForecastName, RequestError> {
     Ok(text.parse::<ForecastName>()?)
 }
 
-fn shown(found: &KnownForecast, is_halted: bool, now_ms: u64) -> Forecast {
+fn shown(found: &ShownForecast, is_halted: bool, now_ms: u64) -> Forecast {
     let mut forecast = wire::forecast(found, now_ms);
-    if is_halted && found.grant.is_some() && forecast.problem.is_empty() {
+    if is_halted && found.known.grant.is_some() && forecast.problem.is_empty() {
         forecast.problem = "automation is halted, so the value stays as it is".into();
     }
     forecast
@@ -91,21 +91,27 @@ impl ForecastService for Forecasts {
         let message = request.get_ref();
         let read = ShowForecast(name(&message.name)?);
         let found = self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?.content;
-        let (scaling, now_ms) = (&found.scaling, unix_ms());
+        let (scaling, now_ms) = (&found.known.scaling, unix_ms());
         let days = match message.days as usize {
             0 => DAYS_DEFAULT,
             days => days.min(DAYS_MAX),
         };
         let endpoints = &self.pipeline.settings.endpoints;
-        let history = history(&self.client, endpoints, &ctx.tenant, scaling, now_ms).await;
+        let history = history(&self.client, endpoints, &ctx.tenant, scaling, now_ms);
+        // It is read in pieces, each with its own timeout.
+        let history = tokio::time::timeout(CALL_TIMEOUT, history).await;
+        let history = history.unwrap_or_else(|_| Err("reading the history takes too long".into()));
         let mut forecast = shown(&found, self.is_halted(&ctx)?, now_ms);
         let points = match history {
             Ok(history) => {
-                let outlook = block_in_place(|| outlook(&history, scaling.confidence));
+                let outlook =
+                    block_in_place(|| outlook(&history, scaling.history_days, scaling.confidence));
                 wire::points(&history, &outlook, scaling.zone, days)
             }
             Err(why) => {
-                forecast.problem = why;
+                let problems = [forecast.problem.as_str(), why.as_str()];
+                let is_new = !forecast.problem.is_empty() && forecast.problem != why;
+                forecast.problem = if is_new { problems.join("; ") } else { why };
                 vec![]
             }
         };

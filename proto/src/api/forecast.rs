@@ -1,10 +1,10 @@
 //! Conversions between `meridian.v1.ForecastService` and the domain.
 
 use meridian_domain::actor;
-use meridian_domain::forecast::capacity::{Outlook, wanted};
+use meridian_domain::forecast::capacity::Outlook;
 use meridian_domain::forecast::history::DAY;
-use meridian_domain::forecast::request::KnownForecast;
-use meridian_domain::forecast::{Grant, History, ScalingZone, Status};
+use meridian_domain::forecast::request::ShownForecast;
+use meridian_domain::forecast::{Grant, History, ScalingZone};
 
 use super::v1;
 
@@ -22,19 +22,17 @@ fn grant(grant: &Grant, application: &str) -> v1::ForecastGrant {
 }
 
 /// Converts a forecast.
-pub fn forecast(known: &KnownForecast, now_ms: u64) -> v1::Forecast {
-    let (scaling, state) = (&known.scaling, &known.state);
-    let name = &scaling.name;
-    let value = wanted(&state.plan, state.plan_ms, scaling.lead_ms, now_ms.max(state.plan_ms));
-    let fallback = scaling.fallback.filter(|_| state.status == Status::Fallback);
-    let value = value.or(fallback.map(|fallback| fallback.replicas));
+pub fn forecast(shown: &ShownForecast, now_ms: u64) -> v1::Forecast {
+    let known = &shown.known;
+    let (name, state) = (&known.scaling.name, &known.state);
+    let suspension = known.suspension(now_ms);
     let accuracy = &state.accuracy;
     v1::Forecast {
         name: name.to_string(),
         application: name.application.to_string(),
         environment: name.environment.as_ref().map(ToString::to_string).unwrap_or_default(),
-        state: state.status.name().into(),
-        problem: state.problem.to_string(),
+        state: suspension.map_or(state.status.name(), |_| "suspended").into(),
+        problem: suspension.map_or_else(|| state.problem.to_string(), |why| why.to_string()),
         method: state.method.to_string(),
         accuracy: (accuracy.values > 0).then_some(v1::ForecastAccuracy {
             relative_error: accuracy.relative_error,
@@ -42,8 +40,8 @@ pub fn forecast(known: &KnownForecast, now_ms: u64) -> v1::Forecast {
             slack: accuracy.slack,
             values: accuracy.values,
         }),
-        value: value.unwrap_or_default(),
-        present: known.present,
+        value: known.wanted(now_ms).unwrap_or_default(),
+        present: shown.present,
         grant: known.grant.as_ref().map(|held| grant(held, name.application.as_str())),
         read_unix_ms: state.read_ms,
         change: state.change.to_string(),
@@ -62,7 +60,7 @@ pub fn points(
     let points = expected.map(|(index, expected)| v1::ForecastPoint {
         start_unix_ms: history.start_ms(zone, index),
         measured: history.slots.get(index).copied().flatten(),
-        expected: *expected,
+        expected: expected.map(|expected| expected.value),
         upper: expected.map(|expected| outlook.margin.above(expected)),
     });
     points.collect()

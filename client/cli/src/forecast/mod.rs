@@ -42,7 +42,7 @@ enum Verb {
         #[arg(long, default_value_t = 7)]
         days: u32,
     },
-    /// Allow the cluster to change the value that follows a forecast
+    /// Allow the cluster to change the value that follows a forecast, or end a suspension
     Grant {
         #[command(flatten)]
         name: Name,

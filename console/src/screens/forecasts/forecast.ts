@@ -21,7 +21,8 @@ const STATES: Record<string, [Tone, string]> = {
   waiting: ['neutral', 'needs more history'],
   unanswered: ['warning', 'cannot read the metric'],
   fallback: ['warning', 'uses the fallback'],
-  disabled: ['bad', 'is worse than last week'],
+  disabled: ['bad', 'repeats last week'],
+  suspended: ['warning', 'is suspended'],
 };
 export const stateOf = ({ state }: Forecast): [Tone, string] => STATES[state] ?? ['neutral', state];
 

@@ -1,0 +1,142 @@
+//! Forecasts yield to edits of their value, by every route. Only rows are used, as by a new leader.
+
+use meridian_domain::forecast::decision::{SUSPENSION_MS, Suspension};
+use meridian_domain::forecast::history::SLOT_MS;
+use meridian_domain::forecast::present::change_id as forecast_change;
+use meridian_domain::forecast::request::{ChangeGrant, FollowForecast, ShowForecast, StoreState};
+use meridian_domain::forecast::{ForecastName, History, KnownForecast};
+use meridian_domain::intent::FeatureWrite;
+use meridian_domain::level::OPERATING_RECORDS;
+use meridian_domain::txn::Txn;
+
+use super::*;
+
+const SCALING: &str = r#"{"mode":"ForecastAndScale","limits":{"minReplicas":2,"maxReplicas":60},
+    "metricSpecifications":[{"predefinedMetricPair":"Custom","query":"load","targetValue":100}]}"#;
+const OWN: &str = "shop/compute-scaling@environment/prod";
+const PARENT: &str = "shop/compute-scaling@environment/base";
+const DEFAULTS: &str = "shop/compute-scaling@defaults";
+
+fn name() -> ForecastName {
+    "shop@prod".parse().unwrap()
+}
+
+fn replicas(at: &str, value: &str) -> Edit {
+    path(at, "/minReplicas", value)
+}
+
+/// A forecast of `shop@prod` that wants four replicas, after some edits.
+fn granted(edits: Vec<Edit>) -> ConfigFixture {
+    let mut fixture = ConfigFixture::with_sample_data();
+    fixture.tenant.level = OPERATING_RECORDS;
+    fixture
+        .commit("ann", vec![content("shop/predictive-scaling@environment/prod", SCALING)])
+        .unwrap();
+    fixture.commit("ann", edits).unwrap();
+    fixture.grant();
+    fixture.round();
+    fixture
+}
+
+impl ConfigFixture {
+    fn grant(&mut self) {
+        self.tenant.now_ms += 1_000;
+        let grant = ChangeGrant { name: name(), bounds: Some((2, 60, false)) };
+        assert!(self.tenant.write("as:ann", Intent::feature(grant)).unwrap());
+    }
+
+    fn forecast(&self) -> KnownForecast {
+        self.read(&ShowForecast(name())).unwrap().known
+    }
+
+    fn plan_as_leader(&self, write: &impl FeatureWrite) -> Result<Txn, Rejection> {
+        write.plan(self.tenant.call(&Principal::System))
+    }
+
+    fn plan_value(&self, value: i64) -> Result<Txn, Rejection> {
+        let change = forecast_change(self.tenant.now_ms).unwrap();
+        self.plan_as_leader(&FollowForecast { name: name(), value, change, reason: "load".into() })
+    }
+
+    /// Does what the leader does, and returns the value afterwards.
+    fn round(&mut self) -> i64 {
+        self.tenant.now_ms += 10_000;
+        let (mut forecast, now_ms) = (self.forecast(), self.tenant.now_ms);
+        let samples: Vec<_> = (1..=600).map(|slot| (now_ms - slot * SLOT_MS, 400.0)).collect();
+        forecast.renew(Ok(History::new(&samples, forecast.scaling.zone)), now_ms);
+        forecast.observe(now_ms);
+        let store =
+            StoreState { name: name(), state: forecast.state.clone(), revision: forecast.revision };
+        assert!(self.tenant.apply(&self.plan_as_leader(&store).unwrap()));
+        if let Some(value) = forecast.next_value(now_ms) {
+            assert!(self.tenant.apply(&self.plan_value(value).unwrap()));
+        }
+        self.forecast().present.unwrap().value
+    }
+
+    fn suspension(&self) -> Option<Suspension> {
+        self.forecast().suspension(self.tenant.now_ms)
+    }
+}
+
+/// Edits before the grant, and a later one that makes the value 50.
+fn routes() -> Vec<(Vec<Edit>, Edit)> {
+    let other = "shop/compute-scaling@environment/dev";
+    let reference = replicas(DEFAULTS, r#""${ref:shop/limits#/floor}""#);
+    let floor = |value| path("shop/limits@defaults", "/floor", value);
+    vec![
+        (vec![replicas(OWN, "4")], replicas(OWN, "50")),
+        (vec![replicas(OWN, "2")], replicas(OWN, "50")),
+        (vec![replicas(PARENT, "4")], replicas(PARENT, "50")),
+        (vec![replicas(DEFAULTS, "4")], replicas(DEFAULTS, "50")),
+        (vec![replicas(DEFAULTS, "50"), replicas(OWN, "2")], content(OWN, r#"{"maxReplicas":70}"#)),
+        (vec![replicas(DEFAULTS, "4"), replicas(other, "50")], environment("prod", "dev", 0)),
+        (vec![floor("4"), reference], floor("50")),
+    ]
+}
+
+#[test]
+fn an_edit_by_any_route_suspends_the_forecast_and_is_its_base_afterwards() {
+    for (route, (before, edit)) in routes().into_iter().enumerate() {
+        let mut fixture = granted(before);
+        assert_eq!((fixture.round(), fixture.suspension()), (4, None), "route {route}");
+        fixture.commit("ann", vec![edit]).unwrap();
+        assert!(matches!(fixture.suspension(), Some(Suspension::Edited { .. })), "route {route}");
+        let values = [0, SUSPENSION_MS - 60_000, 60_000, 3_000_000, 600_000].map(|pause_ms| {
+            fixture.tenant.now_ms += pause_ms;
+            fixture.round()
+        });
+        assert_eq!(values, [50, 50, 45, 45, 41], "route {route}");
+    }
+}
+
+#[test]
+fn an_edit_wins_against_a_write_that_was_decided_or_planned_before() {
+    for (route, (before, edit)) in routes().into_iter().enumerate() {
+        let mut fixture = granted(before);
+        let KnownForecast { mut state, revision, .. } = fixture.forecast();
+        state.plan.fill(9);
+        let store = StoreState { name: name(), state, revision };
+        assert!(fixture.tenant.apply(&fixture.plan_as_leader(&store).unwrap()));
+        fixture.tenant.now_ms += 1;
+        let planned = Txn { failure: vec![], ..fixture.plan_value(9).unwrap() };
+        fixture.commit("ann", vec![edit]).unwrap();
+        assert!(!fixture.tenant.apply(&planned), "route {route}");
+        assert!(fixture.plan_value(9).is_err() && fixture.plan_as_leader(&store).is_err());
+        assert_eq!(fixture.round(), 50, "route {route}");
+    }
+}
+
+#[test]
+fn a_grant_ends_a_suspension_and_other_edits_begin_none() {
+    let mut fixture = granted(vec![replicas(OWN, "2")]);
+    fixture.commit("ann", vec![path(OWN, "/maxReplicas", "70")]).unwrap();
+    fixture.commit("ann", vec![replicas("shop/compute-scaling@environment/dev", "9")]).unwrap();
+    assert_eq!(fixture.suspension(), None);
+    fixture.commit("ann", vec![replicas(DEFAULTS, "50")]).unwrap();
+    assert!(matches!(fixture.suspension(), Some(Suspension::Overridden { .. })));
+    fixture.commit("ann", vec![replicas(OWN, "2")]).unwrap();
+    assert_eq!(fixture.round(), 2);
+    fixture.grant();
+    assert_eq!((fixture.suspension(), fixture.round()), (None, 4));
+}
