@@ -150,8 +150,6 @@ pub struct Input<'i> {
     /// The periods of the price list with the usage within them.
     pub periods: Vec<(Period, TenantUsage)>,
     pub names: &'i BTreeMap<u32, Box<str>>,
-    /// With the revisions at which they were added.
-    pub corrections: &'i [(i64, Correction)],
     /// The present time. A month that has not ended has only a part of the monthly amount.
     pub now_ms: u64,
 }
@@ -159,7 +157,7 @@ pub struct Input<'i> {
 /// The exact lines of a tenant.
 type Lines = BTreeMap<u32, Vec<Line>>;
 
-/// Calculates the costs of a month.
+/// Calculates the costs of a month, without corrections.
 pub fn calculate(input: &Input<'_>) -> Bill {
     let mut usage = TenantUsage::new();
     for (tenant, of_period) in input.periods.iter().flat_map(|(_, usage)| usage) {
@@ -177,7 +175,7 @@ pub fn calculate(input: &Input<'_>) -> Bill {
         let days = input.month.days();
         for lines in lines.values_mut() {
             let costs: Money = lines.iter().map(|line| line.cost).sum();
-            let line = plain(Item::Markup, costs.percentage(allocation.markup), days.clone());
+            let line = Line::plain(Item::Markup, costs.percentage(allocation.markup), days.clone());
             let percent = u128::try_from(allocation.markup).ok();
             let quantity = percent.and_then(|percent| part(costs, percent, 100 * MILLION));
             lines.push(Line { quantity, ..line });
@@ -189,19 +187,46 @@ pub fn calculate(input: &Input<'_>) -> Bill {
     for (line, cost) in lines.values_mut().flatten().zip(rounded) {
         line.cost = cost;
     }
-    for (revision, correction) in input.corrections {
-        let days = input.month.days();
-        let mut line = plain(Item::Correction, correction.amount, days);
-        line.description = format!("Correction: {}", correction.reason).into();
-        line.revision = *revision;
-        lines.entry(correction.tenant).or_default().push(line);
-    }
     finish(input, &allocation.currency, usage, lines)
 }
 
-fn plain(item: Item, cost: Money, days: std::ops::Range<u32>) -> Line {
-    let description = item.description().into();
-    Line { item, description, quantity: None, cost, days, revision: 0 }
+impl Line {
+    /// A line without a quantity.
+    pub(crate) fn plain(item: Item, cost: Money, days: std::ops::Range<u32>) -> Self {
+        let description = item.description().into();
+        Self { item, description, quantity: None, cost, days, revision: 0 }
+    }
+}
+
+impl Bill {
+    pub(crate) fn of(currency: &str, mut tenants: Vec<TenantBill>) -> Self {
+        tenants.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
+        let total = tenants.iter().map(|tenant| tenant.total).sum();
+        Self { currency: currency.into(), total, tenants }
+    }
+
+    /// Adds corrections, which come with the revisions at which they were added.
+    #[must_use]
+    pub fn corrected(
+        self,
+        month: Month,
+        corrections: &[(i64, Correction)],
+        names: &BTreeMap<u32, Box<str>>,
+    ) -> Self {
+        let mut tenants: BTreeMap<u32, TenantBill> =
+            self.tenants.into_iter().map(|tenant| (tenant.id, tenant)).collect();
+        for (revision, Correction { tenant: id, amount, reason }) in corrections {
+            let new = || TenantBill { id: *id, name: name_of(names, *id), ..TenantBill::default() };
+            let tenant = tenants.entry(*id).or_insert_with(new);
+            tenant.total = tenant.total.plus(*amount);
+            tenant.lines.push(Line {
+                description: format!("Correction: {reason}").into(),
+                revision: *revision,
+                ..Line::plain(Item::Correction, *amount, month.days())
+            });
+        }
+        Self::of(&self.currency, tenants.into_values().collect())
+    }
 }
 
 /// Adds the lines for the usage of a period.
@@ -211,7 +236,7 @@ fn charge(month: Month, period: &Period, usage: &TenantUsage, lines: &mut Lines)
             return;
         };
         let quantity = Quantity { amount, per, price };
-        let line = plain(item, quantity.cost(), period.days.clone());
+        let line = Line::plain(item, quantity.cost(), period.days.clone());
         lines.entry(tenant).or_default().push(Line { quantity: Some(quantity), ..line });
     };
     let month_seconds = month.days().len() as u128 * u128::from(DAY_MS) / 1_000;
@@ -283,7 +308,7 @@ fn share(input: &Input<'_>, allocation: &Allocation, usage: &TenantUsage, lines:
     let weights = weights(input, &allocation.shared, usage, lines);
     let push = |lines: &mut Lines, tenant: u32, cost: Money, quantity: Option<Quantity>| {
         if cost != Money::default() {
-            let line = plain(Item::Shared, cost, days.clone());
+            let line = Line::plain(Item::Shared, cost, days.clone());
             lines.entry(tenant).or_default().push(Line { quantity, ..line });
         }
     };
@@ -352,29 +377,26 @@ pub fn id_of(names: &BTreeMap<u32, Box<str>>, name: &str) -> Option<u32> {
     names.iter().rev().find(|(_, known)| &***known == name).map(|(id, _)| *id)
 }
 
+fn name_of(names: &BTreeMap<u32, Box<str>>, id: u32) -> Box<str> {
+    match names.get(&id) {
+        _ if id == CLUSTER.0 => UNDISTRIBUTED.into(),
+        Some(name) => name.clone(),
+        None => format!("#{id}").into(),
+    }
+}
+
 fn finish(input: &Input<'_>, currency: &str, mut usage: TenantUsage, mut lines: Lines) -> Bill {
     for tenant in lines.keys() {
         usage.entry(*tenant).or_default();
     }
     let tenants =
         usage.into_iter().filter(|(id, usage)| !usage.is_empty() || lines.contains_key(id));
-    let mut tenants: Vec<TenantBill> = tenants
-        .collect::<Vec<_>>()
-        .into_iter()
-        .map(|(id, usage)| {
-            let name = match input.names.get(&id) {
-                _ if id == CLUSTER.0 => UNDISTRIBUTED.into(),
-                Some(name) => name.clone(),
-                None => format!("#{id}").into(),
-            };
-            let lines = lines.remove(&id).unwrap_or_default();
-            let total = lines.iter().map(|line| line.cost).sum();
-            TenantBill { id, name, total, lines, usage }
-        })
-        .collect();
-    tenants.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
-    let total = tenants.iter().map(|tenant| tenant.total).sum();
-    Bill { currency: currency.into(), total, tenants }
+    let tenants = tenants.collect::<Vec<_>>().into_iter().map(|(id, usage)| {
+        let lines = lines.remove(&id).unwrap_or_default();
+        let total = lines.iter().map(|line| line.cost).sum();
+        TenantBill { id, name: name_of(input.names, id), total, lines, usage }
+    });
+    Bill::of(currency, tenants.collect())
 }
 
 #[cfg(test)]
@@ -404,9 +426,9 @@ mod tests {
             allocation: Some(&allocation),
             periods: periods.into_iter().map(|period| (period, usage.clone())).collect(),
             names: &names(),
-            corrections,
             now_ms: u64::MAX,
         })
+        .corrected(month, corrections, &names())
     }
 
     fn texts(tenant: &TenantBill) -> Vec<String> {

@@ -3,6 +3,7 @@
 use meridian_access::description::{Describe, Description};
 
 use crate::budget::StoreBudgets;
+use crate::closed::{RemoveBills, StoreBill};
 use crate::merge::MergeUsage;
 use crate::request::{Correct, PinPrices};
 
@@ -21,6 +22,18 @@ impl Describe for MergeUsage {
 impl Describe for PinPrices {
     fn describe(&self) -> Description {
         Description::new("keep the price list of this month")
+    }
+}
+
+impl Describe for StoreBill {
+    fn describe(&self) -> Description {
+        Description::new(format!("store the bill for {}", self.month))
+    }
+}
+
+impl Describe for RemoveBills {
+    fn describe(&self) -> Description {
+        Description::new("remove old bills")
     }
 }
 

@@ -13,6 +13,8 @@
 //! What nobody asked for, such as the cluster's own writes, is the usage of tenant 0. Its costs are shared. So the sum of all tenants
 //! is the total of the cluster.
 //!
+//! The bill of a month that has ended is stored ([`closed`]), and then changes only through corrections.
+//!
 //! Money is exact: amounts are integers ([`money`]), and a bill distributes rounded cents so that its lines add up to its total.
 //!
 //! Deliberately absent: clocks, and the collection of usage (`node/member/src/metering`).
@@ -33,6 +35,7 @@ pub mod rows;
 pub mod merge;
 
 pub mod bill;
+pub mod closed;
 
 pub mod budget;
 pub mod request;

@@ -61,6 +61,11 @@ impl Month {
     pub fn number(self) -> u32 {
         u32::from(self.year) * 12 + u32::from(self.month) - 1
     }
+
+    /// The month with a [number](Self::number).
+    pub fn numbered(number: u32) -> Self {
+        Self { year: (number / 12).clamp(1970, 9998) as u16, month: (number % 12) as u8 + 1 }
+    }
 }
 
 impl std::fmt::Display for Month {

@@ -29,6 +29,10 @@ rejections! {
         #[error("meridian: the tenant {name:?} has no usage in {month}")]
         TenantNotFound { name: String, month: String } => NotFound "COST_TENANT_NOT_FOUND",
             "`meridian cost report --month {month}` lists the tenants";
+        /// The month is too long ago.
+        #[error("meridian: the costs of {month} are not known: no bill is stored for it, and usage before {day} has expired")]
+        Expired { month: String, day: String } => Precondition "COST_MONTH_EXPIRED",
+            "use an earlier export; bills are kept for 24 months, and stored since the upgrade to version 0.2.0";
         /// The rate limit of a tenant that has used up its budget.
         #[error("meridian: {tenant} has used up its budget, so each member accepts {rate} of its requests per second")]
         BudgetUsed { tenant: String, rate: u64 } => LimitReached Request "COST_BUDGET_USED",

@@ -13,6 +13,8 @@ use meridian_configuration::reader::RowReader;
 use meridian_configuration::resolve::Resolver;
 use meridian_core::codec::StoredRow as _;
 use meridian_core::key::{KeyRange, Space};
+use meridian_core::level::STORED_BILLS;
+use meridian_core::limits::TENANT_NAME_BYTES_MAX;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, Target};
 use meridian_core::txn::{Compare, Operand, Txn};
@@ -22,13 +24,14 @@ use meridian_core::view::View;
 use crate::batch::TenantUsage;
 use crate::bill::{Bill, Input, calculate, id_of};
 use crate::budget::BudgetState;
+use crate::closed::{Closed, StoreBill};
 use crate::money::{Money, minor_digits};
-use crate::month::{DAY_MS, Month};
+use crate::month::{Month, date};
 use crate::prices::{APPLICATION, Allocation, DOCUMENT, Period, Prices};
 use crate::rejection::CostRejection;
 use crate::rows::{
-    CORRECTIONS_MAX, Correction, DAYS_MAX, MONTHS_MAX, PinnedPrices, Writes, correction_key,
-    corrections, names, priced_months, prices_key, read, stored_until_ms, usage, usage_by_day,
+    CORRECTIONS_MAX, Correction, MONTHS_MAX, PinnedPrices, Writes, correction_key, corrections,
+    first_kept_day, names, priced_months, prices_key, read, stored_until_ms, usage, usage_by_day,
 };
 use crate::usage::CLUSTER;
 
@@ -55,7 +58,7 @@ pub struct Report {
     pub notes: Vec<String>,
 }
 
-/// Reads the usage of some tenants for each day of a month.
+/// Reads the usage of some tenants for each day of a month; nothing if some of the days have expired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReportDays {
     pub month: Month,
@@ -99,57 +102,98 @@ fn parse(pinned: &PinnedPrices) -> Result<Allocation, CostRejection> {
     Allocation::parse(&document.map_err(|_| CostRejection::Unreadable)?)
 }
 
+/// Calculates the bill of a month from its usage, without corrections.
+fn calculated(
+    view: &dyn View,
+    month: Month,
+    pinned: Option<&PinnedPrices>,
+    now_ms: u64,
+) -> Result<Bill, Rejection> {
+    let first_day = if month < Month::at(now_ms) { first_kept_day(view)? } else { 0 };
+    if month.first_day() < first_day {
+        let (month, day) = (month.to_string(), date(first_day));
+        return Err(CostRejection::Expired { month, day }.into());
+    }
+    let allocation = pinned.map(parse).transpose()?;
+    let periods = match &allocation {
+        Some(allocation) => allocation.periods_of(month)?,
+        None => vec![Period { days: month.days(), prices: Prices::default() }],
+    };
+    let with_usage = periods.into_iter().map(|period| {
+        let usage = usage(view, period.days.clone())?;
+        Ok((period, usage))
+    });
+    let periods: Vec<_> = with_usage.collect::<Result<_, Rejection>>()?;
+    let (allocation, names) = (allocation.as_ref(), &names(view)?);
+    Ok(calculate(&Input { month, allocation, periods, names, now_ms }))
+}
+
+/// The writes that store the bill of a month that has ended, in their order.
+pub fn close(view: &dyn View, month: Month, now_ms: u64) -> Result<Vec<StoreBill>, Rejection> {
+    let pinned = prices(view, month, Month::at(now_ms))?;
+    let bill = calculated(view, month, pinned.as_ref(), now_ms)?;
+    Ok(StoreBill::all(month, bill, pinned, stored_until_ms(view)?))
+}
+
 impl Report {
-    /// Calculates the costs of a month from a view of the tenant `default`.
+    /// Reads or calculates the costs of a month from a view of the tenant `default`.
     pub fn of(view: &dyn View, month: Month, now_ms: u64) -> Result<Self, Rejection> {
         let now = Month::at(now_ms);
         if month > now {
             return Err(CostRejection::FutureMonth { month: month.to_string() }.into());
         }
         let mut notes = vec![];
-        let today = (now_ms / DAY_MS) as u32;
-        if today.saturating_sub(month.first_day()) > DAYS_MAX as u32 {
+        let (bill, pinned, counted_ms) = if let Some(closed) = Closed::read(view, month, now_ms)? {
+            (closed.bill(view, month)?, closed.prices, closed.counted_ms)
+        } else {
+            let pinned = prices(view, month, now)?;
+            let bill = calculated(view, month, pinned.as_ref(), now_ms)?;
+            if month < now && !bill.tenants.is_empty() {
+                notes.push(if view.cluster().level() < STORED_BILLS {
+                    format!("the bill for {month} is stored when the upgrade of the cluster is finished, unless its usage has expired by then")
+                } else {
+                    format!("the bill for {month} is not final until all members have reported their usage, at most for two days")
+                });
+            }
+            (bill, pinned, stored_until_ms(view)?)
+        };
+        if pinned.is_none() {
             notes.push(format!(
-                "usage is kept for {DAYS_MAX} days, so that some of {month} may be missing"
+                "there are no prices for {month}: they are the document `{APPLICATION}/{DOCUMENT}` of the tenant `default`"
             ));
         }
-        let pinned = prices(view, month, now)?;
-        let allocation = pinned.as_ref().map(parse).transpose()?;
-        let periods = match &allocation {
-            Some(allocation) => allocation.periods_of(month)?,
-            None => {
-                notes.push(format!(
-                    "there are no prices for {month}: they are the document `{APPLICATION}/{DOCUMENT}` of the tenant `default`"
-                ));
-                vec![Period { days: month.days(), prices: Prices::default() }]
-            }
-        };
-        let with_usage = periods.into_iter().map(|period| {
-            let usage = usage(view, period.days.clone())?;
-            Ok((period, usage))
-        });
-        let periods: Vec<_> = with_usage.collect::<Result<_, Rejection>>()?;
-        let (names, corrections) = (names(view)?, corrections(view, month)?);
-        let bill = calculate(&Input {
-            month,
-            allocation: allocation.as_ref(),
-            periods,
-            names: &names,
-            corrections: &corrections,
-            now_ms,
-        });
         let present = view.cluster().tenants().into_iter();
         Ok(Self {
             month,
             is_complete: month < now,
-            bill,
-            allocation,
+            bill: bill.corrected(month, &corrections(view, month)?, &names(view)?),
+            allocation: pinned.as_ref().map(parse).transpose()?,
             prices_revision: pinned.map_or(0, |pinned| pinned.revision),
             budgets: BudgetState::read(view)?,
-            counted_ms: stored_until_ms(view)?,
+            counted_ms,
             present: present.map(|(it, _)| (it.id.0, it.name.as_str().into())).collect(),
             notes,
         })
+    }
+
+    /// A note about budgets and fixed shares of tenants that do not exist. It is not for the users of a tenant.
+    pub fn unknown_tenants(&self) -> Option<String> {
+        const NAMES_MAX: usize = 10;
+        let allocation = self.allocation.as_ref().filter(|_| !self.is_complete)?;
+        let present: BTreeSet<&str> = self.present.values().map(|name| &**name).collect();
+        let budgets = allocation.budgets.iter().map(|budget| &budget.tenant);
+        let named = budgets.chain(allocation.shared.fixed_percent.keys()).map(|name| &**name);
+        let unknown: BTreeSet<&str> = named.filter(|name| !present.contains(name)).collect();
+        let quoted = |name: &&str| {
+            let name: String = name.chars().take(TENANT_NAME_BYTES_MAX).collect();
+            format!("\"{}\"", name.escape_default())
+        };
+        let mut names: Vec<String> = unknown.iter().take(NAMES_MAX).map(quoted).collect();
+        if unknown.len() > NAMES_MAX {
+            names.push(format!("and {} more", unknown.len() - NAMES_MAX));
+        }
+        let what = "the price list has budgets or shares for tenants that do not exist";
+        (!names.is_empty()).then(|| format!("{what}: {}", names.join(", ")))
     }
 }
 
@@ -221,6 +265,9 @@ impl Read for ReportDays {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
+        if self.month.first_day() < first_kept_day(call.view)? {
+            return Ok(BTreeMap::new());
+        }
         usage_by_day(call.view, self.month.days(), &self.tenants)
     }
 
@@ -313,9 +360,16 @@ impl SettingWrite for Correct {
             return Err(invalid(what).into());
         }
         let month = self.month.to_string();
-        let pinned = prices(view, self.month, Month::at(call.now_ms))?;
-        let pinned = pinned.ok_or_else(|| CostRejection::NoPrices { month: month.clone() })?;
-        let allocation = parse(&pinned)?;
+        // The name of a tenant of an earlier month may have been forgotten, or used again.
+        let (billed, allocation) = match Month::at(call.now_ms) {
+            now if self.month < now => {
+                let Report { bill, allocation, .. } = Report::of(view, self.month, call.now_ms)?;
+                (bill.tenants, allocation)
+            }
+            now => (vec![], prices(view, self.month, now)?.as_ref().map(parse).transpose()?),
+        };
+        let allocation =
+            allocation.ok_or_else(|| CostRejection::NoPrices { month: month.clone() })?;
         let unit = 10_i128.pow(6_u32.saturating_sub(minor_digits(&allocation.currency) as u32));
         if self.amount.0 == 0 || self.amount.0 % unit != 0 {
             let what = format!(
@@ -325,7 +379,8 @@ impl SettingWrite for Correct {
             return Err(invalid(what).into());
         }
         let name = self.tenant.to_string();
-        let tenant = id_of(&names(view)?, &name).filter(|tenant| *tenant != CLUSTER.0);
+        let billed = billed.iter().rfind(|tenant| tenant.name == self.tenant).map(|it| it.id);
+        let tenant = billed.or(id_of(&names(view)?, &name)).filter(|tenant| *tenant != CLUSTER.0);
         let tenant =
             tenant.ok_or_else(|| CostRejection::TenantNotFound { name, month: month.clone() })?;
         let number = corrections(view, self.month)?.len();

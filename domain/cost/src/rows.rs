@@ -7,6 +7,7 @@
 //!                    n <pack>            the names of the tenants, also of deleted ones
 //!                    p <month>           the price list of a month
 //!                    b                   the state of budgets
+//!                    i, m                the bills of closed months ([`crate::closed`])
 //!   space cluster    cost-correction/<month>/<number>
 //! ```
 //!
@@ -39,12 +40,12 @@ pub const PACK_TENANTS: u32 = 1_000;
 pub const HOURS_MAX: usize = 48;
 /// The number of days that are kept for a pack.
 pub const DAYS_MAX: usize = 62;
-/// The number of months whose price list is kept.
+/// The number of months whose price list and bill are kept.
 pub const MONTHS_MAX: usize = 24;
 /// The number of corrections in a month.
 pub const CORRECTIONS_MAX: usize = 1_000;
 
-const ROWS: Space = Space::USAGE;
+pub(crate) const ROWS: Space = Space::USAGE;
 const CORRECTION: &[u8] = b"cost-correction/";
 
 /// The usage of a pack within an hour or a day.
@@ -147,7 +148,7 @@ impl Span {
     }
 }
 
-fn pack_key(letter: u8, pack: u32) -> Bytes {
+pub(crate) fn pack_key(letter: u8, pack: u32) -> Bytes {
     [&[letter][..], &pack.to_be_bytes()].concat().into()
 }
 
@@ -205,6 +206,12 @@ fn decode<T: StoredRow>(found: &KeyValue) -> Result<Versioned<T>, Rejection> {
 pub fn periods(view: &dyn View, span: Span) -> Result<Vec<(u32, u32)>, Rejection> {
     let rows = ROWS.rows(view, KeyRange::prefix(Bytes::copy_from_slice(&[span.letter()])))?;
     Ok(rows.iter().filter_map(|row| period_and_pack(&row.key)).collect())
+}
+
+/// The day before which usage may have expired, as a number since 1970; zero if none has.
+pub fn first_kept_day(view: &dyn View) -> Result<u32, Rejection> {
+    let days: BTreeSet<u32> = periods(view, Span::Day)?.into_iter().map(|(day, _)| day).collect();
+    Ok(days.into_iter().rev().nth(DAYS_MAX - 1).unwrap_or_default())
 }
 
 /// The packs with rows, also those whose tenants were all deleted.
@@ -316,7 +323,7 @@ impl Writes {
         self.ops.push(ROWS.delete(key));
     }
 
-    fn guard(&mut self, key: &Bytes, version: i64) {
+    pub(crate) fn guard(&mut self, key: &Bytes, version: i64) {
         let range = KeyRange::single(key.clone());
         self.guards.push(Compare::equal(ROWS, range, Operand::Version(version)));
     }

@@ -96,6 +96,11 @@ async fn requests_at_all_interfaces_become_a_bill_that_adds_up() {
         .expect("the tenant is still limited");
 
     run(&member, "tenant delete shop --yes").await.ok();
+    let notes = report(&member, "").await["notes"].to_string();
+    assert!(notes.contains("tenants that do not exist") && notes.contains("shop"), "{notes}");
+    run(&member, "tenant create other").await.ok();
+    let own = run(&member, "--tenant other cost report").await;
+    assert!(!own.ok().contains("shop"), "{}", own.ok());
     run(&member, "cost correct shop -0.50 --reason =outage").await.ok();
     let last = report(&member, "shop").await;
     let shop = tenant(&last, "shop");

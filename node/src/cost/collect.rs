@@ -7,7 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use meridian_data_plane::members::ask_members;
 use meridian_domain::codec::StoredRow as _;
-use meridian_domain::cost::request::BudgetBasis;
+use meridian_domain::cost::closed::{RemoveBills, due};
+use meridian_domain::cost::request::{BudgetBasis, close};
 use meridian_domain::cost::rows::{PACK_TENANTS, packs};
 use meridian_domain::cost::{
     Batch, BudgetState, MergeUsage, Month, PinPrices, Report, Sample, StoreBudgets,
@@ -114,7 +115,7 @@ impl Collector {
         if last.began.is_some_and(|began| began >= asked) {
             return Ok(last.silent.clone());
         }
-        let began = Some(Instant::now());
+        let (began, began_ms) = (Some(Instant::now()), unix_ms());
         let question = peer::TenantUsageQuestion { stored: last.stored.clone() };
         let deadline = Instant::now() + ANSWER_TIMEOUT;
         let answers: Vec<(String, Option<peer::TenantUsageAnswer>)> =
@@ -134,7 +135,26 @@ impl Collector {
         let compared = last.compared;
         *last = Collection { began, stored: stored.collect(), silent: silent.clone(), compared };
         self.compare_budgets(&mut last).await?;
+        self.close_months(began_ms, silent.is_empty()).await?;
         Ok(silent)
+    }
+
+    /// Stores the bills of months that have ended.
+    async fn close_months(&self, began_ms: u64, is_complete: bool) -> Result<(), Unavailable> {
+        let Some(tenant) = self.pipeline.store.tenant(TenantId::DEFAULT) else {
+            return Ok(());
+        };
+        for month in due(&tenant.view(), began_ms, is_complete).unwrap_or_default() {
+            let writes = at_low_priority(|| close(&tenant.view(), month, began_ms));
+            let writes = writes.unwrap_or_else(|rejection| {
+                tracing::warn!(%month, code = rejection.code(), "a bill is not stored: {rejection}");
+                vec![]
+            });
+            for write in writes {
+                self.write(Intent::feature(write)).await?;
+            }
+        }
+        self.write(Intent::feature(RemoveBills)).await
     }
 
     /// Compares the budgets again if their amounts, the prices or the month have changed.

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   every member   tick: saves its counts, adds the time of watches, follows the rate limits of budgets
-//!   the leader     every 10 minutes, and before a report: asks all members --> rows --> price list of the month --> budgets
+//!   the leader     every 10 minutes, and before a report: asks all members --> rows --> price list --> budgets --> bills of past months
 //! ```
 //!
 //! Everything that the leader knows is in rows ([`meridian_domain::cost`]), so a new leader continues.

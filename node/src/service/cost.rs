@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use meridian_data_plane::service::Answer;
+use meridian_domain::cost::month::HOUR_MS;
+use meridian_domain::cost::rows::HOURS_MAX;
 use meridian_domain::cost::{
     CostRejection, Month, ReadCountedUntil, Report, ReportCosts, ReportDays, ReportOwnCosts,
 };
@@ -59,10 +61,10 @@ struct SharedReport {
 /// Whether the usage that was stored until `counted_ms` is enough for a report. The last minutes of a month are stored after its end.
 fn is_collected(month: Month, counted_ms: u64, now_ms: u64, age_max: Duration) -> bool {
     let (_, end_ms) = month.span_ms();
-    if end_ms <= now_ms {
-        return end_ms <= counted_ms;
-    }
-    Duration::from_millis(now_ms.saturating_sub(counted_ms)) < age_max
+    let is_recent = Duration::from_millis(now_ms.saturating_sub(counted_ms)) < age_max;
+    // Before this time, the month may still wait for a member.
+    let is_closed = end_ms + HOURS_MAX as u64 * HOUR_MS <= counted_ms;
+    is_closed || (is_recent && (now_ms < end_ms || end_ms <= counted_ms))
 }
 
 impl Costs {
@@ -226,6 +228,7 @@ mod tests {
         assert!(is_collected(month, end_ms - 2_000, end_ms - 1_000, TENANT_AGE));
         assert!(!is_collected(month, end_ms - 2_000, end_ms - 1_000, Duration::ZERO));
         assert!(!is_collected(month, end_ms - 2_000, end_ms + 1_000, TENANT_AGE));
-        assert!(is_collected(month, end_ms + 1_000, end_ms + 60_000, Duration::ZERO));
+        assert!(!is_collected(month, end_ms + 1_000, end_ms + 60_000, Duration::ZERO));
+        assert!(is_collected(month, end_ms + 48 * HOUR_MS, end_ms + 49 * HOUR_MS, Duration::ZERO));
     }
 }

@@ -69,6 +69,7 @@ pub fn report(report: &Report, selection: Selection<'_>, cluster: u64) -> v1::Co
     let tenants = bill.tenants.iter().filter(|tenant| selection.includes(tenant));
     let total = tenants.clone().map(|tenant| tenant.total).sum();
     let (start_unix_ms, end_unix_ms) = report.month.span_ms();
+    let unknown = matches!(selection, Selection::All).then(|| report.unknown_tenants()).flatten();
     v1::CostReportResponse {
         month: report.month.to_string(),
         start_unix_ms,
@@ -78,7 +79,7 @@ pub fn report(report: &Report, selection: Selection<'_>, cluster: u64) -> v1::Co
         prices_revision: report.prices_revision,
         total: if bill.currency.is_empty() { String::new() } else { amount(total, digits) },
         tenants: tenants.map(|tenant| tenant_costs(report, tenant, digits)).collect(),
-        notes: report.notes.clone(),
+        notes: report.notes.iter().cloned().chain(unknown).collect(),
         counted_unix_ms: report.counted_ms,
         cluster: format!("{cluster:x}"),
         content: String::new(),

@@ -13,7 +13,8 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::batch::Batch;
-use crate::month::HOUR_MS;
+use crate::closed::Closed;
+use crate::month::{HOUR_MS, Month};
 use crate::rows::{
     Cursor, DAYS_MAX, HOURS_MAX, MergedBatch, Names, PACK_TENANTS, Packed, Span, Versioned, Writes,
     add, corrected, cursor_key, names_key, periods, read,
@@ -129,10 +130,14 @@ impl Periods<'_> {
     }
 }
 
-/// The hour for a batch. The clock of a member can be wrong, and only recent hours have rows.
-fn hour_of(batch: &Batch, now_ms: u64) -> u32 {
-    let now = (now_ms / HOUR_MS) as u32;
-    batch.hour.clamp(now.saturating_sub(HOURS_MAX as u32 - 1), now)
+/// The hour to which usage is added. The clock of a member can be wrong, only recent hours have rows, and a closed month does not
+/// change.
+fn open_hour(call: Call<'_>, hour: u32) -> Result<u32, Rejection> {
+    let now = (call.now_ms / HOUR_MS) as u32;
+    let hour = hour.clamp(now.saturating_sub(HOURS_MAX as u32 - 1), now);
+    let month = Month::at(u64::from(hour) * HOUR_MS);
+    let is_closed = Closed::read(call.view, month, call.now_ms)?.is_some();
+    Ok(if is_closed { month.next().first_day() * 24 } else { hour })
 }
 
 impl MergeUsage {
@@ -152,7 +157,7 @@ impl MergeUsage {
             if cursor.contains(batch.id) {
                 continue;
             }
-            let hour = hour_of(batch, call.now_ms);
+            let hour = open_hour(call, batch.hour)?;
             let own = batch.tenants.iter().filter(|(tenant, _)| self.holds(**tenant));
             for (tenant, usage) in own {
                 add(&mut periods.row(Span::Hour, hour)?.tenants, *tenant, usage);
@@ -187,7 +192,7 @@ impl MergeUsage {
         // Whole seconds; the rest counts next time.
         cursor.stored_until_ms -= elapsed_ms % 1_000;
         let seconds = elapsed_ms / 1_000;
-        let hour = ((call.now_ms - elapsed_ms / 2) / HOUR_MS) as u32;
+        let hour = open_hour(call, ((call.now_ms - elapsed_ms / 2) / HOUR_MS) as u32)?;
         for sample in self.samples.iter().filter(|sample| seconds > 0 && sample.bytes > 0) {
             let usage = Usage {
                 byte_seconds: sample.bytes.saturating_mul(seconds),
@@ -241,4 +246,4 @@ impl SettingWrite for MergeUsage {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -21,24 +21,30 @@ use crate::month::DAY_MS;
 use crate::rows::{names, packs, usage, usage_by_day};
 
 /// The tenant `default` with its rows.
-struct Rows {
+#[expect(clippy::struct_field_names, reason = "the usual term for both")]
+pub(crate) struct Rows {
+    pub level: u32,
     record: TenantRecord,
     rows: BTreeMap<(Space, Bytes), KeyValue>,
 }
 
 impl Rows {
-    fn new() -> Self {
+    pub fn new() -> Self {
         let name = TenantName::new(TenantName::DEFAULT).unwrap();
         let (quota, retention) = (Quota::default(), Retention::default());
         let created = Stamp::default();
         let record = TenantRecord { id: TenantId::DEFAULT, name, quota, retention, created };
-        Self { record, rows: BTreeMap::new() }
+        Self { level: meridian_core::level::NEWEST, record, rows: BTreeMap::new() }
     }
 
     /// Plans and applies a write. Returns whether it changes something.
-    fn write(&mut self, write: &impl SettingWrite, now_ms: u64) -> bool {
+    pub fn write(&mut self, write: &impl SettingWrite, now_ms: u64) -> bool {
         let txn = write.write(Call::new(self, &Principal::System, now_ms)).unwrap();
         assert!(txn.writes_rules_only(), "it would create a revision");
+        self.apply(&txn)
+    }
+
+    pub fn apply(&mut self, txn: &Txn) -> bool {
         for compared in &txn.compares {
             let found = self.range(&Range::of(compared.space, compared.range.clone())).unwrap();
             assert!(compare::holds(compared, &found.kvs));
@@ -79,7 +85,7 @@ impl Rows {
         sum
     }
 
-    fn count(&self, letter: u8) -> usize {
+    pub fn count(&self, letter: u8) -> usize {
         self.rows.keys().filter(|(_, key)| key[0] == letter).count()
     }
 }
@@ -122,6 +128,9 @@ impl View for Rows {
 }
 
 impl ClusterView for Rows {
+    fn level(&self) -> u32 {
+        self.level
+    }
     fn tenant_named(&self, _: &TenantName) -> Option<TenantRecord> {
         None
     }
