@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use meridian_client::Client;
 use meridian_client::audit::VerifierKey;
 use meridian_client::subject::{Erasure, ErasureCertificate, verify};
+use meridian_client::{Client, Kind};
 use serde_json::{Map, Value, json};
 
 use super::audit::trusted_keys;
@@ -14,6 +14,14 @@ use super::confirmation::confirm;
 use super::failure::Failure;
 use super::out::Out;
 use crate::time::rfc3339;
+
+/// What the file about a person cannot contain.
+const NOT_COVERED: [&str; 4] = [
+    "documents, flags, segments and raw keys with their history, which belong to no subject and were not searched",
+    "tokens for values, and secrets that were stored without this subject",
+    "deleted versions of secrets, which are kept for seven days; `meridian secret restore` makes them readable",
+    "users, audit records, backups and other tenants",
+];
 
 #[derive(Debug, Args)]
 pub(super) struct Subjects {
@@ -79,14 +87,7 @@ impl Subjects {
             Verb::Show { subject } => {
                 show_names(out, "secrets", &client.subject_secrets(subject).await?)?;
             }
-            Verb::Export { subject } => {
-                let mut values = Map::new();
-                for secret in client.subject_secrets(subject).await? {
-                    let value = client.secret_get(&secret).await?;
-                    out.insert_bytes(&mut values, &secret, value.value());
-                }
-                out.json(&json!({"subject": subject, "values": values}))?;
-            }
+            Verb::Export { subject } => out.json(&export(client, out, subject).await?.0)?,
             Verb::Erase { subject, yes } => {
                 if !yes {
                     confirm("This deletes all values of this data subject", subject)?;
@@ -177,4 +178,51 @@ fn show_erasures(out: &mut Out, erasures: &[Erasure]) -> Result<(), Failure> {
         let header = ["CERTIFICATE", "ERASED", "TIME", "BY", "VALUES"];
         Ok(out.table(&header, rows)?)
     })
+}
+
+/// The file about a data subject, and its number of values. `values` has the current ones, and `versions` all of them.
+pub(super) async fn export(
+    client: &Client,
+    out: &Out,
+    subject: &str,
+) -> Result<(Value, usize), Failure> {
+    let (mut values, mut versions) = (Map::new(), vec![]);
+    let mut not_covered = NOT_COVERED.map(String::from).to_vec();
+    for name in client.subject_secrets(subject).await? {
+        let stored = match client.secret_show(&name).await {
+            Ok(shown) if shown.secret.name == name => shown.secret.versions,
+            // Another environment's secret would be that of another person.
+            Ok(_) => vec![],
+            Err(error) if *error.kind() == Kind::NotFound => vec![],
+            Err(error) if *error.kind() == Kind::Denied => {
+                let current = client.secret_get(&name).await?;
+                if current.name() == name {
+                    out.insert_bytes(&mut values, &name, current.value());
+                }
+                not_covered.push(format!(
+                    "other versions of {name}, because the caller lacks read_meta on it"
+                ));
+                continue;
+            }
+            Err(error) => return Err(error.into()),
+        };
+        if stored.is_empty() {
+            not_covered.push(format!("the deleted secret {name}"));
+        }
+        for version in stored {
+            let value = client.secret_get_version(&name, version.number).await?;
+            if version.label == "CURRENT" {
+                out.insert_bytes(&mut values, &name, value.value());
+            }
+            let mut one = Map::new();
+            one.insert("secret".into(), json!(name));
+            one.insert("version".into(), json!(version.number));
+            one.insert("created".into(), json!(rfc3339(version.created)));
+            out.insert_bytes(&mut one, "value", value.value());
+            versions.push(one);
+        }
+    }
+    let number = versions.len().max(values.len());
+    let file = json!({"subject": subject, "values": values, "versions": versions, "not_covered": not_covered});
+    Ok((file, number))
 }

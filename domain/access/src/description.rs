@@ -128,7 +128,10 @@ impl Describe for AccessChange {
             Self::KeyCreate { name, .. } => format!("create the key {name} for credentials"),
             Self::Enable => "enable authentication".into(),
             Self::Disable => "disable authentication".into(),
-            Self::PolicySet(_) => "set the security policy".into(),
+            Self::PolicySet(policy) => {
+                let chars = policy.password_chars_min;
+                format!("set the security policy, with passwords of at least {chars} characters")
+            }
             Self::SecondPersonSet { is_required: true } => "require a second person".into(),
             Self::SecondPersonSet { is_required: false } => "stop requiring a second person".into(),
             Self::TrustSet(trust) | Self::TrustWithRulesSet(trust, _) => {

@@ -116,7 +116,7 @@ const OTHER_DOMAINS: &[&str] = &[
 /// The maximum number of groups of digits in which a card number is written.
 const CARD_GROUPS_MAX: usize = 5;
 /// The maximum number of digits of a card number.
-const CARD_DIGITS_MAX: usize = 16;
+const CARD_DIGITS_MAX: usize = 19;
 
 /// The size of the longest value that can be personal as a whole: an e-mail address with a name.
 const WHOLE_BYTES_MAX: usize = 320;
@@ -224,6 +224,7 @@ fn is_card_number(digits: &str) -> bool {
                 || matches!(first(4), 2221..=2720 | 3528..=3589 | 6011)
                 || matches!(first(3), 644..=649)
         }
+        19 => matches!(first(1), 4) || matches!(first(2), 62),
         _ => false,
     };
     // Examples such as 4242 4242 4242 4242 have few different digits.
@@ -383,6 +384,8 @@ mod tests {
             ("a4532015112830366", false),
             ("4 5 3 2 0 1 5 1 1 2 8 3 0 3 6 6", false),
             ("45320151128303661", false),
+            ("4532 0151 1283 0367 128", true),
+            ("4532015112830367129", false),
         ];
         for (text, expected) in cases {
             assert_eq!(has_card_number(text), expected, "{text}");

@@ -46,6 +46,7 @@ fn state(pipeline: &Pipeline) -> MemberState {
     let listeners = settings.client.listen_urls.iter();
     let listeners = listeners.chain(&settings.client.listen_http_urls);
     let listeners = listeners.chain(&settings.peer.listen_urls).chain(&settings.flags.listen_urls);
+    let listeners = listeners.chain(&settings.log.listen_metrics_urls);
     let plain = listeners.filter(|url| url.starts_with("http://"));
     let expires_ms = expiry::first_ms(settings);
     let created = keyring.with_own(|keyring| keyring.storage_keys().last().map(|(_, at)| at));
@@ -59,7 +60,8 @@ fn state(pipeline: &Pipeline) -> MemberState {
         checks_members: settings.peer.tls.client_cert_auth || settings.is_production(),
         certificate_ends: (expires_ms > 0).then(|| Day::of(expires_ms)),
         clock_differs: pipeline.replica.status().clock.is_suspicious(),
-        acts_as_user: !settings.access.acting_as.is_empty(),
+        acts_as_user: !settings.access.acting_as.is_empty()
+            || !settings.flags.token_file.is_empty(),
         is_production: settings.is_production(),
     }
 }

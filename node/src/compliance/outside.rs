@@ -1,18 +1,18 @@
 //! Facts from other features, at the revision of a view, and from the settings of the cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use meridian_domain::access::Principal;
-use meridian_domain::access::verb::{Verb, Verbs};
+use meridian_domain::access::{Principal, document};
 use meridian_domain::alert::alert::{Alert, Source};
 use meridian_domain::alert::documents::{CLUSTER_APPLICATION, Documents};
 use meridian_domain::alert::table::Tables;
 use meridian_domain::backup::BackupState;
 use meridian_domain::compliance::Day;
-use meridian_domain::compliance::collect::principals;
+use meridian_domain::compliance::collect::access_rules;
+use meridian_domain::compliance::control::CREDENTIAL_DAYS;
 use meridian_domain::compliance::facts::{
-    Backup, DataKey, DataKeyState, Erasure, Facts, FiringAlert, Sink, Slot,
+    Access, Backup, CUSTODY, DataKey, DataKeyState, Erasure, Facts, FiringAlert, Sink, Slot,
 };
 use meridian_domain::incident::request::ListIncidents;
 use meridian_domain::name::TenantId;
@@ -31,9 +31,9 @@ use meridian_proto::record::audit::decode;
 use meridian_storage::store::Tenant;
 
 use super::Collector;
-use crate::authn::browser::IDLE_MS;
 use crate::authn::unix_ms;
 use crate::background::encryption::shared_keyring;
+use crate::host::Host;
 use crate::pipeline::Pipeline;
 use crate::secrets::keys::stored_tenant_keys;
 use crate::settings::audit::Kind;
@@ -45,7 +45,8 @@ const SINK_LAG_MS: u64 = 5 * 60 * 1_000;
 const INCIDENT_DAYS: u32 = 365;
 /// The maximum number of erasures.
 const ERASURES_MAX: usize = 1_000;
-const MINUTE_MS: u64 = 60 * 1_000;
+/// The person who holds the token of the first administrator.
+const FIRST_ADMINISTRATOR: &str = "program:first administrator";
 
 /// The number of data subjects; none if the keys are not available.
 pub(super) async fn subjects(pipeline: &Pipeline, tenant: &Tenant) -> Option<usize> {
@@ -64,21 +65,29 @@ pub(super) fn add(
     facts.keys = stored_tenant_keys(tenant)?
         .map(|(keys, _)| keys.data_keys().iter().map(data_key).collect());
     facts.is_protected = is_protected(view)?;
+    facts.access.password_chars_min = pipeline.password_chars_min(tenant)?;
     add_rotations(view, facts)?;
     let default = pipeline.store.tenant(TenantId::DEFAULT);
     let cluster = default.as_ref().map(Tenant::view);
     let outside = &mut facts.outside;
+    outside.has_first_token = tenant.id() == TenantId::DEFAULT && has_first_token(&facts.access);
+    outside.plain_connections = plain_connections(pipeline, view)?;
     outside.alerts = alerts(view, |_| true)?;
     outside.has_receivers = has_receivers(view)?;
     outside.incidents = incidents(view, today)?;
     outside.erasures = erasures(view)?;
     if let Some(cluster) = &cluster {
         outside.backup = backup(collector, cluster)?;
+        if BackupState::of(cluster)?.setting.location.contains("endpoint=http:") {
+            outside.plain_connections.push("the storage of backups".into());
+        }
         if tenant.id() != TenantId::DEFAULT {
             // Alerts about the cluster are among those of the tenant `default`.
             outside.alerts.extend(alerts(cluster, is_about_cluster)?);
             outside.has_receivers |= has_receivers(cluster)?;
-            outside.cluster_custodians = custodians(cluster, today)?;
+            let rules = access_rules(cluster, today)?;
+            outside.cluster_custodians = custodians(&rules);
+            outside.has_first_token = has_first_token(&rules);
         }
     }
     outside.slots = slots(pipeline);
@@ -89,7 +98,6 @@ pub(super) fn add(
         .keep_bodies()
         .map(|kept| u32::try_from(kept.as_secs() / 86_400).unwrap_or(u32::MAX));
     outside.lost_journals = lost_journals(pipeline);
-    outside.idle_minutes = settings.console.enabled.then_some(IDLE_MS / MINUTE_MS);
     Ok(())
 }
 
@@ -116,21 +124,19 @@ fn data_key(key: &meridian_keyring::tenant::DataKey) -> DataKey {
 /// Adds the problems of rotations to their secrets.
 fn add_rotations(view: &dyn View, facts: &mut Facts) -> Result<(), Rejection> {
     let today_ms = facts.today.start_ms();
+    let mut secrets: BTreeMap<_, _> =
+        facts.secrets.iter_mut().map(|one| (&*one.id, &mut one.rotation_problem)).collect();
     for stored in read_all(view, |_| true)? {
         let rotation = &stored.rotation;
-        let problem = if rotation.needs_operator() {
-            "keeps failing"
-        } else if rotation.is_paused {
-            "is paused"
-        } else if rotation.overdue_since_ms(today_ms).is_some() {
-            "is overdue"
-        } else {
-            ""
-        };
-        let name = stored.secret.to_string();
-        let secret = facts.secrets.iter_mut().find(|secret| *secret.name == *name);
-        if let Some(secret) = secret {
-            secret.rotation = Some(problem.into());
+        let days = rotation.policy.interval_seconds.map(|seconds| seconds / 86_400);
+        let problems = [
+            (rotation.needs_operator(), "has a rotation that keeps failing"),
+            (rotation.is_paused, "has a rotation that is paused"),
+            (rotation.overdue_since_ms(today_ms).is_some(), "has a rotation that is overdue"),
+            (days.is_none_or(|days| days > CREDENTIAL_DAYS), "is not rotated at least once a year"),
+        ];
+        if let Some(problem) = secrets.get_mut(&*stored.secret.to_string()) {
+            **problem = problems.into_iter().find_map(|(is_wrong, text)| is_wrong.then_some(text));
         }
     }
     Ok(())
@@ -194,6 +200,8 @@ fn backup(collector: &Collector, cluster: &dyn View) -> Result<Option<Backup>, R
     let day = |unix_ms: u64| (unix_ms > 0).then(|| Day::of(unix_ms));
     let query = setting.location.split_once('?').map_or("", |(_, query)| query);
     let region = query.split('&').find_map(|part| part.strip_prefix("region="));
+    // For another server, the region is only a part of the signature.
+    let region = region.filter(|_| !query.contains("endpoint="));
     Ok(Some(Backup {
         region: region.unwrap_or_default().into(),
         is_paused: setting.is_paused,
@@ -202,12 +210,49 @@ fn backup(collector: &Collector, cluster: &dyn View) -> Result<Option<Backup>, R
     }))
 }
 
-/// Who has permissions on the keys of the cluster.
-fn custodians(cluster: &dyn View, today: Day) -> Result<BTreeSet<Box<str>>, Rejection> {
-    let keys = Verbs::of(&[Verb::KeysRotate, Verb::KeysRewrap, Verb::KeysSlot, Verb::KeysShred]);
-    let all = principals(cluster, today)?.into_iter();
-    let custodians = all.filter(|one| !one.is_disabled && one.verbs.intersects(keys));
-    Ok(custodians.map(|one| one.name).collect())
+/// Who has permissions on the keys of the cluster, by the rules of the tenant `default`.
+fn custodians(rules: &Access) -> BTreeSet<Box<str>> {
+    let people = rules.people(|powers| powers.on_cluster.intersects(CUSTODY));
+    people.into_iter().map(|name| format!("{name} of the cluster").into()).collect()
+}
+
+fn has_first_token(rules: &Access) -> bool {
+    rules.enabled().any(|one| *one.actor.person == *FIRST_ADMINISTRATOR)
+}
+
+/// The audit sinks that get the records of a tenant, with their addresses; empty for files.
+fn sinks_of<'p>(
+    pipeline: &'p Pipeline,
+    tenant: &'p str,
+) -> impl Iterator<Item = (&'p str, &'p str)> {
+    let sinks = pipeline.settings.audit.sinks.iter();
+    let own = sinks.filter(move |sink| {
+        sink.tenants.is_empty() || sink.tenants.iter().any(|name| name == tenant)
+    });
+    own.map(|sink| match &sink.kind {
+        Kind::File(_) => (&*sink.name, ""),
+        Kind::Syslog(syslog) => (&*sink.name, &*syslog.address),
+        Kind::Webhook(webhook) => (&*sink.name, &*webhook.url),
+    })
+}
+
+/// The services of a tenant that members reach without TLS. Their addresses are the business of the operators.
+fn plain_connections(pipeline: &Pipeline, view: &dyn View) -> Result<Vec<Box<str>>, Rejection> {
+    let (tenant, issuers) = (view.tenant().name.as_str(), document::trust(view)?.issuers);
+    let endpoints = pipeline.settings.endpoints.iter().filter(|one| one.is_for(tenant));
+    let all = sinks_of(pipeline, tenant).map(|(name, url)| ("audit sink", name, url));
+    let all = all.chain(endpoints.map(|one| ("endpoint", &*one.name, &*one.url)));
+    let all =
+        all.chain(issuers.iter().map(|one| ("identity provider", &*one.name, &*one.keys_url)));
+    let is_plain =
+        |url: &str| ["http://", "tcp://", "udp://"].iter().any(|scheme| url.starts_with(scheme));
+    let plain = all.filter(|(.., urls)| urls.split_whitespace().any(is_plain));
+    Ok(plain.map(|(kind, name, _)| format!("the {kind} {name}").into()).collect())
+}
+
+/// The host in a URL.
+fn host(url: &str) -> Option<Host> {
+    Host::of_authority(url.split_once("://")?.1.split(['/', '?']).next()?.rsplit('@').next()?)
 }
 
 fn slots(pipeline: &Pipeline) -> Vec<Slot> {
@@ -228,21 +273,34 @@ fn slots(pipeline: &Pipeline) -> Vec<Slot> {
 }
 
 fn sinks(pipeline: &Pipeline, tenant: &Tenant) -> Result<Vec<Sink>, RequestError> {
-    let name = tenant.record().name.to_string();
-    let progress = pipeline.store.cluster().sink_progress();
-    let trail = tenant.audit();
+    let (record, cluster) = (tenant.record(), pipeline.store.cluster());
+    let (progress, members, trail) = (cluster.sink_progress(), cluster.members(), tenant.audit());
+    let urls = members.iter().flat_map(|member| &member.client_urls);
+    let urls = urls
+        .chain(&pipeline.settings.peer.advertise_urls)
+        .chain(&pipeline.settings.client.listen_urls);
+    let own_hosts: BTreeSet<String> = urls.filter_map(|url| Some(host(url)?.name)).collect();
+    let is_own = |host: &Host| {
+        host.is_loopback()
+            || own_hosts.contains(&host.name)
+            || ["0.0.0.0", "::"].contains(&&*host.name)
+    };
     let mut found = vec![];
-    for sink in &pipeline.settings.audit.sinks {
-        if !sink.tenants.is_empty() && !sink.tenants.contains(&name) {
-            continue;
-        }
-        let own = progress.iter().find(|own| own.tenant == tenant.id() && *own.sink == *sink.name);
-        let next = trail.records(own.map_or(0, |own| own.before), 1, usize::MAX)?;
+    for (name, url) in sinks_of(pipeline, record.name.as_str()) {
+        let own = progress.iter().find(|own| own.tenant == tenant.id() && *own.sink == *name);
+        let accepted = own.map_or(0, |own| own.before);
+        let next = trail.records(accepted, 1, usize::MAX)?;
         let waiting = next.first().and_then(|(_, bytes)| decode(bytes).ok());
-        let is_late = waiting
-            .is_some_and(|record| record.stamp.unix_ms.saturating_add(SINK_LAG_MS) < unix_ms());
-        let is_remote = !matches!(sink.kind, Kind::File(_));
-        found.push(Sink { name: sink.name.as_str().into(), is_remote, is_late });
+        let is_late = waiting.is_some_and(|record| {
+            accepted == 0 || record.stamp.unix_ms.saturating_add(SINK_LAG_MS) < unix_ms()
+        });
+        let is_remote = host(url).is_some_and(|host| !is_own(&host));
+        found.push(Sink {
+            name: name.into(),
+            is_remote,
+            is_confirmed: !url.starts_with("udp://"),
+            is_late,
+        });
     }
     Ok(found)
 }

@@ -6,11 +6,9 @@ use meridian_client::compliance::api;
 use serde_json::{Value, json};
 
 use super::Place;
-use super::run::{result_json, status};
 use crate::config::time;
 use crate::failure::Failure;
 use crate::out::Out;
-use crate::time::rfc3339_ms;
 
 #[derive(Debug, Args)]
 pub(super) struct Attest {
@@ -75,7 +73,7 @@ fn done(out: &mut Out, answer: &Value, text: String) -> Result<(), Failure> {
     out.done(answer, text)
 }
 
-fn place(control: &str, environment: &str) -> String {
+pub(super) fn place(control: &str, environment: &str) -> String {
     match environment {
         "" => control.to_owned(),
         environment => format!("{control} in {environment}"),
@@ -193,7 +191,7 @@ async fn show_scopes(client: &Client, out: &mut Out, environment: &str) -> Resul
     })
 }
 
-fn attestation_json(one: &api::ControlAttestation) -> Value {
+pub(super) fn attestation_json(one: &api::ControlAttestation) -> Value {
     json!({
         "control": one.control,
         "environment": one.environment,
@@ -207,7 +205,7 @@ fn attestation_json(one: &api::ControlAttestation) -> Value {
     })
 }
 
-fn exception_json(one: &api::ControlException) -> Value {
+pub(super) fn exception_json(one: &api::ControlException) -> Value {
     json!({
         "control": one.control,
         "environment": one.environment,
@@ -220,7 +218,7 @@ fn exception_json(one: &api::ControlException) -> Value {
     })
 }
 
-fn control_json(control: &api::Control) -> Value {
+pub(super) fn control_json(control: &api::Control) -> Value {
     json!({
         "id": control.id,
         "title": control.title,
@@ -265,103 +263,4 @@ pub(super) async fn list(client: &Client, out: &mut Out, standard: &str) -> Resu
         let rows = found.controls.iter().map(row).collect();
         Ok(out.table(&["CONTROL", "CHECKS THAT", "SCOPE TAGS", "REQUIREMENTS", "RECORDS"], rows)?)
     })
-}
-
-pub(super) async fn show(client: &Client, out: &mut Out, control: &str) -> Result<(), Failure> {
-    let request = api::RunControlsRequest { controls: vec![control.into()], ..Default::default() };
-    let results = client.compliance_run(request).await?.results;
-    let found = client.compliance_controls(api::ListControlsRequest::default()).await?;
-    let is_own = |name: &str| name.eq_ignore_ascii_case(control);
-    let Some(own) = found.controls.iter().find(|one| is_own(&one.id)) else {
-        return Err(Failure::not_found(format!("there is no control {control}")));
-    };
-    let attestations: Vec<_> =
-        found.attestations.iter().filter(|one| is_own(&one.control)).collect();
-    let exceptions: Vec<_> = found.exceptions.iter().filter(|one| is_own(&one.control)).collect();
-    let json = {
-        let attestations: Vec<Value> = attestations.iter().copied().map(attestation_json).collect();
-        let exceptions: Vec<Value> = exceptions.iter().copied().map(exception_json).collect();
-        json!({
-            "control": control_json(own),
-            "results": results.iter().map(result_json).collect::<Vec<_>>(),
-            "attestations": attestations,
-            "exceptions": exceptions,
-        })
-    };
-    out.show(&json, |out| {
-        out.line(format!("{} {}", own.id, own.title))?;
-        out.line(format!("requirements: {}", own.requirements.join(", ")))?;
-        out.line(format!("applies to: {}", own.tags.join(", ")))?;
-        if own.protected {
-            out.line("changes that would break it are rejected")?;
-        }
-        for result in &results {
-            out.line("")?;
-            out.line(place(&status(result), &result.environment))?;
-            let parts = [
-                ("wrong", &result.failures),
-                ("open", &result.open),
-                ("evidence", &result.evidence),
-            ];
-            for (name, texts) in parts {
-                for text in texts {
-                    out.line(format!("  {name}: {}", out.cell(text.as_bytes())))?;
-                }
-            }
-            for reference in &result.references {
-                out.line(format!("  record: {}", out.cell(describe(reference).as_bytes())))?;
-            }
-            if result.more_references > 0 {
-                out.line(format!("  and {} more records", result.more_references))?;
-            }
-            if !result.next_step.is_empty() {
-                out.line(format!("  next: {}", result.next_step))?;
-            }
-        }
-        let rows = attestations.iter().map(|one| {
-            vec![
-                "confirmed".into(),
-                one.environment.clone(),
-                one.item.clone(),
-                one.owner.clone(),
-                one.expires.clone(),
-                out.cell(one.statement.as_bytes()),
-            ]
-        });
-        let accepted = exceptions.iter().map(|one| {
-            vec![
-                "accepted".into(),
-                one.environment.clone(),
-                String::new(),
-                one.owner.clone(),
-                one.expires.clone(),
-                out.cell(one.reason.as_bytes()),
-            ]
-        });
-        let rows: Vec<Vec<String>> = rows.chain(accepted).collect();
-        if !rows.is_empty() {
-            out.line("")?;
-            out.table(&["RECORD", "ENVIRONMENT", "ITEM", "OWNER", "UNTIL", "TEXT"], rows)?;
-        }
-        Ok(())
-    })
-}
-
-/// A record with the command that shows it.
-fn describe(reference: &api::ControlReference) -> String {
-    let (name, number) = (&reference.name, reference.number);
-    let command = match reference.kind.as_str() {
-        "change" => format!("`meridian change show {name}`, revision {number}"),
-        "audit_record" => format!("`meridian audit search --cursor {number} --limit 1`"),
-        "audit_trail" => format!("`meridian audit search`, {number} records"),
-        "attestation" | "exception" => format!("recorded at {}", rfc3339_ms(number)),
-        "alert" => format!("`meridian alert show {name}`"),
-        "incident" => format!("`meridian incident show {number}`"),
-        "principal" => "`meridian access can --as`".into(),
-        _ if number > 0 => number.to_string(),
-        _ => String::new(),
-    };
-    let kind = reference.kind.replace('_', " ");
-    let parts = [kind, name.clone(), command].into_iter().filter(|part| !part.is_empty());
-    parts.collect::<Vec<_>>().join(" ")
 }

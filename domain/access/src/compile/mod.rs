@@ -26,7 +26,7 @@ use meridian_core::rejection::Rejection;
 use meridian_core::verb::{Verb, Verbs};
 use meridian_core::view::View;
 
-use crate::grant::{AccessContext, AuthMethod, Effect, Window};
+use crate::grant::{AccessContext, AuthMethod, Conditions, Effect, Grant, Window};
 use crate::identity::{Identity, IdentityKind, Subject};
 use crate::role::{Assignment, Role};
 use crate::scope::{CLUSTER_WIDE, Interval, Region, Scope};
@@ -211,6 +211,23 @@ pub fn compile_assignments(
     Ok(work.finish(Actor::of(&identity.actor())))
 }
 
+/// Compiles what these assignments can allow at any time from `from_ms` on, from any address and with any kind of credential: an upper
+/// bound for reviews, and never the permissions of a request. Only deny grants without conditions count, and the policy does not.
+pub fn compile_possible(
+    view: &dyn View,
+    identity: &Identity,
+    assignments: &[Assignment],
+    from_ms: u64,
+) -> Result<CompiledRights, Rejection> {
+    let at = AccessContext::default();
+    let mut work =
+        Compiler { possible_from_ms: Some(from_ms), ..Compiler::unchecked(view, identity, &at) };
+    for assignment in assignments {
+        work.add_assignment(assignment)?;
+    }
+    Ok(work.finish(Actor::of(&identity.actor())))
+}
+
 struct Compiler<'a> {
     view: &'a dyn View,
     identity: &'a Identity,
@@ -226,6 +243,8 @@ struct Compiler<'a> {
     globs: usize,
     until_ms: Option<u64>,
     by_source: bool,
+    /// Only for [`compile_possible`].
+    possible_from_ms: Option<u64>,
 }
 
 impl<'a> Compiler<'a> {
@@ -238,7 +257,13 @@ impl<'a> Compiler<'a> {
         if identity.tenant != view.tenant().id {
             return Err(Rejection::PermissionDenied);
         }
-        let mut work = Self {
+        let mut work = Self::unchecked(view, identity, at);
+        work.check_policy()?;
+        Ok(work)
+    }
+
+    fn unchecked(view: &'a dyn View, identity: &'a Identity, at: &'a AccessContext) -> Self {
+        Self {
             view,
             identity,
             at,
@@ -250,9 +275,25 @@ impl<'a> Compiler<'a> {
             globs: 0,
             until_ms: None,
             by_source: false,
-        };
-        work.check_policy()?;
-        Ok(work)
+            possible_from_ms: None,
+        }
+    }
+
+    fn is_open(&self, window: Window) -> bool {
+        match self.possible_from_ms {
+            None => window.contains(self.at.now_ms) == Some(true),
+            Some(from_ms) => window.not_after_ms == 0 || window.not_after_ms > from_ms,
+        }
+    }
+
+    fn applies(&self, grant: &Grant, assignment: &Assignment) -> bool {
+        match (self.possible_from_ms, grant.effect) {
+            (None, _) => grant.applies(self.identity.auth_method, self.at),
+            (Some(_), Effect::Allow) => self.is_open(grant.conditions.window),
+            (Some(_), Effect::Deny) => {
+                grant.conditions == Conditions::default() && assignment.window.is_always()
+            }
+        }
     }
 
     fn check_policy(&mut self) -> Result<(), Rejection> {
@@ -366,7 +407,7 @@ impl<'a> Compiler<'a> {
 
     fn add_assignment(&mut self, assignment: &Assignment) -> Result<(), Rejection> {
         self.track_window(assignment.window);
-        if assignment.window.contains(self.at.now_ms) != Some(true) {
+        if !self.is_open(assignment.window) {
             return Ok(());
         }
         if assignment.scope == Scope::Tenant {
@@ -395,7 +436,7 @@ impl<'a> Compiler<'a> {
         for grant in &role.grants {
             self.track_window(grant.conditions.window);
             self.by_source |= !grant.conditions.networks.is_empty();
-            if !grant.applies(self.identity.auth_method, self.at) {
+            if !self.applies(grant, assignment) {
                 continue;
             }
             if self.raws.len() >= limits::GRANTS_PER_SUBJECT_MAX {

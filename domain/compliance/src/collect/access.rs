@@ -1,17 +1,23 @@
-//! Access rules: who has which permissions, compiled as for a request.
+//! Access rules: who can have which permissions, by the compiler that decides requests.
+//!
+//! A permission counts even if it needs a certain network, time or kind of credential, because its holder can meet these conditions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use meridian_access::compile::{CompiledRights, compile, compile_assignments};
-use meridian_access::decide;
+use meridian_access::compile::{CompiledRights, compile_possible};
 use meridian_access::document::{self, Location};
-use meridian_access::grant::AccessContext;
-use meridian_access::identity::{Binding, Identity, IdentityKind, Subject};
-use meridian_access::person;
-use meridian_access::policy::ReadAuditLevel;
-use meridian_access::role::Assignment;
+use meridian_access::filter::allowed_part;
+use meridian_access::identity::{Binding, Identity, Subject};
+use meridian_access::role::{self, Assignment};
 use meridian_access::token::Token;
-use meridian_access::user::User;
+use meridian_access::user::{self, User};
+use meridian_access::{decide, person};
+use meridian_configuration::key::RowKind;
+use meridian_configuration::layer::Place;
+use meridian_configuration::name::Environment;
+use meridian_configuration::reader::{RowReader, Rows as _};
+use meridian_configuration::resolve::Resolver;
+use meridian_core::actor::Actor;
 use meridian_core::caller::AuthMethod;
 use meridian_core::hex::hex;
 use meridian_core::key::{KeyRange, Space};
@@ -22,94 +28,61 @@ use meridian_core::verb::{Verb, Verbs};
 use meridian_core::view::View;
 use sha2::{Digest as _, Sha256};
 
-use crate::day::{DAY_MS, Day};
-use crate::facts::{Access, Facts, Principal, PrincipalKind};
+use crate::day::Day;
+use crate::facts::{Access, Facts, Powers, Principal, PrincipalKind};
 
 /// The number of sets of roles whose permissions are remembered.
 const REMEMBERED_MAX: usize = 256;
 /// The number of characters of a fingerprint.
 const FINGERPRINT_CHARS: usize = 16;
-
-/// Where a verb can be allowed.
-fn targets() -> [Target; 4] {
-    [
-        Target::Tenant,
-        Target::Cluster,
-        Target::AnyKey { space: Space::RAW },
-        Target::AnyKey { space: Space::CONFIG },
-    ]
-}
-
-fn is_allowed(rights: &CompiledRights, verb: Verb, target: Target) -> bool {
-    decide::is_allowed(rights, &[Requirement::new(verb, target)])
-}
+/// The verbs with which a caller changes what programs get.
+const CHANGING: [Verb; 4] = [Verb::Write, Verb::Delete, Verb::Rollback, Verb::Apply];
 
 pub(super) fn rules(view: &dyn View, facts: &Facts, today: Day) -> Result<Access, Rejection> {
     let policy = document::policy(view)?;
-    let now_ms = Some(today.start_ms() + DAY_MS - 1);
-    let at = AccessContext { now_ms, source: None };
-    let nobody = identity(view.tenant().id, &Subject::Certificate("nobody".into()));
-    let rights = compile_assignments(view, &nobody, &[], &at);
-    let (mut denied, mut tried) = (0, 0);
-    for verb in Verb::ALL {
-        for target in targets() {
-            tried += 1;
-            // A policy can deny all callers with a certificate.
-            denied +=
-                usize::from(!rights.as_ref().is_ok_and(|rights| is_allowed(rights, *verb, target)));
-        }
-    }
-    let other =
-        identity(TenantId(view.tenant().id.0.wrapping_add(1)), &Subject::User("root".into()));
-    let mut search = Search { view, at, facts, remembered: vec![], found: vec![] };
-    search.all(today)?;
+    let (from_ms, paths) = (today.start_ms(), paths(view, facts)?);
+    let mut search = Search { view, from_ms, paths, remembered: vec![] };
     Ok(Access {
         is_enabled: document::auth_state(view)?.enabled,
+        is_cluster_open: view.tenant().id != TenantId::DEFAULT && !view.cluster().is_auth_enabled(),
+        accepts_passwords: policy.proofs.accepts(AuthMethod::Password),
         password_chars_min: policy.password_chars_min,
         lock_after: policy.lock_after,
         lock_seconds: policy.lock_seconds,
-        principals: search.found,
-        records_reads: policy.audited.iter().any(|rule| rule.detail > ReadAuditLevel::Off),
-        issuers: document::trust(view)?.issuers.len(),
+        principals: search.all()?,
+        policy: policy.clone(),
         regions: policy.regions,
-        denied: (denied, tried),
-        isolates_tenants: compile(view, &other, &at).is_err(),
-        fingerprint: fingerprint(view)?,
+        fingerprint: fingerprint(view, facts)?,
     })
 }
 
-fn identity(tenant: TenantId, subject: &Subject) -> Identity {
-    let (kind, auth_method) = match subject {
-        Subject::User(_) => (IdentityKind::User, AuthMethod::Password),
-        Subject::Certificate(_) => (IdentityKind::Certificate, AuthMethod::Certificate),
-        Subject::Jwt(_) | Subject::Group(_) => (IdentityKind::Jwt, AuthMethod::Jwt),
-        Subject::Token(_) => (IdentityKind::Token, AuthMethod::Token),
-    };
-    Identity {
-        tenant,
-        kind,
-        name: subject.name().into(),
-        auth_method,
-        groups: vec![],
-        display_name: "".into(),
-    }
-}
-
-/// Identifies roles, the policy, trusted issuers and protections. Users change daily and do not count.
-fn fingerprint(view: &dyn View) -> Result<Box<str>, Rejection> {
+/// Identifies the rules that the cluster enforces by itself. Users change daily and do not count.
+fn fingerprint(view: &dyn View, facts: &Facts) -> Result<Box<str>, Rejection> {
     let mut hash = Sha256::new();
-    let prefixes: [(Space, &'static [u8]); 4] = [
-        (Space::ACCESS, b"role/"),
-        (Space::ACCESS, b"policy"),
-        (Space::ACCESS, b"trust"),
-        (Space::COMPLIANCE, b"p"),
-    ];
-    for (space, prefix) in prefixes {
-        for row in space.rows(view, KeyRange::prefix(prefix.into()))? {
-            for part in [&row.key, &row.value] {
-                hash.update((part.len() as u64).to_be_bytes());
-                hash.update(part);
-            }
+    let mut add = |part: &[u8]| {
+        hash.update((part.len() as u64).to_be_bytes());
+        hash.update(part);
+    };
+    add(&[document::auth_state(view)?.enabled, document::requires_second_person(view)?]
+        .map(u8::from));
+    add(&document::encode(&document::policy(view)?));
+    add(&document::encode(&document::trust(view)?));
+    add(&document::encode(&document::issuer_rules(view)?));
+    let protections = (Space::COMPLIANCE, KeyRange::prefix("p".into()));
+    for (space, range) in [(Space::ACCESS, Location::roles().range), protections] {
+        for row in space.rows(view, range)? {
+            add(&row.key);
+            add(&row.value);
+        }
+    }
+    for one in facts.environments.iter().filter(|one| one.approvals > 0) {
+        add(format!("{} {} {:?}", one.name, one.approvals, one.parents).as_bytes());
+    }
+    let reader = RowReader::of(view);
+    for kind in [RowKind::Refusals, RowKind::Detection, RowKind::Retention] {
+        for (key, held) in reader.peek(&kind.prefix(), false)? {
+            add(&key.encode());
+            add(&held.row.state);
         }
     }
     let mut text = hex(hash.finalize());
@@ -117,28 +90,60 @@ fn fingerprint(view: &dyn View) -> Result<Box<str>, Rejection> {
     Ok(text.into())
 }
 
-type Held = (Verbs, BTreeSet<Box<str>>);
+/// Prefixes of permission paths, with the tagged environments that get what is written there.
+type Paths<'f> = BTreeMap<String, Vec<&'f str>>;
+
+fn paths<'f>(view: &dyn View, facts: &'f Facts) -> Result<Paths<'f>, Rejection> {
+    let mut tagged = facts.environments.iter().filter(|one| !one.tags.is_empty()).peekable();
+    let mut paths = Paths::new();
+    if tagged.peek().is_none() {
+        return Ok(paths);
+    }
+    let reader = RowReader::of(view);
+    let resolver = Resolver::new(&reader);
+    let states: BTreeMap<_, _> = resolver.environments()?.into_iter().collect();
+    let of_applications = resolver.applications()?.into_iter();
+    let of_applications: BTreeSet<_> = of_applications.flat_map(|(_, one)| one.profiles).collect();
+    for environment in tagged {
+        let lineage = resolver.lineage(Some(&Environment::new(&environment.name)?))?;
+        let profiles = lineage.iter().filter_map(|name| states.get(name));
+        let profiles = profiles.flat_map(|state| &state.profiles).chain(&of_applications);
+        let profiles = profiles.cloned().map(Place::Profile);
+        let own = lineage.iter().cloned().map(Place::Environment).chain([Place::Defaults]);
+        let places = own.flat_map(|place| [format!("{place}/"), format!("secret/{place}/")]);
+        let places = places.chain(profiles.map(|place| format!("{place}/")));
+        for prefix in places.chain(["region/".into(), "labels/".into()]) {
+            paths.entry(prefix).or_default().push(&environment.name);
+        }
+    }
+    Ok(paths)
+}
 
 struct Search<'a> {
     view: &'a dyn View,
-    at: AccessContext,
-    facts: &'a Facts,
+    from_ms: u64,
+    paths: Paths<'a>,
     /// Most principals share a few sets of roles.
-    remembered: Vec<(AuthMethod, Vec<Assignment>, Held)>,
-    found: Vec<Principal>,
+    remembered: Vec<(Vec<Assignment>, Powers)>,
 }
 
 impl Search<'_> {
-    fn all(&mut self, today: Day) -> Result<(), Rejection> {
-        let view = self.view;
+    fn all(&mut self) -> Result<Vec<Principal>, Rejection> {
+        let (view, mut found) = (self.view, vec![]);
+        let plain = |subject: &Subject, kind, powers| {
+            let actor = Actor::of(&subject.to_string());
+            Principal { actor, kind, powers, ..Principal::default() }
+        };
         document::each(view, Location::users(), |_, user: User| {
             let kind = match user.password {
                 Some(_) => PrincipalKind::User,
                 None => PrincipalKind::PasswordlessUser,
             };
-            let disabled = user.disabled;
-            let found = self.principal(&Subject::User(user.name), kind, user.roles, disabled)?;
-            self.found.push(found);
+            let is_root =
+                *user.name == *user::ROOT && user.roles.contains(&Assignment::of(role::ROOT));
+            let powers = Powers { is_root, ..self.powers(user.roles)? };
+            let is_disabled = user.disabled;
+            found.push(Principal { is_disabled, ..plain(&Subject::User(user.name), kind, powers) });
             Ok(())
         })?;
         document::each(view, Location::bindings(), |key, binding: Binding| {
@@ -148,83 +153,79 @@ impl Search<'_> {
                 Subject::Group(_) => PrincipalKind::Group,
                 _ => PrincipalKind::Jwt,
             };
-            let found = self.principal(&subject, kind, binding.roles, false)?;
-            self.found.push(found);
+            found.push(plain(&subject, kind, self.powers(binding.roles)?));
             Ok(())
         })?;
         document::each(view, Location::tokens(), |_, token: Token| {
-            let has_ended = !token.is_alive(today.start_ms())
-                || person::lapse_of_holder(view, &token)?.is_some();
-            let (behind, since) =
+            let is_disabled =
+                !token.is_alive(self.from_ms) || person::lapse_of_holder(view, &token)?.is_some();
+            let (actor, since) =
                 (person::of_token(view, &token)?, person::issued_before(view, &token)?);
             let mut former_issuers = vec![];
-            for issuer in behind.issuers {
-                former_issuers.extend(person::lapse(view, &issuer, since)?.map(|_| issuer));
+            for issuer in &actor.issuers {
+                former_issuers.extend(person::lapse(view, issuer, since)?.map(|_| issuer.clone()));
             }
-            let found = self.principal(
-                &Subject::Token(token.id),
-                PrincipalKind::Token,
-                token.roles,
-                has_ended,
-            )?;
-            let (holder, person) = (token.holder, Some(behind.person));
-            self.found.push(Principal { holder, person, former_issuers, ..found });
+            let powers = Powers { lasting: Verbs::NONE, ..self.powers(token.roles)? };
+            let kind = PrincipalKind::Token;
+            found.push(Principal { actor, kind, powers, is_disabled, former_issuers });
             Ok(())
-        })
+        })?;
+        Ok(found)
     }
 
-    fn principal(
-        &mut self,
-        subject: &Subject,
-        kind: PrincipalKind,
-        roles: Vec<Assignment>,
-        is_disabled: bool,
-    ) -> Result<Principal, Rejection> {
-        let has_end = !roles.is_empty() && roles.iter().all(|role| role.window.not_after_ms > 0);
-        let (verbs, changes) = self.held(subject, roles)?;
-        let name = subject.to_string().into();
-        Ok(Principal { name, kind, verbs, has_end, is_disabled, changes, ..Principal::default() })
-    }
-
-    /// What a principal may do somewhere, and which tagged environments it may change.
-    fn held(&mut self, subject: &Subject, roles: Vec<Assignment>) -> Result<Held, Rejection> {
-        let identity = identity(self.view.tenant().id, subject);
-        let method = identity.auth_method;
-        let mut remembered = self.remembered.iter();
-        if let Some((.., held)) = remembered.find(|(by, same, _)| *by == method && *same == roles) {
-            return Ok(held.clone());
+    fn powers(&mut self, roles: Vec<Assignment>) -> Result<Powers, Rejection> {
+        if let Some((_, powers)) = self.remembered.iter().find(|(same, _)| *same == roles) {
+            return Ok(powers.clone());
         }
-        let held = match compile_assignments(self.view, &identity, &roles, &self.at) {
-            Ok(rights) => {
-                let is_held =
-                    |verb: &&Verb| targets().into_iter().any(|on| is_allowed(&rights, **verb, on));
-                let verbs: Vec<Verb> = Verb::ALL.iter().filter(is_held).copied().collect();
-                let tagged = self.facts.environments.iter().filter(|one| !one.tags.is_empty());
-                let changes = tagged.filter(|one| can_change(&rights, &one.name));
-                (Verbs::of(&verbs), changes.map(|one| one.name.clone()).collect())
+        let mut powers = Powers::default();
+        if !self.add(&mut powers, &roles)? {
+            // Under the conditions of a request, fewer grants apply, and may be within the limit.
+            for role in &roles {
+                self.add(&mut powers, std::slice::from_ref(role))?;
             }
-            // All of its requests are rejected.
-            Err(Rejection::PermissionDenied | Rejection::AccessTooLarge { .. }) => Held::default(),
-            Err(error) => return Err(error),
-        };
-        if self.remembered.len() < REMEMBERED_MAX {
-            self.remembered.push((method, roles, held.clone()));
         }
-        Ok(held)
+        let mut lasting = Powers::default();
+        for role in roles.iter().filter(|role| role.window.not_after_ms == 0) {
+            self.add(&mut lasting, std::slice::from_ref(role))?;
+        }
+        powers.lasting = powers.verbs.without(powers.verbs.without(lasting.verbs));
+        if self.remembered.len() < REMEMBERED_MAX {
+            self.remembered.push((roles, powers.clone()));
+        }
+        Ok(powers)
+    }
+
+    /// Adds what some roles allow together. Returns false if they have too many grants.
+    fn add(&self, powers: &mut Powers, roles: &[Assignment]) -> Result<bool, Rejection> {
+        let tenant = self.view.tenant().id;
+        let rights =
+            match compile_possible(self.view, &Identity::user(tenant, ""), roles, self.from_ms) {
+                Err(Rejection::AccessTooLarge { .. }) => return Ok(false),
+                rights => rights?,
+            };
+        // Only the rules of the tenant `default` decide about the cluster.
+        if tenant == TenantId::DEFAULT {
+            powers.on_cluster = powers.on_cluster.union(verbs(&rights, &[Target::Cluster]));
+        }
+        let [raw, config] = [Space::RAW, Space::CONFIG].map(|space| Target::AnyKey { space });
+        let own = verbs(&rights, &[Target::Tenant, raw, config]);
+        powers.verbs = powers.verbs.union(own).union(powers.on_cluster);
+        for (prefix, environments) in &self.paths {
+            let range = KeyRange::prefix(prefix.clone().into());
+            let is_allowed = |verb| allowed_part(&rights, verb, Space::CONFIG, &range).is_some();
+            if CHANGING.into_iter().any(is_allowed) {
+                powers.changes.extend(environments.iter().map(|name| Box::from(*name)));
+            }
+        }
+        Ok(true)
     }
 }
 
-/// Whether a caller may write something in an environment.
-fn can_change(rights: &CompiledRights, environment: &str) -> bool {
-    let range = KeyRange::prefix(format!("environment/{environment}/").into());
-    let whole = Target::Keys { space: Space::CONFIG, range: range.clone() };
-    if is_allowed(rights, Verb::Write, whole) {
-        return true;
-    }
-    let table = rights.table(Verb::Write);
-    let spans = table.and_then(|table| table.allow.spans(Space::CONFIG));
-    spans.and_then(|spans| spans.first_overlap(&range)).is_some_and(|key| {
-        let key = KeyRange::single(key);
-        is_allowed(rights, Verb::Write, Target::Keys { space: Space::CONFIG, range: key })
-    })
+/// The verbs that are allowed on one of some targets.
+fn verbs(rights: &CompiledRights, targets: &[Target]) -> Verbs {
+    let is_allowed = |verb: &Verb| {
+        let mut each = targets.iter();
+        each.any(|on| decide::is_allowed(rights, &[Requirement::new(*verb, on.clone())]))
+    };
+    Verbs::of(&Verb::ALL.iter().copied().filter(is_allowed).collect::<Vec<_>>())
 }

@@ -1,245 +1,394 @@
-//! Scans layers and raw keys for values that must not be there.
+//! Searches what a tenant stores for values that must not be there.
 //!
-//! The name of a member can be such a value itself. Then `*` stands for it, because places appear in reports.
+//! ```text
+//!   configuration         layers with their files, names, descriptions, schemas, waiting changes
+//!   its history           earlier layers, reasons and tickets
+//!   effective documents   of tagged environments, where references assemble a value
+//!   raw keys              names and values
+//!   other features        only card numbers, because these rows also name users
+//! ```
+//!
+//! The member adds the versions that were not compacted, and the audit trail. Each search has its own limits, and names what it has
+//! left out.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use meridian_audit::record::{AuditAction, Record as AuditRecord};
+use meridian_configuration::binding::rows::VersionState;
+use meridian_configuration::change::WaitingChange;
+use meridian_configuration::change::guard::uses::ExceptionUse;
+use meridian_configuration::change::history::Record;
+use meridian_configuration::change::set::Edit;
+use meridian_configuration::change::set::schema::SchemaEdit;
 use meridian_configuration::key::{Key, RowKind};
-use meridian_configuration::layer::{Layer, Place};
+use meridian_configuration::layer::{Layer, Place, Target};
+use meridian_configuration::name::{Application, Document, Environment};
 use meridian_configuration::reader::RowReader;
+use meridian_configuration::resolve::Resolver;
+use meridian_configuration::row::{
+    ApplicationState, EnvironmentState, FreezeState, Row, RowState as _,
+};
+use meridian_configuration::source::{Content as LayerContent, Source};
 use meridian_configuration::value::Value;
 use meridian_core::key::{KeyRange, Space};
-use meridian_core::kv::{Order, Range};
+use meridian_core::kv::{KeyValue, Order, Range};
 use meridian_core::rejection::Rejection;
-use meridian_secret_value::detect;
-use meridian_secret_value::detect::Finding as Detected;
-use meridian_secret_value::personal::{self, PersonalData};
+use meridian_core::revision::Revision;
+use meridian_core::view::View;
 
-use super::{Extent, after};
+use super::{Extent, after, forms};
 use crate::facts::{Content, Facts, Finding, FindingKind};
 
-/// The number of layers in one read.
-const BATCH: usize = 500;
-/// The number of raw keys in one read, and the maximum that a scan reads.
-const KEYS_BATCH: i64 = 2_000;
-const KEYS_MAX: u64 = 200_000;
-/// Longer raw values are not searched.
-const VALUE_BYTES_MAX: usize = 64 << 10;
-/// The maximum number of findings in one layer.
-const FINDINGS_MAX: usize = 100;
+/// The number of rows in one read.
+const BATCH: i64 = 500;
+/// The maximum number of rows, and of their bytes, in one search.
+pub const SEARCHED_ROWS_MAX: u64 = 200_000;
+const BYTES_MAX: usize = 64 << 20;
+/// The maximum number of findings of one kind and environment in one search.
+const FINDINGS_MAX: usize = 1_000;
+/// The spaces of other features in which people write texts.
+const NOTES: [Space; 5] =
+    [Space::ALERT, Space::INCIDENT, Space::EXPERIMENT, Space::COMPLIANCE, Space::ROTATION];
 
-/// Card numbers that payment services publish for tests.
-const TEST_CARDS: &[&str] = &[
-    "30569309025904",
-    "3530111333300000",
-    "371449635398431",
-    "378282246310005",
-    "4000056655665556",
-    "4012888888881881",
-    "4111111111111111",
-    "4242424242424242",
-    "5105105105105100",
-    "5555555555554444",
-    "6011111111111117",
-];
-
-/// What a value with a name looks like.
-fn inspect(name: &str, text: &str) -> Option<FindingKind> {
-    let digits: String = text.chars().filter(|c| !matches!(c, ' ' | '-')).take(20).collect();
-    if TEST_CARDS.contains(&digits.as_str()) {
-        return Some(FindingKind::TestCard);
-    }
-    if is_authentication(name, text) {
-        return Some(FindingKind::SensitiveAuthentication);
-    }
-    match detect::inspect(name, text)? {
-        Detected::Credential(_) => Some(FindingKind::Credential),
-        Detected::Personal(PersonalData::CardNumber) => Some(FindingKind::CardNumber),
-        Detected::Personal(_) => Some(FindingKind::Personal),
-    }
-}
-
-/// Whether this is a card verification code or the data of a magnetic track.
-fn is_authentication(name: &str, text: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    let is_code = (3..=4).contains(&text.len()) && text.bytes().all(|b| b.is_ascii_digit());
-    let names = ["cvv", "cvv2", "cvc", "cvc2", "cardverificationcode", "card_verification_code"];
-    let is_track = text.starts_with("%B") && text.contains('^')
-        || text.starts_with(';') && text.contains('=') && text.ends_with('?');
-    is_code && names.contains(&name.as_str()) || is_track && text.len() >= 20
-}
-
-/// Searches a value and everything in it.
-pub(super) fn search(name: &str, value: &Value, place: &mut String, found: &mut Vec<Finding>) {
-    if found.len() >= FINDINGS_MAX {
-        return;
-    }
-    let mut add = |kind, place: &str| found.push(Finding { kind, place: place.into() });
-    match value {
-        Value::Null | Value::Bool(_) => {}
-        Value::Number(number) => {
-            // Other numbers are no credentials and no personal data.
-            if number.literal().len() >= 3
-                && let Some(kind) = inspect(name, number.literal())
-                && !matches!(kind, FindingKind::Credential | FindingKind::Personal)
-            {
-                add(kind, place);
-            }
-        }
-        Value::Text(text) => {
-            if let Some(kind) = inspect(name, text) {
-                add(kind, place);
-            }
-        }
-        Value::List(elements) => {
-            for (index, element) in elements.iter().enumerate() {
-                let length = place.len();
-                place.push_str(&format!("/{index}"));
-                search(name, element, place, found);
-                place.truncate(length);
-            }
-        }
-        Value::Object(members) => {
-            for (member, value) in members {
-                let length = place.len();
-                let personal = personal::find("", member);
-                place.push('/');
-                place.push_str(if personal.is_some() { "*" } else { member });
-                if let Some(kind) = personal {
-                    let is_card = kind == PersonalData::CardNumber;
-                    let kind =
-                        if is_card { FindingKind::CardNumber } else { FindingKind::Personal };
-                    found.push(Finding { kind, place: format!("{place} (a name)").into() });
-                }
-                search(member, value, place, found);
-                place.truncate(length);
-            }
-        }
-    }
-}
-
-/// Searches the content of a layer.
-pub(super) fn search_layer(layer: &Layer, value: &Value) -> Vec<Finding> {
-    let mut found = vec![];
-    search("", value, &mut format!("{layer}#"), &mut found);
-    found
-}
-
-/// Adds what is in the layers of environments, in other layers and in raw keys.
-pub(super) fn scan(
-    reader: &RowReader<'_>,
+/// Searches everything at the revision of a view, or the rows that a write changes.
+pub(super) fn search(
+    view: &dyn View,
     extent: Extent<'_>,
     facts: &mut Facts,
 ) -> Result<(), Rejection> {
-    let names = facts.environments.iter().map(|environment| environment.name.clone());
-    let indexes: BTreeMap<Box<str>, usize> = names.zip(0..).collect();
-    let mut range = KeyRange::prefix(RowKind::Content.prefix());
-    loop {
-        let rows = match extent {
-            Extent::Rows(keys) => {
-                let is_layer = |key: &&Bytes| key.first() == Some(&(RowKind::Content as u8));
-                let mut rows = vec![];
-                for key in keys.iter().filter(is_layer) {
-                    rows.extend(reader.batch(KeyRange::single(key.clone()), 1)?);
-                }
-                rows
-            }
-            _ => reader.batch(range.clone(), BATCH)?,
-        };
-        for (key, held) in &rows {
-            let Key::Content(layer) = key else { continue };
-            let index = match &layer.place {
-                Place::Environment(name) => indexes.get(name.as_str()),
-                _ => None,
-            };
-            let environment = index.and_then(|index| facts.environments.get_mut(*index));
-            let content = match environment {
-                Some(environment) => {
-                    let application = layer.application.as_ref();
-                    environment.applications.extend(application.map(|name| name.as_str().into()));
-                    &mut environment.content
-                }
-                None => &mut facts.shared,
-            };
-            content.scanned += 1;
-            content.findings.extend(search_layer(layer, &*held.content()?));
+    if let Extent::Rows(keys) = extent {
+        let mut search = Search { skips_earlier: true, ..Search::new("rows") };
+        for key in keys {
+            search.range(view, Space::CONFIG, KeyRange::single(key.clone()))?;
         }
-        match rows.last() {
-            Some((last, _)) if matches!(extent, Extent::All) && rows.len() == BATCH => {
-                range = after(&last.encode(), &range);
-            }
-            _ => break,
-        }
+        facts.content = search.finish();
+        return Ok(());
     }
-    if matches!(extent, Extent::All) {
-        scan_keys(reader, &mut facts.shared)?;
+    let history = KeyRange::prefix(RowKind::History.prefix());
+    let mut present = Search::new("rows of configuration");
+    for letter in (b'a'..=b'z').filter(|letter| *letter != RowKind::History as u8) {
+        present.range(view, Space::CONFIG, KeyRange::prefix(vec![letter].into()))?;
+    }
+    let effective = effective_documents(view, facts, &present.referring)?;
+    let (mut earlier, mut raw) = (Search::new("recorded changes"), Search::new("raw keys"));
+    earlier.range(view, Space::CONFIG, history)?;
+    raw.range(view, Space::RAW, KeyRange::all())?;
+    let mut notes = Search::new("rows of other features");
+    for space in NOTES {
+        notes.range(view, space, KeyRange::all())?;
+    }
+    // These rows change with time, and their number would make reports about the same state differ.
+    notes.rows = 0;
+    for search in [present, effective, earlier, raw, notes] {
+        facts.content.add(search.finish());
     }
     Ok(())
 }
 
-/// Searches raw keys. Their names can be personal data, so findings have their revision instead.
-fn scan_keys(reader: &RowReader<'_>, content: &mut Content) -> Result<(), Rejection> {
-    let mut read = 0;
-    let mut range =
-        Range { limit: KEYS_BATCH, order: Order::Ascend, ..Range::of(Space::RAW, KeyRange::all()) };
-    loop {
-        let found = reader.view().range(&range)?;
-        for row in &found.kvs {
-            let Ok(name) = std::str::from_utf8(&row.key) else { continue };
-            let value = Some(&row.value).filter(|value| value.len() <= VALUE_BYTES_MAX);
-            let value = value.and_then(|value| std::str::from_utf8(value).ok()).unwrap_or_default();
-            let last = name.rsplit('/').next().unwrap_or_default();
-            let kind = inspect(last, value).or_else(|| inspect("", last));
-            if let Some(kind) = kind {
-                let place = format!("a raw key of revision {}", row.mod_revision).into();
-                content.findings.push(Finding { kind, place });
-            }
-        }
-        read += found.kvs.len() as u64;
-        match found.kvs.last() {
-            Some(last) if found.more && read < KEYS_MAX => {
-                range.range = after(&last.key, &range.range);
-            }
-            _ => {
-                content.scanned += read;
-                content.is_partial |= found.more;
-                return Ok(());
+/// Searches the documents with references as the tagged environments get them.
+fn effective_documents(
+    view: &dyn View,
+    facts: &Facts,
+    referring: &BTreeSet<(Option<Application>, Document)>,
+) -> Result<Search, Rejection> {
+    let mut search = Search::new("documents with references");
+    let reader = RowReader::of(view);
+    let mut documents = vec![];
+    for (name, _) in Resolver::new(&reader).applications()? {
+        let range = |owner| {
+            let all = referring.iter().skip_while(move |(other, _)| other.as_ref() != owner);
+            all.take_while(move |(other, _)| other.as_ref() == owner)
+        };
+        let own = range(None)
+            .chain(range(Some(&name)))
+            .take(SEARCHED_ROWS_MAX as usize + 1 - documents.len());
+        documents
+            .extend(own.map(|(_, document)| (name.clone(), document.clone())).collect::<Vec<_>>());
+    }
+    for environment in facts.environments.iter().filter(|one| !one.tags.is_empty()) {
+        let (resolver, name) = (Resolver::new(&reader), Environment::new(&environment.name)?);
+        for (application, document) in &documents {
+            let variants = resolver.variants(application, document).unwrap_or_default();
+            for (region, labels) in
+                [Default::default()].into_iter().chain(variants).collect::<BTreeSet<_>>()
+            {
+                let target = Target { environment: Some(name.clone()), region, labels };
+                // Nobody gets a document whose references cannot be resolved.
+                let found = resolver.effective(application, document, &target).ok().flatten();
+                if !search.admits(found.as_ref().map_or(0, |found| found.template.bytes())) {
+                    return Ok(search);
+                }
+                let Some(found) = found else { continue };
+                let (shown, _) = forms::in_name(&format!("{application}/{document} for {name}"));
+                search.environment = environment.name.clone();
+                search.value(&shown, &found.template);
             }
         }
     }
+    Ok(search)
 }
 
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
+/// One search.
+#[derive(Default)]
+pub struct Search {
+    /// What its rows are, in the plural.
+    what: &'static str,
+    found: Content,
+    rows: u64,
+    bytes: usize,
+    is_partial: bool,
+    /// The number of values that are no text.
+    binary: usize,
+    counts: BTreeMap<(FindingKind, Box<str>), usize>,
+    /// Whether only the reasons of recorded changes count. A protection finds the written values in their layers.
+    skips_earlier: bool,
+    /// The last recorded state of each row, which the next record has again.
+    recorded: BTreeMap<Bytes, Bytes>,
+    /// The documents with references.
+    referring: BTreeSet<(Option<Application>, Document)>,
+    /// The environment and, if it is an earlier version, the revision of what is being searched.
+    environment: Box<str>,
+    revision: Option<Revision>,
+}
 
-    use meridian_configuration::format::json;
-
-    use super::*;
-
-    fn kinds(text: &str) -> Vec<(FindingKind, String)> {
-        let mut found = vec![];
-        search("", &json::read(text.as_bytes()).unwrap(), &mut String::from("x"), &mut found);
-        found.into_iter().map(|finding| (finding.kind, finding.place.to_string())).collect()
+impl Search {
+    pub fn new(what: &'static str) -> Self {
+        Self { what, ..Self::default() }
     }
 
-    #[test]
-    fn findings_have_places_and_no_values() {
-        use FindingKind::*;
-        let one = |kind, place: &str| vec![(kind, place.to_owned())];
-        assert_eq!(kinds(r#"{"card": "4539 5780 8136 2599"}"#), one(CardNumber, "x/card"));
-        assert_eq!(kinds(r#"{"cards": [1, 4539578081362599]}"#), one(CardNumber, "x/cards/1"));
-        assert_eq!(kinds(r#"{"card": "4242-4242-4242-4242"}"#), one(TestCard, "x/card"));
-        assert_eq!(kinds(r#"{"cvv": "123"}"#), one(SensitiveAuthentication, "x/cvv"));
-        assert_eq!(kinds(r#"{"owner": "ann.smith@acme.com"}"#), one(Personal, "x/owner"));
-        assert_eq!(
-            kinds(r#"{"db": {"password": "hunter2-x9"}}"#),
-            one(Credential, "x/db/password")
-        );
-        let found = kinds(r#"{"ann.smith@acme.com": {"password": "hunter2-x9"}}"#);
-        assert_eq!(found.len(), 2);
-        assert!(found.iter().all(|(_, place)| !place.contains("ann")), "{found:?}");
-        assert_eq!(kinds(r#"{"port": 8080, "pin": "A4", "max": 123}"#), []);
+    /// Searches a version that was replaced or deleted. Returns false at the limit.
+    pub fn earlier_version(&mut self, space: Space, version: &KeyValue) -> bool {
+        let is_searched = space == Space::RAW || space == Space::CONFIG;
+        !is_searched || self.row(space, version, Some(version.mod_revision))
+    }
+
+    pub(super) fn audit_record(&mut self, number: u64, record: &AuditRecord) {
+        let keys = record.rows.iter().filter(|row| row.space == Space::RAW);
+        let keys = keys.map(|row| String::from_utf8_lossy(&row.key));
+        // The descriptions of changed rules have the names of users, which identify callers anyway.
+        let object = if record.deed == AuditAction::Access { "" } else { &record.object };
+        let said = [&*record.origin.reason, &*record.origin.ticket].map(Into::into);
+        let texts: Vec<_> = keys.chain(said).filter(|text| !text.is_empty()).collect();
+        if self.admits(object.len() + texts.iter().map(|text| text.len()).sum::<usize>()) {
+            let kinds = texts.iter().flat_map(|text| forms::in_text("", text));
+            for kind in kinds.chain(forms::in_name(object).1) {
+                self.add(kind, format!("the audit record {number}"));
+            }
+        }
+    }
+
+    pub fn finish(mut self) -> Content {
+        let Self { what, rows, binary, .. } = self;
+        if rows > 0 {
+            self.found.searched.push(format!("{what}: {rows}").into());
+        }
+        if self.is_partial {
+            self.found.gaps.push(format!("there are more {what} than a search reads").into());
+        }
+        if binary > 0 {
+            let gap = format!(
+                "{what} with binary or encrypted values, in which only plain text was searched: {binary}"
+            );
+            self.found.gaps.push(gap.into());
+        }
+        self.found
+    }
+
+    /// Counts a row. Returns false if it is beyond the limits.
+    fn admits(&mut self, bytes: usize) -> bool {
+        self.bytes = self.bytes.saturating_add(bytes);
+        self.is_partial |= self.rows >= SEARCHED_ROWS_MAX || self.bytes > BYTES_MAX;
+        self.rows += u64::from(!self.is_partial);
+        !self.is_partial
+    }
+
+    fn range(&mut self, view: &dyn View, space: Space, range: KeyRange) -> Result<(), Rejection> {
+        let mut range = Range { limit: BATCH, order: Order::Ascend, ..Range::of(space, range) };
+        loop {
+            let found = view.range(&range)?;
+            let is_complete = found.kvs.iter().all(|row| self.row(space, row, None));
+            match found.kvs.last() {
+                Some(last) if is_complete && found.more => {
+                    range.range = after(&last.key, &range.range)
+                }
+                _ => return Ok(()),
+            }
+        }
+    }
+
+    fn row(&mut self, space: Space, row: &KeyValue, revision: Option<Revision>) -> bool {
+        if !self.admits(row.key.len() + row.value.len()) {
+            return false;
+        }
+        (self.environment, self.revision) = ("".into(), revision);
+        if space == Space::CONFIG {
+            let decoded = Key::decode(&row.key).zip(Row::decode(&row.value).ok());
+            let is_read = decoded.and_then(|(key, stored)| {
+                let written =
+                    stored.stamps.first().map(|stamp| stamp.revision).filter(|at| *at > 0);
+                self.state(&key, &stored.state, written.unwrap_or(row.mod_revision))
+            });
+            self.binary += usize::from(is_read.is_none());
+            return true;
+        }
+        let (name, value) =
+            (String::from_utf8_lossy(&row.key), String::from_utf8_lossy(&row.value));
+        let mut kinds = forms::in_text(name.rsplit('/').next().unwrap_or_default(), &value);
+        let mut place = "a raw key".to_owned();
+        if space == Space::RAW {
+            kinds.extend(forms::in_text("", &name));
+            self.binary += usize::from(forms::is_binary(&value));
+        } else {
+            kinds.retain(|kind| *kind == FindingKind::CardNumber);
+            place = format!("a row of the space {space}");
+        }
+        // The name can be personal data, so the revision stands for it.
+        for kind in kinds {
+            self.add(kind, format!("{place} of revision {}", row.mod_revision));
+        }
+        true
+    }
+
+    /// Searches a row of the configuration; none if it cannot be read.
+    fn state(&mut self, key: &Key, state: &[u8], written: Revision) -> Option<()> {
+        let place = &self.name(key);
+        match key {
+            Key::Content(layer) => {
+                let LayerContent { value, source } = LayerContent::decode(state).ok()?;
+                self.layer(place, &value, source.as_ref());
+                if self.revision.is_none() && state.windows(6).any(|part| part == b"${ref:") {
+                    self.referring.insert((layer.application.clone(), layer.document.clone()));
+                }
+            }
+            Key::Environment(_) => {
+                self.text(place, &EnvironmentState::decode(state).ok()?.description)
+            }
+            Key::Application(_) => {
+                self.text(place, &ApplicationState::decode(state).ok()?.description)
+            }
+            Key::Freeze(_) => self.text(place, &FreezeState::decode(state).ok()?.reason),
+            Key::SchemaVersion(..) => self.text(place, &VersionState::decode(state).ok()?.source),
+            Key::Waiting(_) => self.waiting(place, &WaitingChange::decode(state).ok()?),
+            Key::History { .. } => self.record(place, Record::decode(state).ok()?, written)?,
+            Key::Exception { .. } => {
+                let used = ExceptionUse::decode(state).ok()?;
+                self.text(place, &used.reason);
+                self.text(place, &used.review.map(|review| review.text).unwrap_or_default());
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// Searches the name of a row, and returns it as reports may show it.
+    fn name(&mut self, key: &Key) -> String {
+        self.environment = match key {
+            Key::Content(Layer { place: Place::Environment(name), .. })
+            | Key::Environment(name) => name.as_str(),
+            Key::Secret(secret) => secret.environment.as_ref().map_or("", |name| name.as_str()),
+            _ => "",
+        }
+        .into();
+        let (shown, kinds) = forms::in_name(&key.to_string());
+        for kind in kinds {
+            self.add(kind, format!("{shown} (a name)"));
+        }
+        shown
+    }
+
+    fn record(&mut self, place: &str, record: Record, written: Revision) -> Option<()> {
+        for text in [&record.reason, &record.ticket] {
+            self.text(&format!("{place} (its reason or ticket)"), text);
+        }
+        for item in record.items.into_iter().filter(|_| !self.skips_earlier).collect::<Vec<_>>() {
+            let key = Key::decode(&item.key).filter(|key| !matches!(key, Key::History { .. }))?;
+            let last = self.recorded.remove(&item.key);
+            let before = item.before.filter(|before| Some(before) != last.as_ref());
+            for (state, revision) in [(&before, written - 1), (&item.after, written)] {
+                if let Some(state) = state {
+                    self.revision = Some(revision);
+                    self.state(&key, state, revision)?;
+                }
+            }
+            self.recorded.extend(item.after.map(|after| (item.key, after)));
+        }
+        Some(())
+    }
+
+    fn waiting(&mut self, place: &str, waiting: &WaitingChange) {
+        let remarks = waiting.remarks.iter().map(|remark| &remark.text);
+        for text in remarks.chain([&waiting.set.reason, &waiting.set.ticket]) {
+            self.text(&format!("{place} (its reason, ticket or comments)"), text);
+        }
+        for edit in &waiting.set.edits {
+            let mut within =
+                |layer: &Layer| format!("{} in {place}", self.name(&Key::Content(layer.clone())));
+            match edit {
+                Edit::SetContent { layer, content, source, .. } => {
+                    let place = within(layer);
+                    self.layer(&place, content, source.as_ref());
+                }
+                Edit::SetPath { layer, pointer, value } => {
+                    let (place, mut content) = (within(layer), Value::empty());
+                    // Without the stored layer, a path into a list leads nowhere.
+                    let is_set = content.set_at(pointer, value.clone());
+                    self.value(&place, if is_set { &content } else { value });
+                }
+                Edit::SetEnvironment {
+                    state: EnvironmentState { description: text, .. }, ..
+                }
+                | Edit::SetApplication {
+                    state: ApplicationState { description: text, .. }, ..
+                }
+                | Edit::SetFreeze { state: FreezeState { reason: text, .. }, .. }
+                | Edit::Schema(SchemaEdit::Put { source: text, .. }) => self.text(place, text),
+                _ => {}
+            }
+            self.environment = "".into();
+        }
+    }
+
+    fn layer(&mut self, place: &str, value: &Value, source: Option<&Source>) {
+        let mut known = self.value(place, value);
+        let Some(source) = source else { return };
+        for (line, comment) in source.comments() {
+            let kinds = forms::in_text("", &comment);
+            for kind in &kinds {
+                self.add(*kind, format!("{place} (the comment in line {line})"));
+            }
+            known.extend(kinds);
+        }
+        // A file also has the lines that later ones override. It does not say which name a number has.
+        if known.contains(&FindingKind::PossibleCard) {
+            known.insert(FindingKind::CardNumber);
+        }
+        for kind in forms::in_text("", &source.text()).difference(&known) {
+            self.add(*kind, format!("{place} (its file)"));
+        }
+    }
+
+    fn value(&mut self, place: &str, value: &Value) -> forms::Kinds {
+        let mut kinds = forms::Kinds::new();
+        forms::in_value(value, &mut |kind, path| {
+            kinds.insert(kind);
+            self.add(kind, format!("{place}#{path}"));
+        });
+        kinds
+    }
+
+    fn text(&mut self, place: &str, text: &str) {
+        for kind in forms::in_text("", text) {
+            self.add(kind, place.into());
+        }
+    }
+
+    fn add(&mut self, kind: FindingKind, place: String) {
+        let count = self.counts.entry((kind, self.environment.clone())).or_default();
+        let finding = Finding { kind, environment: self.environment.clone(), place: place.into() };
+        if *count < FINDINGS_MAX && !self.found.findings.contains_key(&finding) {
+            *count += 1;
+            self.found.findings.insert(finding, self.revision);
+        }
     }
 }

@@ -1,13 +1,16 @@
 //! Records of processing (GDPR, article 30): the document `processing-activities` of each application.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_configuration::format::json;
-use meridian_configuration::layer::{Place, Target};
+use meridian_configuration::key::{Key, RowKind};
+use meridian_configuration::layer::{Layer, Place, Target};
 use meridian_configuration::name::{Application, Document, Environment};
 use meridian_configuration::reader::RowReader;
 use meridian_configuration::resolve::Resolver;
 use meridian_configuration::value::{Object, Value};
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::kv::Range;
 use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
 
@@ -30,11 +33,18 @@ const FIELDS: &[(&str, &str)] = &[
 
 /// Adds which applications have a record in the environments with personal data.
 pub(super) fn read(reader: &RowReader<'_>, facts: &mut Facts) -> Result<(), Rejection> {
+    if facts.tagged(Tag::PersonalData).next().is_none() {
+        return Ok(());
+    }
     let resolver = Resolver::new(reader);
     let document = Document::new(DOCUMENT)?;
-    let is_tagged =
-        |one: &&mut crate::facts::Environment| one.tags.contains_key(&Tag::PersonalData);
-    for environment in facts.environments.iter_mut().filter(is_tagged) {
+    let owners = owners(reader.view())?;
+    for environment in
+        facts.environments.iter_mut().filter(|one| one.tags.contains_key(&Tag::PersonalData))
+    {
+        let places = environment.parents.iter().map(|name| &**name).chain([&*environment.name, ""]);
+        environment.applications =
+            places.filter_map(|place| owners.get(place)).flatten().cloned().collect();
         for name in &environment.applications {
             let application = Application::new(name)?;
             let target = Target {
@@ -49,6 +59,31 @@ pub(super) fn read(reader: &RowReader<'_>, facts: &mut Facts) -> Result<(), Reje
         }
     }
     Ok(())
+}
+
+/// The applications with layers or secrets in each environment; the empty name stands for all other places.
+fn owners(view: &dyn View) -> Result<BTreeMap<Box<str>, BTreeSet<Box<str>>>, Rejection> {
+    let mut owners: BTreeMap<Box<str>, BTreeSet<Box<str>>> = BTreeMap::new();
+    for kind in [RowKind::Content, RowKind::Secret] {
+        let range =
+            Range { keys_only: true, ..Range::of(Space::CONFIG, KeyRange::prefix(kind.prefix())) };
+        for row in view.range(&range)?.kvs {
+            let (application, environment) = match Key::decode(&row.key) {
+                Some(Key::Content(Layer {
+                    application, place: Place::Environment(name), ..
+                })) => (application, Some(name)),
+                Some(Key::Content(layer)) => (layer.application, None),
+                Some(Key::Secret(secret)) => (Some(secret.application), secret.environment),
+                _ => continue,
+            };
+            let place = environment.as_ref().map_or("", |name| name.as_str());
+            owners
+                .entry(place.into())
+                .or_default()
+                .extend(application.map(|name| name.as_str().into()));
+        }
+    }
+    Ok(owners)
 }
 
 /// The record of processing of an application.

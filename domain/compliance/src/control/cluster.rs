@@ -1,7 +1,7 @@
 //! Members: listeners, credentials from the first start, clocks, and backups.
 
-use super::count;
-use super::keys::answered;
+use super::access::without_guests;
+use super::{answered, count};
 use crate::check::Check;
 use crate::facts::Facts;
 use crate::reference::{Reference, ReferenceKind};
@@ -12,11 +12,6 @@ const CERTIFICATE_DAYS: u32 = 30;
 const BACKUP_DAYS: u32 = 2;
 /// How old the last restore may be.
 const RESTORE_DAYS: u32 = 90;
-/// After how many minutes without use a sign-in must end.
-const IDLE_MINUTES: u64 = 15;
-
-/// The holder of the token for the first administrator.
-const FIRST_ADMINISTRATOR: &str = "first administrator";
 
 /// C14
 pub(super) fn transport(facts: &Facts) -> Check {
@@ -37,6 +32,8 @@ pub(super) fn transport(facts: &Facts) -> Check {
             check.fail_if(is_soon, format!("a certificate of the member {name} ends on {end}"));
         }
     }
+    let plain = facts.outside.plain_connections.iter();
+    check.fail_each(plain.map(|service| format!("members connect to {service} without TLS")));
     let versions = members.iter().map(|(_, state)| &*state.tls_min).min().unwrap_or("none");
     check.evidence(format!(
         "{}, lowest version {versions}",
@@ -47,42 +44,23 @@ pub(super) fn transport(facts: &Facts) -> Check {
 
 /// C15
 pub(super) fn default_credentials(facts: &Facts) -> Check {
-    let mut check = Check::new();
-    check.refer(Reference::access_rules(facts));
-    check.fail_if(!facts.access.is_enabled, "requests without credentials may do everything");
-    let tokens = facts.access.principals.iter();
-    for token in tokens.filter(|one| !one.is_disabled && &*one.holder == FIRST_ADMINISTRATOR) {
-        check.fail_about(
-            Reference::principal(&token.name),
-            format!("{} of the first administrator is still valid", token.name),
-        );
-    }
-    let members = answered(facts, &mut check);
-    let acting = members.iter().filter(|(_, state)| state.acts_as_user);
-    check.fail_each(acting.map(|(member, _)| {
-        format!("requests to the member {} without credentials are those of a user", member.name)
-    }));
-    check.evidence(format!(
-        "authentication is {}",
-        if facts.access.is_enabled { "enabled" } else { "disabled" }
-    ));
+    let mut check = without_guests(facts);
+    check.fail_if(
+        facts.outside.has_first_token,
+        "the token of the first administrator is still valid",
+    );
+    check.evidence("examined authentication, the token of the first administrator, and callers without credentials");
     check
 }
 
 /// C28
-pub(super) fn idle_logins(facts: &Facts) -> Check {
+pub(super) fn idle_logins(_: &Facts) -> Check {
     let mut check = Check::new();
     check.refer(Reference::setting("console.enabled"));
-    match facts.outside.idle_minutes {
-        None => check.evidence("there is no web console on which people stay signed in"),
-        Some(minutes) => {
-            check.fail_if(
-                minutes > IDLE_MINUTES,
-                format!("browsers stay signed in for {minutes} minutes without use"),
-            );
-            check.evidence(format!("sign-ins of browsers end after {minutes} minutes without use"));
-        }
-    }
+    check.evidence(
+        "sign-ins of the console and the command line, and tokens, outlast 15 idle minutes",
+    );
+    check.need("that the computers of all users lock after at most 15 idle minutes");
     check
 }
 
@@ -97,7 +75,11 @@ pub(super) fn clocks(facts: &Facts) -> Check {
             member.name
         )
     }));
-    check.evidence(format!("compared the clocks of {}", count(members.len(), "member", "members")));
+    check.evidence(format!(
+        "{}, whose clocks are compared only with each other",
+        count(members.len(), "member", "members")
+    ));
+    check.need("that the hosts of the members get their time from a trusted source");
     check
 }
 
@@ -127,5 +109,6 @@ pub(super) fn restores(facts: &Facts) -> Check {
         Some(day) => check.fail(format!("the last backup was restored and compared on {day}")),
         None => check.fail("no backup was restored and compared yet"),
     }
+    check.need("that a backup was restored with the private key, which members do not have");
     check
 }

@@ -1,39 +1,18 @@
 //! Keys: their age, who can use them, and what they encrypt.
 
-use super::count;
+use super::access::{ask_about_untagged, enforced};
+use super::{answered, count};
 use crate::check::Check;
-use crate::facts::{DataKeyState, Facts, Member, MemberState, PrincipalKind};
+use crate::facts::{CUSTODY, DataKeyState, Facts};
 use crate::reference::{Reference, ReferenceKind};
-use meridian_core::verb::{Verb, Verbs};
 
 /// How old keys may be, in days. PCI DSS demands a defined period for each type of key; these are ours.
 const DATA_KEY_DAYS: u32 = 90;
 const STORAGE_KEY_DAYS: u32 = 365;
-/// How long a retired key may exist.
+/// How long a replaced key may exist.
 const RETIRED_DAYS: u32 = 30;
 /// The maximum number of people and programs with permissions on keys.
 const CUSTODIANS_MAX: usize = 4;
-
-const CUSTODIAN: Verbs =
-    Verbs::of(&[Verb::KeysRotate, Verb::KeysRewrap, Verb::KeysSlot, Verb::KeysShred]);
-
-/// The members that have answered, with their state. The others are named as a need.
-pub(super) fn answered<'f>(
-    facts: &'f Facts,
-    check: &mut Check,
-) -> Vec<(&'f Member, &'f MemberState)> {
-    for member in facts.outside.members.iter().filter(|member| member.state.is_none()) {
-        check.need(format!("the state of the member {}, which does not answer", member.name));
-    }
-    if facts.outside.members.is_empty() {
-        check.need("the state of the members");
-    }
-    for member in &facts.outside.members {
-        check.refer(Reference::named(ReferenceKind::Member, &member.name));
-    }
-    let members = facts.outside.members.iter();
-    members.filter_map(|member| Some((member, member.state.as_ref()?))).collect()
-}
 
 /// Names the data keys of the tenant.
 fn add_keys(facts: &Facts, check: &mut Check) {
@@ -104,16 +83,11 @@ pub(super) fn inventory(facts: &Facts) -> Check {
     add_keys(facts, &mut check);
     add_slots(facts, &mut check);
     let keys = facts.keys.as_ref().map_or(0, Vec::len);
-    let members = answered(facts, &mut check);
     check.evidence(format!(
-        "{} and {}, all for AES-256-GCM; {}",
+        "{} and {}, all for AES-256-GCM",
         count(keys, "data key", "data keys"),
         count(facts.outside.slots.len(), "slot", "slots"),
-        count(members.len(), "member with its listeners", "members with their listeners"),
     ));
-    let old = members.iter().filter(|(_, state)| state.tls_min.is_empty());
-    check
-        .fail_each(old.map(|(member, _)| format!("the member {} has no TLS version", member.name)));
     check.need("the custodian and the expiry date of each slot");
     check
 }
@@ -136,41 +110,42 @@ pub(super) fn separate_keys(facts: &Facts) -> Check {
             tests.join(", ")
         ),
     );
-    check.evidence("each tenant has random keys of its own");
+    if facts.keys.is_some() {
+        ask_about_untagged(facts, &mut check);
+    }
+    check.evidence(format!(
+        "the environments of a tenant share its {} data keys",
+        facts.keys.as_ref().map_or(0, Vec::len)
+    ));
     check
 }
 
-/// Who has permissions on keys.
+/// Who can use a credential with permissions on keys.
 fn custodians(facts: &Facts) -> Vec<&str> {
-    let own = facts.access.principals.iter();
-    let own = own.filter(|one| !one.is_disabled && one.verbs.intersects(CUSTODIAN));
-    let own = own.map(|one| &*one.name);
-    let mut all: Vec<&str> =
-        own.chain(facts.outside.cluster_custodians.iter().map(|name| &**name)).collect();
-    all.sort_unstable();
-    all.dedup();
-    all
+    let own = facts.access.people(|powers| powers.verbs.intersects(CUSTODY)).into_iter();
+    own.chain(facts.outside.cluster_custodians.iter().map(|name| &**name)).collect()
 }
 
 /// C05
 pub(super) fn few_custodians(facts: &Facts) -> Check {
-    let mut check = Check::new();
+    let mut check = enforced(facts);
     let custodians = custodians(facts);
     let number = custodians.len();
-    check.refer(Reference::access_rules(facts));
     for name in &custodians {
         check.refer(Reference::principal(name));
+        check.fail_if(
+            name.starts_with("group:"),
+            format!("{name} is not a named person or program"),
+        );
     }
     check.fail_if(
         number > CUSTODIANS_MAX,
-        format!("{number} principals have permissions on keys; {CUSTODIANS_MAX} are allowed"),
+        format!(
+            "{number} people and programs have permissions on keys; {CUSTODIANS_MAX} are allowed"
+        ),
     );
-    let groups = facts.access.principals.iter();
-    let groups =
-        groups.filter(|one| one.kind == PrincipalKind::Group && one.verbs.intersects(CUSTODIAN));
-    check.fail_each(groups.map(|group| format!("{} is not a named person or program", group.name)));
     check.evidence(format!(
-        "custodians: {}",
+        "custodians, with the issuers of their tokens: {}",
         if number == 0 { "none".into() } else { custodians.join(", ") }
     ));
     check
@@ -180,15 +155,16 @@ pub(super) fn few_custodians(facts: &Facts) -> Check {
 pub(super) fn retired_keys(facts: &Facts) -> Check {
     let mut check = Check::new();
     add_keys(facts, &mut check);
-    let keys = || facts.keys.iter().flatten();
-    for key in keys().filter(|key| key.state == DataKeyState::Retired) {
+    let replaced = [DataKeyState::DecryptOnly, DataKeyState::Retired];
+    let mut old = 0;
+    for key in facts.keys.iter().flatten().filter(|key| replaced.contains(&key.state)) {
+        old += 1;
         let days = facts.today.since(key.changed);
         check.fail_if(
             days > RETIRED_DAYS,
-            format!("the data key {} was retired {days} days ago, and still exists", key.number),
+            format!("the data key {} was replaced {days} days ago, and still exists", key.number),
         );
     }
-    let old = keys().filter(|key| key.state == DataKeyState::DecryptOnly).count();
     check.evidence(format!(
         "{} only decrypt; nothing is encrypted with them",
         count(old, "replaced key", "replaced keys")
@@ -230,21 +206,20 @@ pub(super) fn no_substitution(facts: &Facts) -> Check {
     check.fail_each(locked.map(|(member, state)| {
         format!("the member {} cannot open the keys: {}", member.name, state.locked)
     }));
-    check.evidence(format!(
-        "{} opened the keys; each is bound to its place and cannot be moved",
-        count(members.len(), "member", "members")
-    ));
+    check.by_design("each encrypted key is bound to its place, and does not open anywhere else");
     check
 }
 
 /// C09
 pub(super) fn acknowledgements(facts: &Facts) -> Check {
-    let mut check = Check::new();
+    let mut check = enforced(facts);
     let custodians = custodians(facts);
-    check.refer(Reference::access_rules(facts));
     for name in &custodians {
         check.refer(Reference::principal(name));
         check.need_for(name, format!("that {name} has acknowledged the duties of a key custodian"));
+    }
+    if facts.outside.slots.iter().any(|slot| matches!(&*slot.method, "shamir" | "passphrase")) {
+        check.need("that the holders of shares and passphrases have acknowledged their duties");
     }
     check.evidence(count(custodians.len(), "custodian", "custodians"));
     check
@@ -263,7 +238,7 @@ pub(super) fn keyed_fingerprints(facts: &Facts) -> Check {
             format!("the key for fingerprints is {days} days old; {DATA_KEY_DAYS} are allowed"),
         );
     }
-    check.evidence("fingerprints of values are HMACs with a key of the tenant");
+    check.by_design("fingerprints of values are HMACs with a key of the tenant");
     check
 }
 
@@ -310,31 +285,18 @@ pub(super) fn sealed_secrets(facts: &Facts) -> Check {
             format!("the secret {name} is encrypted with a key that cannot be used"),
         );
     }
-    check.evidence(format!(
-        "{}, encrypted with {}",
-        count(facts.secrets.len(), "secret", "secrets"),
-        count(known.len(), "known key", "known keys")
-    ));
+    check.by_design("no interface stores a secret without encrypting it");
     check
 }
 
 /// C63
 pub(super) fn keys_in_backups(facts: &Facts) -> Check {
     let mut check = Check::new();
-    let has_keys = facts.keys.is_some();
     check.refer(Reference::named(ReferenceKind::Backups, ""));
     add_keys(facts, &mut check);
-    match &facts.outside.backup {
-        Some(_) => check.fail_if(
-            has_keys,
-            "backups contain the encrypted keys of the tenant together with its data",
-        ),
-        None => check.evidence("there are no automatic backups"),
+    check.by_design("backups and snapshots contain the keys of a tenant, encrypted with the root key of the cluster");
+    if facts.keys.is_some() {
+        check.need("that no key file, passphrase or share is stored with backups or snapshots");
     }
-    check.evidence(if has_keys {
-        "the tenant has data keys"
-    } else {
-        "the tenant has no data keys"
-    });
     check
 }

@@ -32,7 +32,7 @@ pub(super) fn records_of_processing(_: &Facts, environment: &Environment) -> Che
     ));
     if environment.applications.is_empty() {
         check.need(
-            "that nothing is processed, because the environment has no configuration of its own",
+            "that nothing is processed, because the environment gets no documents or secrets",
         );
     }
     check
@@ -45,7 +45,7 @@ pub(super) fn expiry(facts: &Facts, _: &Environment) -> Check {
     match facts.history.kept_days {
         None => check.fail("earlier versions of configuration are kept for ever"),
         Some(days) => {
-            let oldest = facts.history.changes.first().map(|change| change.day);
+            let oldest = facts.history.oldest;
             let is_late =
                 oldest.is_some_and(|day| facts.today.since(day) > days.saturating_add(31));
             // Each change removes expired records, so a tenant without changes keeps them.
@@ -88,8 +88,8 @@ pub(super) fn access_requests(facts: &Facts) -> Check {
     match facts.outside.subjects {
         None => check
             .fail("the data of subjects cannot be exported, because the keys are not available"),
-        Some(number) => check.evidence(format!(
-            "the data of {} can be exported as JSON",
+        Some(number) => check.by_design(format!(
+            "the secrets of {} can be exported as JSON; documents and raw keys belong to no subject",
             count(number, "subject", "subjects")
         )),
     }
@@ -119,7 +119,13 @@ pub(super) fn regions(facts: &Facts) -> Check {
             ),
             None => {}
         }
-        check.evidence(format!("allowed regions: {}", allowed.join(", ")));
+        for sink in facts.outside.sinks.iter().filter(|sink| sink.is_remote) {
+            check.need_for(&sink.name, format!("the region of the audit sink {}", sink.name));
+        }
+        check.evidence(format!(
+            "allowed regions: {}; operators declare those of the members",
+            allowed.join(", ")
+        ));
     }
     check
 }
