@@ -30,8 +30,9 @@ pub mod api {
         ControlReference, ControlResult, ExceptControlRequest, ExceptControlResponse,
         GdprReportRequest, GdprReportResponse, GetScopeTagsRequest, GetScopeTagsResponse,
         ListControlsRequest, ListControlsResponse, ProtectControlRequest, ProtectControlResponse,
-        RunControlsRequest, RunControlsResponse, ScopeTags, SetScopeTagsRequest,
-        SetScopeTagsResponse, WithdrawControlRecordRequest, WithdrawControlRecordResponse,
+        RunControlsRequest, RunControlsResponse, ScopeTags, ScopedChange, SetScopeTagsRequest,
+        SetScopeTagsResponse, UncoveredRequirements, WithdrawControlRecordRequest,
+        WithdrawControlRecordResponse,
     };
 }
 
@@ -75,7 +76,7 @@ pub fn verify<'n>(
 }
 
 calls! {
-    /// Evaluates controls at one revision.
+    /// Lists the changes of a period, and evaluates controls for it.
     compliance_run(RunControlsRequest) -> RunControlsResponse = ComplianceServiceClient.run planned_read "compliance run";
     /// Lists the controls with their attestations, exceptions and protections.
     compliance_controls(ListControlsRequest) -> ListControlsResponse = ComplianceServiceClient.list read "compliance list";

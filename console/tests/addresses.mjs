@@ -82,6 +82,7 @@ export const SCREENS = [
   'access?view=bindings&do=assign',
   'audit',
   'compliance',
+  'compliance?view=changes',
   'service-levels',
   'service-levels?view=figures',
   'service-levels?view=report',

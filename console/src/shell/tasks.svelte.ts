@@ -98,6 +98,6 @@ export class Tasks {
 
   /** The number of compliance controls that fail. */
   get failingControls(): number {
-    return (this.#firing.data ?? []).filter(isControl).length;
+    return (this.#firing.data ?? []).filter(isControl).flatMap(({ labels }) => labels.control?.split(',') ?? []).length;
   }
 }

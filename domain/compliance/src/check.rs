@@ -18,11 +18,15 @@ const REFERENCES_MAX: usize = 200;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Status {
     Fail,
+    /// Nothing is known to be wrong, but evidence is missing.
+    Incomplete,
     /// A person has to confirm something that the cluster cannot decide.
     NeedsAttestation,
     /// It fails, and somebody has accepted that until a date.
     Excepted,
     Pass,
+    /// The product is built like this. Nothing was examined that could have failed.
+    ByDesign,
     NotApplicable,
 }
 
@@ -33,6 +37,8 @@ impl Status {
             Self::NeedsAttestation => "needs_attestation",
             Self::Excepted => "excepted",
             Self::Pass => "pass",
+            Self::Incomplete => "incomplete",
+            Self::ByDesign => "by_design",
             Self::NotApplicable => "not_applicable",
         }
     }
@@ -50,6 +56,8 @@ pub struct Need {
     /// What the confirmation is about, such as a change. Empty: everything else that the control asks for.
     pub item: Box<str>,
     pub what: Box<str>,
+    /// What to do if an attestation of this control does not help; otherwise empty.
+    pub step: Box<str>,
 }
 
 /// What a control has found in the facts.
@@ -59,6 +67,12 @@ pub struct Check {
     pub evidence: Vec<Box<str>>,
     /// What is wrong.
     pub failures: Vec<Box<str>>,
+    /// Evidence that was removed, never recorded, or not read. No attestation replaces it.
+    pub gaps: Vec<Box<str>>,
+    /// Whether the records of the period were examined, and not only the present state.
+    pub covers_period: bool,
+    /// Whether the evidence only says how the product is built.
+    pub is_by_design: bool,
     /// What the cluster does not know.
     pub needs: Vec<Need>,
     /// The number of further findings that were not kept.
@@ -72,6 +86,26 @@ pub struct Check {
 impl Check {
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// For a control that examines the records of the period. It must name each part of the period for which it has none.
+    pub fn over_period() -> Self {
+        Self { covers_period: true, ..Self::default() }
+    }
+
+    /// Names evidence that is missing.
+    pub fn gap(&mut self, text: impl Into<Box<str>>) {
+        if self.gaps.len() < KEPT_MAX {
+            self.gaps.push(text.into());
+        } else {
+            self.more += 1;
+        }
+    }
+
+    /// Says how the product is built, where there is nothing to examine.
+    pub fn by_design(&mut self, text: impl Into<Box<str>>) {
+        self.is_by_design = true;
+        self.evidence(text);
     }
 
     pub fn evidence(&mut self, text: impl Into<Box<str>>) {
@@ -130,8 +164,12 @@ impl Check {
 
     /// The same for an item that is confirmed on its own.
     pub fn need_for(&mut self, item: &str, what: impl Into<Box<str>>) {
+        self.add_need(Need { item: item.into(), what: what.into(), step: "".into() });
+    }
+
+    pub(crate) fn add_need(&mut self, need: Need) {
         if self.needs.len() < KEPT_MAX {
-            self.needs.push(Need { item: item.into(), what: what.into() });
+            self.needs.push(need);
         } else {
             self.more += 1;
         }
@@ -141,8 +179,12 @@ impl Check {
     pub fn status(&self) -> Status {
         if !self.failures.is_empty() {
             Status::Fail
+        } else if !self.gaps.is_empty() {
+            Status::Incomplete
         } else if !self.needs.is_empty() {
             Status::NeedsAttestation
+        } else if self.is_by_design {
+            Status::ByDesign
         } else {
             Status::Pass
         }

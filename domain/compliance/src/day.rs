@@ -43,6 +43,36 @@ impl Day {
     }
 }
 
+/// A time in milliseconds since 1970-01-01T00:00:00Z, in RFC 3339.
+pub fn time(unix_ms: u64) -> String {
+    let time = i64::try_from(unix_ms).ok().and_then(DateTime::from_timestamp_millis);
+    time.unwrap_or_default().format("%Y-%m-%dT%H:%M:%SZ").to_string()
+}
+
+/// The days that a report is about, with the first and the last one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Period {
+    pub from: Day,
+    pub until: Day,
+}
+
+impl Period {
+    /// The 365 days that end with a day.
+    pub fn year_until(until: Day) -> Self {
+        Self { from: Day(until.0.saturating_sub(364)), until }
+    }
+
+    pub fn contains(self, day: Day) -> bool {
+        self.from <= day && day <= self.until
+    }
+}
+
+impl fmt::Display for Period {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} to {}", self.from, self.until)
+    }
+}
+
 impl fmt::Display for Day {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let start = DateTime::from_timestamp(i64::from(self.0) * 86_400, 0);

@@ -13,9 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use meridian_configuration::change::Approval;
-use meridian_configuration::change::history::{ChangedRow, Record};
-use meridian_configuration::change::set::ChangeSet;
+use meridian_configuration::change::history::Record;
 use meridian_configuration::key::{Key, RowKind};
+use meridian_configuration::query::ChangePreview;
 use meridian_configuration::row::{Row, RowState as _, WriteStamp};
 use meridian_core::after::After;
 use meridian_core::key::Space;
@@ -59,14 +59,14 @@ pub fn check(view: &dyn View, txn: &Txn) -> Result<(), Rejection> {
     }
 }
 
-/// The protections that a planned change would break. `rows` are those that it changes.
+/// The protections that a planned change would break.
 pub fn preview(
     view: &dyn View,
-    set: &ChangeSet,
-    rows: &[ChangedRow],
+    planned: &ChangePreview,
     (author, approvals): (&str, &[Approval]),
     now_ms: u64,
 ) -> Result<Vec<NewFailure>, Rejection> {
+    let (set, rows) = (&planned.set, &planned.items);
     if rows.is_empty() || !has_protections(view)? {
         return Ok(vec![]);
     }
@@ -88,10 +88,15 @@ pub fn preview(
         ticket: set.ticket.clone(),
         approvals: approvals.to_vec(),
         // What is bypassed is only known when the change is committed.
-        bypassed: if set.break_glass { vec!["break-glass".into()] } else { vec![] },
-        items: rows.to_vec(),
+        bypassed: if set.break_glass || set.review.is_some() {
+            vec!["approvals".into()]
+        } else {
+            vec![]
+        },
+        items: rows.clone(),
         owner: "".into(),
         not_before_ms: 0,
+        reached: Some(planned.environments.iter().map(|one| one.name.clone()).collect()),
     };
     let key = Key::History { at_ms: now_ms, change: set.id.clone() }.encode();
     ops.push(Op::put(Space::CONFIG, key, row(&record.encode()).encode()));
@@ -112,13 +117,14 @@ fn new_failures(view: &dyn View, ops: &[Op]) -> Result<Vec<NewFailure>, Rejectio
     let mut found = vec![];
     for extent in extents.into_iter().flatten() {
         let records = Records::read(view)?;
-        let selection = Selection { standard: None, controls: protections(&records, extent) };
+        let selection =
+            Selection { controls: protections(&records, extent), ..Selection::default() };
         if selection.controls.is_empty() {
             continue;
         }
         let today = records.runs.keys().next_back().copied().unwrap_or_default();
-        let before = failures(collect(view, today, extent)?, &selection);
-        let after = failures(collect(&after, today, extent)?, &selection);
+        let before = failures(&collect(view, today, &selection, extent)?, &selection);
+        let after = failures(&collect(&after, today, &selection, extent)?, &selection);
         for (result, after) in after {
             let before = before.get(&result).map(Vec::as_slice).unwrap_or_default();
             let is_repaired = before.iter().any(|failure| !after.contains(failure));
@@ -130,10 +136,13 @@ fn new_failures(view: &dyn View, ops: &[Op]) -> Result<Vec<NewFailure>, Rejectio
     Ok(found)
 }
 
-/// Whether access rules change. The records of this feature change only [`marker`].
+/// Whether access rules change, or a token is issued. The records of this feature change only [`marker`].
 fn changes_rules(after: &After<'_>) -> bool {
     let mut written = after.written(Space::ACCESS);
-    written.any(|key| *key != marker()) || after.deletes(Space::ACCESS)
+    let mut credentials = after.written(Space::CREDENTIALS);
+    written.any(|key| *key != marker())
+        || after.deletes(Space::ACCESS)
+        || credentials.any(|key| key.starts_with(b"token/"))
 }
 
 /// The protections that such a write can break.
@@ -150,12 +159,10 @@ fn protections(records: &Records, extent: Extent<'_>) -> BTreeSet<u8> {
 
 /// The failures of each control and environment.
 fn failures(
-    mut facts: Facts,
+    facts: &Facts,
     selection: &Selection,
 ) -> BTreeMap<(&'static str, Box<str>), Vec<NewFailure>> {
-    // The written values are found in their layers already.
-    facts.history.findings.clear();
-    let results = run(&facts, selection).results.into_iter();
+    let results = run(facts, selection).results.into_iter();
     let failed = results.filter(|result| result.status == Status::Fail);
     let each = failed.map(|result| {
         let Check { failures, .. } = result.check;

@@ -7,6 +7,8 @@
 //!   g <environment>                        the scope tags            no environment: those of the tenant
 //!   p <control>                            the control is a protection
 //!   s                                      the failures of the last evaluation, for alerts
+//!   t <environment>                        all changes of the scope tags
+//!   u <unix ms 8> <change>                 the start of a rollout, which the guard writes ([`scope`])
 //! ```
 //!
 //! Tags, exceptions and protections decide which writes are allowed. Their changes write [`marker`], too, which increases the rules
@@ -15,9 +17,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use meridian_configuration::change::guard::scope;
 use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
-use meridian_core::key::{KeyRange, Space};
+use meridian_core::key::{KeyRange, RangeEnd, Space};
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
@@ -64,6 +67,21 @@ pub struct Exception {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScopeTags(pub BTreeMap<Tag, Revision>);
 
+/// The tags from a moment on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TagChange {
+    /// The last revision before it.
+    pub revision: Revision,
+    pub at_ms: u64,
+    /// Empty if an earlier version has set the tags. Then the time is the start of the first day on which they were seen.
+    pub author: Box<str>,
+    pub tags: BTreeSet<Tag>,
+}
+
+/// Oldest first.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TagChanges(pub Vec<TagChange>);
+
 /// The result of a daily evaluation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DailyRun {
@@ -82,6 +100,8 @@ encoding! {
     struct Attestation { owner, statement, expires, author, recorded_ms }
     struct Exception { owner, reason, expires, author, recorded_ms }
     struct ScopeTags(tags);
+    struct TagChange { revision, at_ms, author, tags }
+    struct TagChanges(changes);
     struct DailyRun { passed, failed, open, revision }
     struct FailedControls(controls);
 }
@@ -89,6 +109,7 @@ encoding! {
 impl StoredRow for Attestation {}
 impl StoredRow for Exception {}
 impl StoredRow for ScopeTags {}
+impl StoredRow for TagChanges {}
 impl StoredRow for DailyRun {}
 impl StoredRow for FailedControls {}
 
@@ -105,6 +126,7 @@ pub struct Records {
     pub exceptions: BTreeMap<Place, Exception>,
     /// The tags by environment; empty: those of the tenant.
     pub tags: BTreeMap<Box<str>, ScopeTags>,
+    pub tag_changes: BTreeMap<Box<str>, TagChanges>,
     /// The controls that are protections.
     pub protections: BTreeSet<u8>,
     pub runs: BTreeMap<Day, DailyRun>,
@@ -119,7 +141,11 @@ pub(crate) fn exception_key(control: u8, environment: &str) -> Bytes {
 }
 
 pub(crate) fn tags_key(environment: &str) -> Bytes {
-    [b"g", environment.as_bytes()].concat().into()
+    [&[scope::TAGS], environment.as_bytes()].concat().into()
+}
+
+pub(crate) fn tag_changes_key(environment: &str) -> Bytes {
+    [&[scope::TAG_CHANGES], environment.as_bytes()].concat().into()
 }
 
 pub(crate) fn protection_key(control: u8) -> Bytes {
@@ -145,7 +171,7 @@ fn text(bytes: &[u8]) -> Option<Box<str>> {
 
 /// Whether a tenant has tags or protections. Only then its controls are evaluated continuously.
 pub fn is_used(view: &dyn View) -> Result<bool, Rejection> {
-    Ok(ROWS.count(view, letter(b'g'))? > 0 || has_protections(view)?)
+    Ok(ROWS.count(view, letter(scope::TAGS))? > 0 || has_protections(view)?)
 }
 
 /// Whether a tenant has protections.
@@ -171,7 +197,8 @@ impl Records {
     /// Reads all records.
     pub fn read(view: &dyn View) -> Result<Self, Rejection> {
         let mut records = Self::default();
-        for row in ROWS.rows(view, KeyRange::all())? {
+        let end = RangeEnd::Before(vec![scope::ROLLOUTS].into());
+        for row in ROWS.rows(view, KeyRange { end, ..KeyRange::all() })? {
             let read = records.add(&row.key, &row.value);
             read.ok_or(ComplianceRejection::Unreadable { what: "a record of a control" })?;
         }
@@ -196,7 +223,10 @@ impl Records {
                 let key = (*control, text(environment)?);
                 self.exceptions.insert(key, Exception::decode(value)?);
             }
-            (b'g', environment) => {
+            (&scope::TAG_CHANGES, environment) => {
+                self.tag_changes.insert(text(environment)?, TagChanges::decode(value)?);
+            }
+            (&scope::TAGS, environment) => {
                 self.tags.insert(text(environment)?, ScopeTags::decode(value)?);
             }
             (b'p', [control]) => drop(self.protections.insert(*control)),
@@ -204,6 +234,26 @@ impl Records {
             _ => return None,
         }
         Some(())
+    }
+
+    /// The changes of the tags of an environment. Earlier versions stored only the revisions of the present tags.
+    pub fn changes_of_tags(&self, environment: &str, today: Day) -> Vec<TagChange> {
+        if let Some(stored) = self.tag_changes.get(environment) {
+            return stored.0.clone();
+        }
+        let Some(ScopeTags(present)) = self.tags.get(environment) else { return vec![] };
+        let revisions: BTreeSet<Revision> = present.values().copied().collect();
+        let each = revisions.into_iter().map(|revision| {
+            let seen = self.runs.iter().find(|(_, run)| run.revision > revision);
+            let tags = present.iter().filter(|(_, since)| **since <= revision);
+            TagChange {
+                revision,
+                at_ms: seen.map_or(today, |(day, _)| *day).start_ms(),
+                author: "".into(),
+                tags: tags.map(|(tag, _)| *tag).collect(),
+            }
+        });
+        each.collect()
     }
 
     /// The exception that applies to a control at a place on a day.
@@ -310,6 +360,9 @@ mod tests {
         assert_eq!(exception.encode(), &sample[..]);
         let tags = ScopeTags([(Tag::FinancialReporting, 1)].into());
         assert_eq!(tags.encode(), &b"\x01\x01\x04\x01"[..]);
+        let (author, tags) = ("a".into(), [Tag::FinancialReporting].into());
+        let changes = TagChanges(vec![TagChange { revision: 1, at_ms: 300, author, tags }]);
+        assert_eq!(changes.encode(), &b"\x01\x01\x01\xac\x02\x01a\x01\x04"[..]);
         let failed = FailedControls([(16, vec!["prod".into()])].into());
         assert_eq!(failed.encode(), &b"\x01\x01\x10\x01\x04prod"[..]);
         let run = DailyRun { passed: 1, failed: 2, open: 3, revision: 4 };

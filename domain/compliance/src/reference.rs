@@ -13,6 +13,7 @@ use std::fmt;
 
 use meridian_secret_value::reference::Encoding;
 
+use crate::day::Period;
 use crate::facts::{Change, Facts};
 
 /// The name of all applications in addresses of the console.
@@ -109,10 +110,15 @@ impl Reference {
     }
 
     /// The address of the record in the console, such as `#/audit?before=5`. The settings of members have none.
-    pub fn address(&self, tenant: &str) -> Option<String> {
+    pub fn address(&self, tenant: &str, period: Period) -> Option<String> {
+        let (from, until) = (period.from.to_string(), period.until.to_string());
         let (name, number) = (&*self.name, self.number.to_string());
         let (screen, parameters): (&str, Vec<(&str, &str)>) = match self.kind {
-            ReferenceKind::Change => ("changes", vec![("view", "applied"), ("applied", name)]),
+            // Auditors may not read the change itself.
+            ReferenceKind::Change => (
+                "compliance",
+                vec![("view", "changes"), ("from", &from), ("until", &until), ("filter", name)],
+            ),
             ReferenceKind::AuditRecord => {
                 let after = (self.number + 1).to_string();
                 return Some(address("audit", tenant, &[("before", &after)]));
@@ -143,8 +149,9 @@ impl Reference {
             ReferenceKind::Environment => ("environments", vec![]),
             ReferenceKind::Member => ("cluster", vec![]),
             ReferenceKind::Backups => ("backups", vec![]),
-            ReferenceKind::Revision => ("changes", vec![("view", "applied")]),
-            ReferenceKind::KeySlot | ReferenceKind::Setting => return None,
+            ReferenceKind::Revision | ReferenceKind::KeySlot | ReferenceKind::Setting => {
+                return None;
+            }
         };
         Some(address(screen, tenant, &parameters))
     }
@@ -194,7 +201,7 @@ mod tests {
             (
                 of(ReferenceKind::Change, "c-1", 7),
                 "change c-1 (revision 7)",
-                "#/changes?tenant=shop&view=applied&applied=c-1",
+                "#/compliance?tenant=shop&view=changes&from=1970-01-01&until=1970-01-01&filter=c-1",
             ),
             (
                 of(ReferenceKind::AuditRecord, "", 0),
@@ -223,12 +230,12 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                (reference.to_string(), reference.address("shop")),
+                (reference.to_string(), reference.address("shop", Period::default())),
                 (text.into(), Some(expected.into()))
             );
         }
         let member = of(ReferenceKind::Member, "m1", 0);
-        assert_eq!(member.address("default").as_deref(), Some("#/cluster"));
-        assert_eq!(Reference::setting("console.enabled").address("shop"), None);
+        assert_eq!(member.address("default", Period::default()).as_deref(), Some("#/cluster"));
+        assert_eq!(Reference::setting("console.enabled").address("shop", Period::default()), None);
     }
 }

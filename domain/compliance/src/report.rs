@@ -2,25 +2,32 @@
 
 use std::collections::BTreeSet;
 
+use meridian_core::actor;
 use meridian_core::revision::Revision;
 
 use crate::ComplianceRejection;
 use crate::check::{Check, Status};
 use crate::control::{CATALOGUE, Control, Rule};
-use crate::day::Day;
-use crate::facts::{Environment, Facts};
-use crate::record::Exception;
+use crate::day::{Day, Period};
+use crate::facts::{Change, Environment, Facts};
+use crate::record::{Exception, TagChange};
 use crate::reference::{Reference, ReferenceKind};
-use crate::standard::Standard;
+use crate::standard::{Standard, Uncovered};
 use crate::tag::Tag;
 
-/// Which controls are evaluated.
+/// The maximum number of changes that a report lists. The controls judge all.
+const CHANGES_MAX: usize = 10_000;
+
+/// Which controls are evaluated, and for which days.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selection {
     /// None: all controls.
     pub standard: Option<Standard>,
     /// Only the controls with these numbers; empty: all.
     pub controls: BTreeSet<u8>,
+    /// None: as [`Scope::of`](crate::scope::Scope::of) says.
+    pub from: Option<Day>,
+    pub until: Option<Day>,
 }
 
 /// The result of a control for the cluster, the tenant or an environment.
@@ -41,8 +48,17 @@ pub struct ControlResult {
 pub struct Report {
     pub standard: Option<Standard>,
     pub today: Day,
+    pub period: Period,
     pub revision: Revision,
+    /// The changes that have reached the environments of the standard, oldest first.
+    pub changes: Vec<Change>,
+    /// Why further ones can be missing.
+    pub gaps: Vec<String>,
+    /// The last change of the tags of each of these environments before the period, and all later ones.
+    pub tags: Vec<(Box<str>, TagChange)>,
     pub results: Vec<ControlResult>,
+    /// The requirements of the standard for which no result has evidence.
+    pub uncovered: Vec<Uncovered>,
 }
 
 impl Selection {
@@ -52,7 +68,28 @@ impl Selection {
         Ok(Self {
             standard: Standard::named(standard)?,
             controls: numbers.collect::<Result<_, ComplianceRejection>>()?,
+            ..Self::default()
         })
+    }
+
+    /// Limits it to the days of a request. Those after today are left out.
+    pub fn during(
+        self,
+        (from, until): (Option<Day>, Option<Day>),
+        today: Day,
+    ) -> Result<Self, ComplianceRejection> {
+        let last = until.map_or(today, |until| until.min(today));
+        if let Some(from) = from.filter(|from| *from > last) {
+            let what = format!("the period must begin on {last} or earlier, and not on {from}");
+            return Err(ComplianceRejection::Invalid { what });
+        }
+        Ok(Self { from, until, ..self })
+    }
+
+    /// The tags for which the standard asks.
+    pub(crate) fn settable_tags(&self) -> Vec<Tag> {
+        let is_about = |tag: &Tag| self.standard.is_none_or(|standard| standard.is_about(*tag));
+        Tag::SETTABLE.into_iter().filter(is_about).collect()
     }
 
     fn contains(&self, control: &Control) -> bool {
@@ -68,6 +105,16 @@ impl Selection {
 }
 
 impl ControlResult {
+    /// What the result is about: `period`, `present` or `design`; empty if the control does not apply.
+    pub fn judges(&self) -> &'static str {
+        match self.status {
+            Status::NotApplicable => "",
+            Status::ByDesign => "design",
+            _ if self.check.covers_period => "period",
+            _ => "present",
+        }
+    }
+
     /// What to do next; none if nothing.
     pub fn next_step(&self) -> Option<String> {
         let place = if self.environment.is_empty() {
@@ -77,9 +124,18 @@ impl ControlResult {
         };
         match self.status {
             Status::Fail => Some(self.control.remediation.into()),
+            Status::Incomplete if !self.check.covers_period => {
+                Some("supply the evidence that the gaps name; a report that was written during a period shows the state of its day".into())
+            }
+            Status::Incomplete => {
+                Some("use earlier reports or exports for the gaps, or choose a period without them with --from and --until".into())
+            }
             Status::NeedsAttestation => {
-                let item = self.check.needs.first().map_or("", |need| &need.item);
-                let item = match item {
+                let need = self.check.needs.first()?;
+                if !need.step.is_empty() {
+                    return Some(need.step.to_string());
+                }
+                let item = match &*need.item {
                     "" => String::new(),
                     item => format!(" --item {}", meridian_core::shell::quote(item)),
                 };
@@ -88,7 +144,7 @@ impl ControlResult {
                     "check it, then `meridian compliance attest {id}{place}{item} --owner NAME --statement TEXT`"
                 ))
             }
-            Status::Pass | Status::Excepted | Status::NotApplicable => None,
+            Status::Pass | Status::ByDesign | Status::Excepted | Status::NotApplicable => None,
         }
     }
 }
@@ -96,32 +152,71 @@ impl ControlResult {
 /// Evaluates the selected controls.
 pub fn run(facts: &Facts, selection: &Selection) -> Report {
     let controls = CATALOGUE.iter().filter(|control| selection.contains(control));
-    let results = controls.flat_map(|control| evaluate(facts, selection, control));
-    Report {
+    let results: Vec<_> =
+        controls.flat_map(|control| evaluate(facts, selection, control)).collect();
+    let examined = results
+        .iter()
+        .filter(|one| !matches!(one.status, Status::NotApplicable | Status::ByDesign));
+    let uncovered =
+        selection.standard.map(|standard| standard.uncovered(examined.map(|one| one.control)));
+    let mut report = Report {
         standard: selection.standard,
         today: facts.today,
+        period: facts.period,
         revision: facts.revision,
-        results: results.collect(),
-    }
+        changes: vec![],
+        gaps: vec![],
+        tags: vec![],
+        uncovered: uncovered.unwrap_or_default(),
+        results,
+    };
+    report.add_changes(facts, &selection.settable_tags());
+    report
 }
 
 fn evaluate(facts: &Facts, selection: &Selection, control: &'static Control) -> Vec<ControlResult> {
     let tags = selection.tags(control);
-    let is_tagged = |one: &&Environment| tags.iter().any(|tag| one.tags.contains_key(tag));
-    let tagged: Vec<&Environment> = facts.environments.iter().filter(is_tagged).collect();
-    let is_tenant = tags.iter().any(|tag| *tag == Tag::Base || facts.tags.contains(tag));
-    if tagged.is_empty() && !is_tenant {
-        return vec![not_applicable(control, &tags)];
-    }
+    let is_tagged = |one: &Environment| tags.iter().any(|tag| one.tags.contains_key(tag));
+    let mut earlier = facts.scope.tagged_during(&tags, facts.period);
+    let mut results = vec![];
+    // What has lost its tag, or was deleted, stays in the period. Only its present state does not matter any more.
+    let mut add = |environment: &str, is_present: bool, mut check: Check| {
+        if check.covers_period {
+            for gap in facts.scope.gaps(environment, &tags, facts.period) {
+                check.gap(gap);
+            }
+        }
+        if is_present || check.covers_period {
+            results.push(judge(facts, control, environment, check));
+        }
+    };
     match control.rule {
         Rule::Cluster(rule) | Rule::Tenant(rule) => {
-            vec![judge(facts, control, "", rule(facts))]
+            let is_present = facts.environments.iter().any(is_tagged)
+                || tags.iter().any(|tag| *tag == Tag::Base || facts.tags.contains(tag));
+            if is_present || !earlier.is_empty() {
+                add("", is_present, rule(facts));
+            }
         }
         Rule::Environment(rule) => {
-            let judged = tagged.iter();
-            judged.map(|one| judge(facts, control, &one.name, rule(facts, one))).collect()
+            for one in &facts.environments {
+                if earlier.remove(&*one.name) || is_tagged(one) {
+                    add(&one.name, is_tagged(one), rule(facts, one));
+                }
+            }
+            for name in earlier.into_iter().filter(|name| !name.is_empty()) {
+                add(
+                    name,
+                    false,
+                    rule(facts, &Environment { name: name.into(), ..Environment::default() }),
+                );
+            }
         }
     }
+    if results.is_empty() {
+        results.push(not_applicable(control, &tags));
+    }
+    results
 }
 
 fn not_applicable(control: &'static Control, tags: &[Tag]) -> ControlResult {
@@ -162,12 +257,17 @@ fn judge(
     let mut references = vec![record_of_state(facts)];
     check.needs.retain(|need| {
         let found = records.attestation(control.number, environment, &need.item, today);
+        let found = found.filter(|_| need.step.is_empty());
         if let Some(found) = found {
             attestations.push(record(ReferenceKind::Attestation, found.recorded_ms));
             let item = if need.item.is_empty() { String::new() } else { format!(" {}", need.item) };
             confirmed.insert(format!(
-                "{} has confirmed{item} until {}: {}",
-                found.owner, found.expires, found.statement
+                "{} recorded on {} that {} confirms{item} until {}: {}",
+                actor::name(&found.author),
+                Day::of(found.recorded_ms),
+                found.owner,
+                found.expires,
+                found.statement
             ));
         }
         found.is_none()
@@ -175,7 +275,7 @@ fn judge(
     check.evidence.extend(confirmed.into_iter().map(Into::into));
     let mut status = check.status();
     let exception = records.exception(control.number, environment, today).cloned();
-    if status != Status::Pass {
+    if !matches!(status, Status::Pass | Status::ByDesign) {
         let ended = [environment, ""].into_iter();
         let ended = ended.filter_map(|at| records.exceptions.get(&(control.number, at.into())));
         match (&exception, ended.into_iter().next()) {
@@ -191,12 +291,59 @@ fn judge(
             (None, None) => {}
         }
     }
+    if facts.period.until < today && !check.covers_period && status != Status::ByDesign {
+        check.gap(format!(
+            "this is the state on {today}; the cluster does not know that during the period"
+        ));
+        status = status.min(Status::Incomplete);
+    }
     check.refer_first(references.into_iter().chain(attestations));
     let exception = exception.filter(|_| status == Status::Excepted);
     ControlResult { control, environment: environment.into(), status, check, exception }
 }
 
 impl Report {
+    /// Lists the changes of the environments with one of some tags.
+    fn add_changes(&mut self, facts: &Facts, tags: &[Tag]) {
+        let (scope, period) = (&facts.scope, facts.period);
+        let mut names = scope.tagged_during(tags, period);
+        let present = facts
+            .environments
+            .iter()
+            .filter(|one| tags.iter().any(|tag| one.tags.contains_key(tag)));
+        names.extend(present.map(|one| &*one.name));
+        names.remove("");
+        let mut gaps = BTreeSet::new();
+        for name in &names {
+            gaps.extend(facts.missing_changes(name, tags));
+            gaps.extend(scope.gaps(name, tags, period));
+            let changes = scope.changes.get(*name).map(Vec::as_slice).unwrap_or_default();
+            let before = changes.iter().take_while(|one| Day::of(one.at_ms) < period.from).count();
+            self.tags.extend(
+                changes
+                    .iter()
+                    .skip(before.saturating_sub(1))
+                    .map(|one| ((*name).into(), one.clone())),
+            );
+        }
+        let own = |all: &BTreeSet<Box<str>>| -> BTreeSet<Box<str>> {
+            all.iter().filter(|name| names.contains(&***name)).cloned().collect()
+        };
+        let mut reached = facts.history.changes.iter().filter_map(|change| {
+            let (environments, possible) = (own(&change.environments), own(&change.possible));
+            let is_own = !environments.is_empty() || !possible.is_empty();
+            is_own.then(|| Change { environments, possible, ..change.clone() })
+        });
+        self.changes = reached.by_ref().take(CHANGES_MAX).collect();
+        if let Some(next) = reached.next() {
+            let day = Day::of(next.at_ms);
+            self.gaps.push(format!(
+                "only the first {CHANGES_MAX} changes are listed; continue with --from {day}"
+            ));
+        }
+        self.gaps.extend(gaps);
+    }
+
     pub fn count(&self, status: Status) -> usize {
         self.results.iter().filter(|result| result.status == status).count()
     }

@@ -32,13 +32,16 @@ use crate::check::Status;
 use crate::control::{Control, Rule};
 use crate::day::Day;
 use crate::record::{
-    self, Attestation, DailyRun, Exception, FailedControls, ROWS, RUNS_KEPT_DAYS, Records, marker,
+    self, Attestation, DailyRun, Exception, FailedControls, ROWS, RUNS_KEPT_DAYS, Records,
+    ScopeTags, TagChange, TagChanges, marker,
 };
 use crate::report::Report;
 use crate::tag::Tag;
 
 /// The maximum number of attestations and exceptions of a tenant.
 const RECORDS_MAX: usize = 10_000;
+/// How often the tags of an environment can change. None of these changes is forgotten.
+const TAG_CHANGES_MAX: usize = 1_000;
 /// The maximum number of places that a failure names.
 const PLACES_MAX: usize = 100;
 /// The maximum length of the name of a person or an item.
@@ -198,6 +201,39 @@ impl ChangeRecord {
         !matches!(self.change, RecordChange::Attest { .. } | RecordChange::RemoveAttestation { .. })
     }
 
+    fn tags_after(&self, view: &dyn View, records: &Records) -> ScopeTags {
+        let mut tags = records.tags.get(&self.environment).cloned().unwrap_or_default();
+        if let RecordChange::Tag { add, remove } = &self.change {
+            tags.0.retain(|tag, _| !remove.contains(tag) || add.contains(tag));
+            for tag in add {
+                tags.0.entry(*tag).or_insert(view.revision());
+            }
+        }
+        tags
+    }
+
+    /// The operation that remembers when the tags have changed, if they do.
+    fn tag_change(&self, call: Call<'_>, records: &Records) -> Result<Option<Op>, Rejection> {
+        let after = self.tags_after(call.view, records);
+        let before = records.tags.get(&self.environment).cloned().unwrap_or_default();
+        if after == before || call.view.cluster().level() < level::SCOPE_RECORDS {
+            return Ok(None);
+        }
+        let mut changes = records.changes_of_tags(&self.environment, Day::of(call.now_ms));
+        if changes.len() >= TAG_CHANGES_MAX {
+            let what =
+                format!("the scope tags of an environment can change {TAG_CHANGES_MAX} times");
+            return Err(ComplianceRejection::Invalid { what }.into());
+        }
+        changes.push(TagChange {
+            revision: call.view.revision(),
+            at_ms: call.now_ms,
+            author: author(call)?,
+            tags: after.0.into_keys().collect(),
+        });
+        Ok(Some(ROWS.put(record::tag_changes_key(&self.environment), TagChanges(changes).encode())))
+    }
+
     fn op(&self, call: Call<'_>, records: &Records, author: Box<str>) -> Result<Op, Rejection> {
         let environment = &*self.environment;
         let recorded_ms = call.now_ms;
@@ -236,12 +272,8 @@ impl ChangeRecord {
                 let key = record::protection_key(control.number);
                 if *is_on { ROWS.put(key, vec![1].into()) } else { ROWS.delete(key) }
             }
-            RecordChange::Tag { add, remove } => {
-                let mut tags = records.tags.get(environment).cloned().unwrap_or_default();
-                tags.0.retain(|tag, _| !remove.contains(tag));
-                for tag in add {
-                    tags.0.entry(*tag).or_insert(call.view.revision());
-                }
+            RecordChange::Tag { .. } => {
+                let tags = self.tags_after(call.view, records);
                 let key = record::tags_key(environment);
                 if tags.0.is_empty() { ROWS.delete(key) } else { ROWS.put(key, tags.encode()) }
             }
@@ -288,6 +320,7 @@ impl FeatureWrite for ChangeRecord {
             return Err(ComplianceRejection::TooMany { what, limit: RECORDS_MAX }.into());
         }
         let mut ops = vec![op];
+        ops.extend(self.tag_change(call, &records)?);
         if self.is_rule() {
             let change = format!("{}:{}", view.revision(), call.now_ms);
             ops.push(Op::put(Space::ACCESS, marker(), change.into()));

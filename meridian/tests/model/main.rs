@@ -6,7 +6,7 @@
 //!                              oracle: who is behind each credential, what programs in `prod` get, the history
 //! ```
 //!
-//! The [oracle] checks four properties after each step. A sequence that violates one is shrunk to a [script].
+//! The [oracle] checks five properties after each step. A sequence that violates one is shrunk to a [script].
 //!
 //! | variable | effect |
 //! |---|---|

@@ -24,6 +24,8 @@ const REQUIRED: &[(&str, u64)] = &[
     ("destroyed keys", 1),
     ("exchange of tenants", 1),
     ("reviewed exception", 3),
+    ("reported exception", 10),
+    ("reported change", 12),
     ("ended credential refused", 3),
     ("secret revealed with permission", 3),
     ("secret sent out with permission", 1),

@@ -13,6 +13,12 @@ use crate::outside::IdentityProvider;
 /// A subject with the role `root`, in every tenant.
 const OBSERVER: &str = "test|observer";
 
+/// A subject that has only the role `meridian:auditor`.
+const AUDITOR: &str = "test|auditor";
+
+/// The environments with a scope tag.
+pub const TAGGED: [&str; 3] = ["staging", "prod", "prod-eu"];
+
 /// The secrets at the start.
 pub const SECRETS: [&str; 5] =
     ["shop/db", "shop/db@prod", "shop/key", "shop/key@prod", "pay/db@prod"];
@@ -22,11 +28,14 @@ pub struct Tenant<'a> {
     pub name: String,
     api: &'a Api,
     token: String,
+    auditor: String,
 }
 
 impl<'a> Tenant<'a> {
     fn of(member: &Member, api: &'a Api, name: &str) -> Self {
-        Self { name: name.to_owned(), api, token: member.provider.sign(OBSERVER, &[]) }
+        let [token, auditor] =
+            [OBSERVER, AUDITOR].map(|subject| member.provider.sign(subject, &[]));
+        Self { name: name.to_owned(), api, token, auditor }
     }
 
     /// The tenant whose administrators manage the cluster.
@@ -43,8 +52,25 @@ impl<'a> Tenant<'a> {
             "Change.Commit",
             &json!({"change": {"id": "setup", "edits": edits(&name, base)}}),
         );
+        for environment in TAGGED {
+            tenant.must(
+                "Compliance.SetScope",
+                &json!({"environment": environment, "add": ["sox:icfr"]}),
+            );
+        }
         secure(member, api, &name);
+        let subject = json!({"kind": "SUBJECT_KIND_JWT", "name": AUDITOR});
+        tenant.must(
+            "Access.Bind",
+            &json!({"subject": subject, "assignment": {"role": "meridian:auditor"}}),
+        );
         tenant
+    }
+
+    /// The changes of the tagged environments, and whether their history is complete.
+    pub fn report(&self) -> Value {
+        let headers = [("meridian-tenant", self.name.as_str()), ("token", self.auditor.as_str())];
+        self.api.call(&headers, "Compliance.Run", &json!({"controls": ["C47"]})).unwrap()
     }
 
     pub fn call(&self, method: &str, request: &Value) -> Answer {

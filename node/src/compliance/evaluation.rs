@@ -59,7 +59,7 @@ struct Evaluated {
 impl Collector {
     /// Evaluates all controls of a tenant.
     async fn evaluate(&self, tenant: &Arc<Tenant>, day: Day) -> Result<StoreRun, RequestError> {
-        let collected = self.collect(tenant, day).await?;
+        let collected = self.collect(tenant, day, Selection::default()).await?;
         let evaluated = tokio::task::spawn_blocking(move || {
             StoreRun::new(&report::run(&collected.facts, &Selection::default()))
         });

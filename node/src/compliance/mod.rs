@@ -4,6 +4,7 @@
 //!   rows of the tenant     `meridian_domain::compliance::collect`
 //!   members                [`members`]       keys, listeners, clocks: each member answers for itself
 //!   audit trail            [`trail`]
+//!   earlier versions       [`versions`]
 //!   other features         [`outside`]       backups, alerts, incidents, erasures
 //!        |
 //!        v
@@ -17,10 +18,12 @@ pub mod members;
 mod outside;
 mod trail;
 pub mod turns;
+mod versions;
 
 use std::sync::Arc;
 
 use meridian_domain::compliance::facts::Facts;
+use meridian_domain::compliance::report::Selection;
 use meridian_domain::compliance::{Day, collect};
 use meridian_domain::view::View as _;
 use meridian_raft::Unavailable;
@@ -51,12 +54,14 @@ impl Collector {
         &self,
         tenant: &Arc<Tenant>,
         today: Day,
+        selection: Selection,
     ) -> Result<Collected, RequestError> {
         let members = members::ask(&self.pipeline).await;
         let subjects = outside::subjects(&self.pipeline, tenant).await;
         let (own, tenant) = (self.clone(), Arc::clone(tenant));
-        let collected =
-            tokio::task::spawn_blocking(move || at_low_priority(|| own.read(&tenant, today)));
+        let collected = tokio::task::spawn_blocking(move || {
+            at_low_priority(|| own.read(&tenant, today, &selection))
+        });
         let mut collected = collected.await.map_err(|_| Unavailable::Stopped)??;
         collected.facts.outside.members = members;
         collected.facts.outside.subjects = subjects;
@@ -64,17 +69,23 @@ impl Collector {
     }
 
     /// Reads the rows and the audit trail. Blocks.
-    fn read(&self, tenant: &Arc<Tenant>, today: Day) -> Result<Collected, RequestError> {
+    fn read(
+        &self,
+        tenant: &Arc<Tenant>,
+        today: Day,
+        selection: &Selection,
+    ) -> Result<Collected, RequestError> {
         let view = tenant.view();
-        let mut facts = collect::facts(&view, today)?;
+        let mut facts = collect::facts(&view, today, selection)?;
         // The trail can have later records than the view.
         let records = tenant.audit();
         let size = view.audit_size().min(records.size());
         let root = if size > 0 { records.root_at(size)? } else { None };
         outside::add(self, tenant, &view, &mut facts)?;
         if size > 0 {
-            facts.outside.trail = Some(trail::read(&records, size, today)?);
+            facts.outside.trail = Some(trail::read(&records, size, &mut facts)?);
         }
+        versions::search(self.pipeline.store.history(), tenant, &view, &mut facts)?;
         match view.fault() {
             Some(fault) => Err(fault.clone().into()),
             None => Ok(Collected { facts, trail: root.map(|root| (size, root)) }),

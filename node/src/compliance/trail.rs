@@ -1,14 +1,10 @@
-//! What the audit trail of a tenant says about its callers.
+//! What the audit trail of a tenant says about itself, its callers and the changes of a period.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use meridian_domain::access::document::Location;
-use meridian_domain::access::principal::Subject;
-use meridian_domain::access::verb::Verb;
-use meridian_domain::actor::Actor;
+use meridian_domain::audit::continuation::Continuation;
 use meridian_domain::audit::record::{AuditAction, Outcome, Record};
 use meridian_domain::compliance::Day;
-use meridian_domain::compliance::facts::{Activity, Trail};
+use meridian_domain::compliance::collect::CallerReader;
+use meridian_domain::compliance::facts::{Change, Facts, Trail};
 use meridian_proto::record::audit::decode;
 use meridian_storage::audit;
 use meridian_storage::fault::Fault;
@@ -18,28 +14,14 @@ const RECORDS_MAX: u64 = 200_000;
 /// The number of records in one read, and its maximum size.
 const STEP_RECORDS: usize = 1_000;
 const STEP_BYTES: usize = 4 << 20;
-/// The maximum number of addresses that are counted for a caller.
-const ADDRESSES_MAX: usize = 100;
-/// The maximum number of callers whose activity is known.
-const CALLERS_MAX: usize = 100_000;
 /// The maximum number of records that a fact names.
 const NAMED_MAX: usize = 100;
 
-/// What administrators do.
-const ADMINISTRATION: &[Verb] = &[
-    Verb::PolicyWrite,
-    Verb::AuthWrite,
-    Verb::ClusterMember,
-    Verb::ClusterMaintain,
-    Verb::TenantCreate,
-    Verb::TenantChange,
-    Verb::AuditManage,
-    Verb::KeysSlot,
-    Verb::KeysShred,
-];
-
-/// Reads the newest of the first `size` records. Blocks.
-pub(super) fn read(trail: &audit::Trail, size: u64, today: Day) -> Result<Trail, Fault> {
+/// Reads the newest of the first `size` records, and adds their numbers to the changes. Blocks.
+pub(super) fn read(trail: &audit::Trail, size: u64, facts: &mut Facts) -> Result<Trail, Fault> {
+    let (today, period) = (facts.today, facts.period);
+    let oldest = trail.records(trail.oldest_body(), 1, STEP_BYTES)?;
+    let oldest = oldest.first().and_then(|(_, bytes)| decode(bytes).ok());
     let signed = trail.checkpoint();
     let first = size.saturating_sub(RECORDS_MAX).max(trail.oldest_body());
     let is_consistent = match &signed {
@@ -52,9 +34,10 @@ pub(super) fn read(trail: &audit::Trail, size: u64, today: Day) -> Result<Trail,
         is_consistent,
         first,
         since: today,
+        kept: (trail.oldest_body(), oldest.map_or(today, |record| Day::of(record.stamp.unix_ms))),
         ..Trail::default()
     };
-    let (mut next, mut addresses) = (first, BTreeMap::<Box<str>, BTreeSet<[u8; 16]>>::new());
+    let (mut next, mut callers) = (first, CallerReader::new(period));
     while next < size {
         let records = trail.records(next, STEP_RECORDS, STEP_BYTES)?;
         let Some((last, _)) = records.last() else { break };
@@ -67,22 +50,26 @@ pub(super) fn read(trail: &audit::Trail, size: u64, today: Day) -> Result<Trail,
             if *number == first {
                 found.since = Day::of(record.stamp.unix_ms);
             }
-            let actor = Actor::parse(&record.actor);
-            add(&mut found, *number, &record, &actor);
-            if let Some(address) = record.origin.address
-                && (addresses.len() < CALLERS_MAX || addresses.contains_key(&actor.credential))
-            {
-                let known = addresses.entry(actor.credential.clone()).or_default();
-                if known.len() < ADDRESSES_MAX {
-                    known.insert(address.0);
-                }
+            if record.stamp.unix_ms == 0 || period.contains(Day::of(record.stamp.unix_ms)) {
+                add(&mut found, *number, &record);
             }
+            link(&mut facts.history.changes, *number, &record);
+            callers.add(*number, &record);
         }
     }
-    for (caller, activity) in &mut found.activity {
-        activity.addresses = addresses.get(caller).map_or(0, BTreeSet::len);
-    }
+    found.callers = callers.finish();
     Ok(found)
+}
+
+/// Names the record in the change that it is about. The changes are ordered by revision.
+fn link(changes: &mut [Change], number: u64, record: &Record) {
+    let position = changes.binary_search_by_key(&record.revision, |change| change.revision);
+    if let Some(change) = position.ok().and_then(|position| changes.get_mut(position))
+        && record.deed == AuditAction::Txn
+        && record.outcome == Outcome::Done
+    {
+        change.audit_record.get_or_insert(number);
+    }
 }
 
 fn note(records: &mut Vec<u64>, number: u64) {
@@ -91,39 +78,13 @@ fn note(records: &mut Vec<u64>, number: u64) {
     }
 }
 
-fn add(found: &mut Trail, number: u64, record: &Record, actor: &Actor) {
+fn add(found: &mut Trail, number: u64, record: &Record) {
     *found.kinds.entry(record.deed.name()).or_default() += 1;
+    if Continuation::of(record).is_some() {
+        note(&mut found.restores, number);
+    }
     let has_origin = record.origin.member != 0 || record.log_id.is_some();
     if record.actor.is_empty() || !has_origin || record.stamp.unix_ms == 0 {
         note(&mut found.incomplete, number);
     }
-    let day = Day::of(record.stamp.unix_ms);
-    if found.activity.len() < CALLERS_MAX || found.activity.contains_key(&actor.credential) {
-        let activity = found.activity.entry(actor.credential.clone()).or_default();
-        *activity = Activity { last: activity.last.max(day), addresses: 0 };
-    }
-    if record.outcome != Outcome::Done || &*record.actor == "system" {
-        return;
-    }
-    if record.verb.is_some_and(|verb| ADMINISTRATION.contains(&verb)) {
-        let method = record.origin.proof.map_or("none", |method| method.name());
-        *found.administration.entry(method).or_default() += 1;
-    }
-    if is_own_grant(record, actor) {
-        note(&mut found.own_grants, number);
-    }
-}
-
-/// Whether a caller has changed their own roles, or the grants in them. A new password needs no grant.
-fn is_own_grant(record: &Record, actor: &Actor) -> bool {
-    if record.deed != AuditAction::Access || record.origin.grant.is_empty() {
-        return false;
-    }
-    let named =
-        [&actor.credential, &actor.person].into_iter().filter_map(|one| Subject::parse(one));
-    let groups = actor.groups.iter().flatten().cloned().map(Subject::Group);
-    named.chain(groups).any(|subject| {
-        let own = Location::of(&subject);
-        record.rows.iter().any(|row| row.space == own.space && row.key == own.key)
-    })
 }

@@ -62,6 +62,11 @@ fn invalid(what: &str) -> RequestError {
     rejected(ComplianceRejection::Invalid { what: what.into() })
 }
 
+fn during(selection: Selection, from: &str, until: &str) -> Result<Selection, RequestError> {
+    let days = wire::days(from, until).map_err(rejected)?;
+    selection.during(days, Day::of(unix_ms())).map_err(rejected)
+}
+
 fn file_name(about: &str, day: Day, extension: &str) -> String {
     format!("compliance-{about}-{day}.{extension}")
 }
@@ -99,7 +104,8 @@ impl Compliance {
         // The evaluation continues when the caller hangs up, and keeps its turn until it ends.
         let evaluated = tokio::spawn(async move {
             let _turn = turn;
-            let Collected { facts, trail } = collector.collect(&own, Day::of(unix_ms())).await?;
+            let Collected { facts, trail } =
+                collector.collect(&own, Day::of(unix_ms()), selection.clone()).await?;
             let evaluated = tokio::task::spawn_blocking(move || {
                 at_low_priority(|| report::run(&facts, &selection))
             });
@@ -178,6 +184,7 @@ impl ComplianceService for Compliance {
     async fn run(&self, request: Request<RunControlsRequest>) -> Answer<RunControlsResponse> {
         let message = request.get_ref();
         let selection = Selection::named(&message.standard, &message.controls).map_err(rejected)?;
+        let selection = during(selection, &message.from, &message.until)?;
         let format = match message.format.as_str() {
             "" => None,
             name => {
@@ -190,13 +197,15 @@ impl ComplianceService for Compliance {
         let mut response = RunControlsResponse {
             revision: report.revision,
             date: report.today.to_string(),
+            from: report.period.from.to_string(),
+            until: report.period.until.to_string(),
             ..RunControlsResponse::default()
         };
         match format {
             None => {
                 // With thousands of environments, there are hundreds of thousands.
                 let tenant = evaluated.subject.tenant.as_str();
-                response.results = at_low_priority(|| wire::results(report, tenant));
+                at_low_priority(|| wire::add_results(report, tenant, &mut response));
             }
             Some(format) => {
                 let subject = &evaluated.subject;
@@ -294,6 +303,7 @@ impl ComplianceService for Compliance {
             _ => return Err(invalid("the format must be json or html").into()),
         };
         let selection = Selection { standard: Some(Standard::Gdpr), ..Selection::default() };
+        let selection = during(selection, &request.get_ref().from, &request.get_ref().until)?;
         let evaluated = self.evaluate(&request, selection).await?;
         let erasures = self.erasures(&evaluated.tenant).await?;
         let (report, subject) = (&evaluated.report, &evaluated.subject);

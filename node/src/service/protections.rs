@@ -24,7 +24,7 @@ pub(super) async fn broken_protections(
         }
     };
     let by = (&*writer, approvals);
-    let preview = || preview(&view, &planned.set, &planned.items, by, unix_ms());
+    let preview = || preview(&view, planned, by, unix_ms());
     let found = pipeline.at_low_priority(ctx, LongWork::Reads, preview).await??;
     Ok(found.iter().map(ToString::to_string).collect())
 }

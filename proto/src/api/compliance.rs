@@ -3,9 +3,10 @@
 use meridian_domain::actor;
 use meridian_domain::compliance::check::LISTED_MAX;
 use meridian_domain::compliance::control::{CATALOGUE, Control};
-use meridian_domain::compliance::day::Day;
+use meridian_domain::compliance::day::{Day, Period};
+use meridian_domain::compliance::facts::{Change, UsedException};
 use meridian_domain::compliance::record::{Attestation, Exception, Records};
-use meridian_domain::compliance::reference::Reference;
+use meridian_domain::compliance::reference::{Reference, ReferenceKind};
 use meridian_domain::compliance::report::{ControlResult, Report};
 use meridian_domain::compliance::request::RecordChange;
 use meridian_domain::compliance::{ComplianceRejection, Standard, Tag};
@@ -26,6 +27,11 @@ fn optional_day(text: &str) -> Result<Option<Day>> {
         ),
     };
     Day::parse(text).map(Some).ok_or_else(invalid)
+}
+
+/// Reads the first and the last day of a period.
+pub fn days(from: &str, until: &str) -> Result<(Option<Day>, Option<Day>)> {
+    Ok((optional_day(from)?, optional_day(until)?))
 }
 
 /// Reads the request for an attestation.
@@ -147,28 +153,59 @@ fn requirements(standard: Option<Standard>, control: &Control) -> Vec<String> {
     found.into_iter().map(str::to_owned).collect()
 }
 
-/// The results of a report.
-pub fn results(report: &Report, tenant: &str) -> Vec<v1::ControlResult> {
-    report.results.iter().map(|one| result(report.standard, one, tenant)).collect()
+/// Adds the results and the changes of a report to a response.
+pub fn add_results(report: &Report, tenant: &str, response: &mut v1::RunControlsResponse) {
+    response.results = report.results.iter().map(|one| result(report, one, tenant)).collect();
+    response.changes =
+        report.changes.iter().map(|one| change(one, tenant, report.period)).collect();
+    response.gaps = texts(&report.gaps);
+    let uncovered = report.uncovered.iter().map(|chapter| v1::UncoveredRequirements {
+        subject: chapter.subject.into(),
+        requirements: chapter.requirements.clone(),
+    });
+    response.not_covered = uncovered.collect();
 }
 
-fn reference(reference: &Reference, tenant: &str) -> v1::ControlReference {
+fn change(change: &Change, tenant: &str, period: Period) -> v1::ScopedChange {
+    let used = change.exception.as_ref();
+    let record =
+        change.audit_record.map(|number| Reference::numbered(ReferenceKind::AuditRecord, number));
+    v1::ScopedChange {
+        id: change.id.to_string(),
+        kind: change.kind.name().into(),
+        revision: change.revision,
+        time_unix_ms: change.at_ms,
+        environments: change.environments.iter().map(ToString::to_string).collect(),
+        possible_environments: change.possible.iter().map(ToString::to_string).collect(),
+        objects: texts(&change.objects),
+        author_name: change.author.to_string(),
+        applied_by_name: change.applied_by.to_string(),
+        approver_names: change.approvers.iter().map(ToString::to_string).collect(),
+        ticket: change.ticket.to_string(),
+        exception: used.map(UsedException::name).unwrap_or_default().into(),
+        review: used.map(UsedException::review_text).unwrap_or_default(),
+        audit_record: record.map(|record| reference(&record, tenant, period)),
+    }
+}
+
+/// The first texts, and how many there are beyond them.
+fn texts(texts: &[impl ToString]) -> Vec<String> {
+    let mut listed: Vec<String> = texts.iter().take(LISTED_MAX).map(ToString::to_string).collect();
+    let more = texts.len().saturating_sub(LISTED_MAX);
+    listed.extend((more > 0).then(|| format!("and {more} more")));
+    listed
+}
+
+fn reference(reference: &Reference, tenant: &str, period: Period) -> v1::ControlReference {
     v1::ControlReference {
         kind: reference.kind.name().into(),
         name: reference.name.to_string(),
         number: reference.number,
-        address: reference.address(tenant).unwrap_or_default(),
+        address: reference.address(tenant, period).unwrap_or_default(),
     }
 }
 
-fn result(standard: Option<Standard>, result: &ControlResult, tenant: &str) -> v1::ControlResult {
-    let texts = |texts: &[Box<str>]| {
-        let mut listed: Vec<String> =
-            texts.iter().take(LISTED_MAX).map(ToString::to_string).collect();
-        let more = texts.len().saturating_sub(LISTED_MAX);
-        listed.extend((more > 0).then(|| format!("and {more} more")));
-        listed
-    };
+fn result(report: &Report, result: &ControlResult, tenant: &str) -> v1::ControlResult {
     let open = result.check.needs.iter().map(|need| match &*need.item {
         "" => need.what.clone(),
         item => format!("{} (item {item})", need.what).into(),
@@ -186,8 +223,15 @@ fn result(standard: Option<Standard>, result: &ControlResult, tenant: &str) -> v
             .exception
             .as_ref()
             .map(|one| exception(result.control.number, &result.environment, one)),
-        requirements: requirements(standard, result.control),
-        references: result.check.references.iter().map(|one| reference(one, tenant)).collect(),
+        requirements: requirements(report.standard, result.control),
+        references: result
+            .check
+            .references
+            .iter()
+            .map(|one| reference(one, tenant, report.period))
+            .collect(),
         more_references: result.check.more_references as u64,
+        gaps: texts(&result.check.gaps),
+        judges: result.judges().into(),
     }
 }

@@ -1,19 +1,22 @@
 //! `meridian compliance`: evidence for auditors, and what only a person can confirm.
 //!
 //! ```text
-//!   run, show, gdpr                results; as files with a signature that `meridian audit verify` verifies
+//!   run, changes, show, gdpr       results; as files with a signature that `meridian audit verify` verifies
 //!   attest, except, withdraw       records of people, with an owner and an expiry date
 //!   scope, protect                 where controls apply, and which of them reject changes
 //! ```
 
+mod changes;
 mod records;
 mod run;
+mod show;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand, ValueEnum};
 use meridian_client::Client;
+use meridian_client::compliance::api;
 
 use crate::failure::Failure;
 use crate::out::Out;
@@ -26,21 +29,27 @@ pub(super) struct Compliance {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Evaluate the controls of a standard on the present state
+    /// Evaluate the controls of a standard for a period
     ///
     /// The report shows evidence, and is no certification. It contains names, numbers and revisions, but no values. The same state gives
     /// the same file on the same day.
     Run(run::Run),
+    /// List the changes that have reached environments with scope tags, with authors, approvers and exceptions
+    ///
+    /// It shows no values, so the role meridian:auditor is sufficient.
+    Changes(changes::Changes),
     /// List controls, attestations, exceptions and protections
     List {
         /// Only controls of this standard: sox, gdpr, pci-dss, soc2 or iso27001
         #[arg(long, default_value = "", hide_default_value = true)]
         standard: String,
     },
-    /// Show a control with its present result and records
+    /// Show a control with its result and records
     Show {
         /// The control, such as C16
         control: String,
+        #[command(flatten)]
+        period: Period,
     },
     /// Confirm what the cluster cannot decide
     ///
@@ -78,6 +87,24 @@ struct Place {
     environment: String,
 }
 
+/// The days that a report is about.
+#[derive(Debug, Default, Args)]
+struct Period {
+    /// First day in UTC, such as 2027-01-01; default: a year before the last one, but not before the first scope tag
+    #[arg(long, value_name = "DATE", default_value = "", hide_default_value = true)]
+    from: String,
+    /// Last day; default: today
+    #[arg(long, value_name = "DATE", default_value = "", hide_default_value = true)]
+    until: String,
+}
+
+impl Period {
+    fn request(&self) -> api::RunControlsRequest {
+        let (from, until) = (self.from.clone(), self.until.clone());
+        api::RunControlsRequest { from, until, ..Default::default() }
+    }
+}
+
 /// Where a report is written.
 #[derive(Debug, Args)]
 struct Destination {
@@ -92,7 +119,7 @@ enum ReportFormat {
     Json,
     /// One page without scripts that prints well
     Html,
-    /// One line for each control and environment
+    /// One line for each result and each change
     Csv,
     /// Assessment results of OSCAL
     Oscal,
@@ -114,7 +141,8 @@ impl Compliance {
         match &self.verb {
             Verb::Run(run) => return run.run(client, out).await,
             Verb::List { standard } => records::list(client, out, standard).await?,
-            Verb::Show { control } => records::show(client, out, control).await?,
+            Verb::Changes(changes) => changes.run(client, out).await?,
+            Verb::Show { control, period } => show::show(client, out, control, period).await?,
             Verb::Attest(attest) => attest.run(client, out).await?,
             Verb::Except(except) => except.run(client, out).await?,
             Verb::Withdraw(withdraw) => withdraw.run(client, out).await?,

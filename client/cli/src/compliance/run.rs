@@ -6,9 +6,10 @@ use std::process::ExitCode;
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::compliance::api;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use super::{Destination, ReportFormat};
+use super::changes::change_json;
+use super::{Destination, Period, ReportFormat};
 use crate::download::Download;
 use crate::failure::Failure;
 use crate::out::Out;
@@ -24,6 +25,8 @@ pub(super) struct Run {
     /// Only this control, such as C16; can be repeated
     #[arg(long = "control", value_name = "CONTROL")]
     controls: Vec<String>,
+    #[command(flatten)]
+    period: Period,
     /// Write a report in this format instead of a table
     #[arg(long, value_enum)]
     format: Option<ReportFormat>,
@@ -46,6 +49,8 @@ pub(super) struct Gdpr {
     #[arg(long, value_parser = ["json", "html"])]
     format: Option<String>,
     #[command(flatten)]
+    period: Period,
+    #[command(flatten)]
     destination: Destination,
 }
 
@@ -55,6 +60,7 @@ impl Run {
             standard: self.standard.clone(),
             controls: self.controls.clone(),
             format: format.into(),
+            ..self.period.request()
         }
     }
 
@@ -98,6 +104,12 @@ impl Run {
         let is_shown = |one: &&api::ControlResult| self.all || one.status != "not_applicable";
         let rows = results.iter().filter(is_shown).map(|one| row(out, one)).collect();
         out.table(&HEADER, rows)?;
+        let (from, until, changes) = (&response.from, &response.until, response.changes.len());
+        out.line(format!("period {from} to {until}; changes: {changes} (`meridian compliance changes --from {from} --until {until}`)"))?;
+        if self.controls.is_empty() && !response.not_covered.is_empty() {
+            let number: usize = response.not_covered.iter().map(|one| one.requirements.len()).sum();
+            out.line(format!("{number} requirements of the standard are not covered; `-o json` and the report list them"))?;
+        }
         out.line(summary(response))?;
         let hidden = count(results, "not_applicable");
         if hidden > 0 && !self.all {
@@ -125,11 +137,13 @@ fn count(results: &[api::ControlResult], status: &str) -> usize {
 fn summary(response: &api::RunControlsResponse) -> String {
     let number = |status| count(&response.results, status);
     format!(
-        "{} failed, {} to be confirmed, {} accepted, {} passed; revision {}, {}",
+        "{} failed, {} incomplete, {} to be confirmed, {} accepted, {} passed, {} by design; revision {}, {}",
         number("fail"),
+        number("incomplete"),
         number("needs_attestation"),
         number("excepted"),
         number("pass"),
+        number("by_design"),
         response.revision,
         response.date,
     )
@@ -139,6 +153,7 @@ fn summary(response: &api::RunControlsResponse) -> String {
 pub(super) fn status(result: &api::ControlResult) -> String {
     match (result.status.as_str(), &result.exception) {
         ("needs_attestation", _) => "to be confirmed".into(),
+        ("by_design", _) => "by design".into(),
         ("not_applicable", _) => "does not apply".into(),
         ("excepted", Some(exception)) => format!("accepted until {}", exception.expires),
         (status, _) => status.into(),
@@ -146,9 +161,10 @@ pub(super) fn status(result: &api::ControlResult) -> String {
 }
 
 fn row(out: &Out, result: &api::ControlResult) -> Vec<String> {
-    let findings = || result.failures.iter().chain(&result.open).chain(&result.evidence);
+    let findings =
+        || result.failures.iter().chain(&result.gaps).chain(&result.open).chain(&result.evidence);
     let first = findings().next().map(|text| out.cell(text.as_bytes())).unwrap_or_default();
-    let more = (result.failures.len() + result.open.len()).saturating_sub(1);
+    let more = (result.failures.len() + result.gaps.len() + result.open.len()).saturating_sub(1);
     let more = if more > 0 { format!(" (and {more} more)") } else { String::new() };
     vec![
         result.control.clone(),
@@ -160,7 +176,7 @@ fn row(out: &Out, result: &api::ControlResult) -> Vec<String> {
 }
 
 /// What somebody can look up, as a JSON object.
-fn reference_json(reference: &api::ControlReference) -> Value {
+pub(super) fn reference_json(reference: &api::ControlReference) -> Value {
     json!({
         "kind": reference.kind,
         "name": reference.name,
@@ -173,7 +189,7 @@ fn reference_json(reference: &api::ControlReference) -> Value {
 pub(super) fn result_json(result: &api::ControlResult) -> Value {
     let exception = result.exception.as_ref();
     let exception = exception
-        .map(|one| json!({"owner": one.owner, "reason": one.reason, "expires": one.expires}));
+        .map(|one| json!({"owner": one.owner, "reason": one.reason, "expires": one.expires, "author_name": one.author_name}));
     json!({
         "control": result.control,
         "title": result.title,
@@ -182,6 +198,8 @@ pub(super) fn result_json(result: &api::ControlResult) -> Value {
         "requirements": result.requirements,
         "evidence": result.evidence,
         "failures": result.failures,
+        "gaps": result.gaps,
+        "judges": result.judges,
         "open": result.open,
         "next_step": result.next_step,
         "exception": exception,
@@ -192,9 +210,17 @@ pub(super) fn result_json(result: &api::ControlResult) -> Value {
 
 fn show_json(out: &mut Out, response: &api::RunControlsResponse) -> Result<(), Failure> {
     let results: Vec<Value> = response.results.iter().map(result_json).collect();
+    let uncovered = response.not_covered.iter();
+    let uncovered =
+        uncovered.map(|one| json!({"subject": one.subject, "requirements": one.requirements}));
     Ok(out.json(&json!({
         "revision": response.revision,
         "date": response.date,
+        "from": response.from,
+        "until": response.until,
+        "changes": response.changes.iter().map(change_json).collect::<Vec<_>>(),
+        "gaps": response.gaps,
+        "not_covered": uncovered.collect::<Vec<_>>(),
         "results": results,
     }))?)
 }
@@ -241,25 +267,22 @@ impl Gdpr {
             matches!(by_name, Some(ReportFormat::Html))
         };
         let default = || if is_html() { "html" } else { "json" }.to_owned();
-        let request =
-            api::GdprReportRequest { format: self.format.clone().unwrap_or_else(default) };
+        let request = api::GdprReportRequest {
+            format: self.format.clone().unwrap_or_else(default),
+            from: self.period.from.clone(),
+            until: self.period.until.clone(),
+        };
         let report = client.compliance_gdpr(request).await?;
         write(out, &self.destination, &report.report, &report.signature).await
     }
 
-    /// Everything that is stored about a data subject.
+    /// The secrets of a data subject.
     async fn export(&self, client: &Client, out: &mut Out, subject: &str) -> Result<(), Failure> {
-        let mut values = Map::new();
-        for secret in client.subject_secrets(subject).await? {
-            let value = client.secret_get(&secret).await?;
-            out.insert_bytes(&mut values, &secret, value.value());
-        }
-        let found = json!({"subject": subject, "values": values});
+        let (found, number) = crate::subject::export(client, out, subject).await?;
         let Some(file) = &self.destination.file else {
             return Ok(out.json(&found)?);
         };
         save(file, format!("{found:#}\n").as_bytes()).await?;
-        let number = values.len();
         let json = json!({"file": file.display().to_string(), "values": number});
         out.done(&json, format!("{number} values saved at {}", file.display()))
     }
@@ -287,6 +310,7 @@ mod tests {
         let run = Run {
             standard: "sox".into(),
             controls: vec![],
+            period: Period::default(),
             format: None,
             destination: Destination { file: None },
             all: false,
@@ -305,7 +329,7 @@ mod tests {
         assert!(text.contains("nobody has approved c1 (and 1 more)"), "{text}");
         assert!(!text.contains("C20"));
         assert!(text.ends_with(
-            "1 failed, 0 to be confirmed, 0 accepted, 0 passed; revision 7, 2026-12-22\n"
+            "1 failed, 0 incomplete, 0 to be confirmed, 0 accepted, 0 passed, 0 by design; revision 7, 2026-12-22\n"
         ));
     }
 }

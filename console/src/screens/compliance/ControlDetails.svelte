@@ -19,10 +19,12 @@
 </script>
 
 <div class="form details">
+  {#if result.judges === 'present'}<p class="muted">This is only today’s state.</p>{/if}
   <Findings title="What is wrong" texts={result.failures} />
+  <Findings title="What is missing" texts={result.gaps} />
   <Findings title="What somebody has to confirm" texts={result.open} />
   {#if result.exception}
-    <p class="data">Accepted by <bdi>{result.exception.owner}</bdi> until {result.exception.expires}: {result.exception.reason}</p>
+    <p class="data">Accepted by <bdi>{result.exception.owner}</bdi> until {result.exception.expires}, as <bdi>{result.exception.author_name}</bdi> has recorded: {result.exception.reason}</p>
   {/if}
   {#if result.next_step}
     <p class="data">
@@ -31,7 +33,7 @@
     </p>
   {/if}
   <div class="row">
-    {#if result.status === 'needs_attestation' && may.is('write', 'approve')}
+    {#if result.next_step.includes(`compliance attest ${result.control}`) && may.is('write', 'approve')}
       <button class="button primary" type="button" onclick={() => router.change({ do: 'attest' })}>Confirm it…</button>
     {/if}
     {#if result.status === 'fail' && may.is('except')}

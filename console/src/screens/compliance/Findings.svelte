@@ -1,11 +1,11 @@
 <!-- Sentences about a control. -->
 <script lang="ts">
-  const { title, texts }: { title: string; texts: readonly string[] } = $props();
+  const { title, texts, heading = 'h3' }: { title: string; texts: readonly string[]; heading?: 'h2' | 'h3' } = $props();
 </script>
 
 {#if texts.length > 0}
   <div>
-    <h3>{title}</h3>
+    <svelte:element this={heading}>{title}</svelte:element>
     <ul>
       {#each texts as text, place (place)}<li class="data">{text}</li>{/each}
     </ul>

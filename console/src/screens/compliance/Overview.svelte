@@ -15,8 +15,8 @@
       })
       .filter((one) => one.number > 0),
   );
-  /** Results that do not apply say nothing about the state. */
-  const judged = $derived(parts.filter((one) => one.name !== 'not_applicable'));
+  /** These results say nothing about the state. */
+  const judged = $derived(parts.filter((one) => one.name !== 'not_applicable' && one.name !== 'by_design'));
   const total = $derived(judged.reduce((sum, one) => sum + one.number, 0));
   const start = (place: number) => judged.slice(0, place).reduce((sum, one) => sum + one.number, 0);
 </script>
@@ -48,6 +48,7 @@
     fill: var(--bad);
   }
 
+  .incomplete,
   .needs_attestation {
     fill: var(--warning);
   }

@@ -12,16 +12,18 @@ export const STANDARDS: Record<string, string> = { sox: 'SOX', gdpr: 'GDPR', 'pc
 /** In the order in which they need people: what one control does, and what several do. */
 export const STATUSES: Record<string, [Tone, string, string]> = {
   fail: ['bad', 'fails', 'fail'],
+  incomplete: ['warning', 'lacks evidence', 'lack evidence'],
   needs_attestation: ['warning', 'needs a confirmation', 'need a confirmation'],
   excepted: ['neutral', 'accepted for now', 'accepted for now'],
   pass: ['good', 'passes', 'pass'],
+  by_design: ['neutral', 'by design', 'by design'],
   not_applicable: ['neutral', 'does not apply', 'do not apply'],
 };
 export const statusOf = ({ status }: Result): [Tone, string, string] => STATUSES[status] ?? ['neutral', status, status];
 
 export const PATH = '/v1/compliance';
 
-export const readResults = (standard: string, signal: AbortSignal): Promise<Results> => get(PATH, { query: { standard }, signal });
+export const readResults = (query: { standard: string; from: string; until: string }, signal: AbortSignal): Promise<Results> => get(PATH, { query, signal });
 
 /** What the next step confirms, such as a change; empty for everything else that the control asks for. */
 export function itemOf({ next_step: step }: Result): string {

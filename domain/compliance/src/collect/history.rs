@@ -1,134 +1,319 @@
-//! The history of configuration: who has changed which environment, and what old versions contain.
+//! The changes of a period that have reached environments with scope tags, as the guard has recorded them.
+//!
+//! | row | change |
+//! |---|---|
+//! | a record of the history | it was applied |
+//! | the start of a rollout | instances began to get it |
+//! | the use of an exception without either | its record has expired, or an exchange of tenants did not end |
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_access::person;
+use meridian_access::principal::Principal;
 use meridian_access::reach::Exception;
-use meridian_configuration::change::guard::uses;
+use meridian_configuration::change::guard::scope;
+use meridian_configuration::change::guard::uses::{self, ExceptionUse};
 use meridian_configuration::change::history::Record;
+use meridian_configuration::change::persons::{check_approver, own_approval};
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::layer::Place;
+use meridian_configuration::name::{ChangeId, Environment};
 use meridian_configuration::reader::{DecodedRow, RowReader, Rows as _};
-use meridian_configuration::row::{RetentionState, RowState as _};
-use meridian_configuration::value::Value;
+use meridian_configuration::row::{RetentionState, Row};
+use meridian_core::actor;
 use meridian_core::key::KeyRange;
 use meridian_core::rejection::Rejection;
-use meridian_core::view::View;
+use meridian_core::revision::Revision;
+use meridian_secret_value::personal;
 
-use super::{Extent, after, content};
+use super::{Extent, after};
 use crate::day::{DAY_MS, Day};
-use crate::facts::{Change, Finding, FindingKind, History};
+use crate::facts::{Change, ChangeKind, Facts, History, UsedException};
+use crate::record::{ROWS, Records};
 
-/// The number of records in one read.
+/// The number of rows in one read.
 const BATCH: usize = 200;
-/// The shortest card number.
-const CARD_DIGITS_MIN: usize = 13;
+/// The number of edited things that a change names.
+const OBJECTS_MAX: usize = 5;
+/// The control whose attestations count as reviews.
+const REVIEWS: u8 = 46;
 
-pub(super) fn read(reader: &RowReader<'_>, extent: Extent<'_>) -> Result<History, Rejection> {
-    let mut history = History::default();
+/// Adds the history, and the layers whose last change is not in it.
+pub(super) fn read(
+    reader: &RowReader<'_>,
+    extent: Extent<'_>,
+    records: &Records,
+    facts: &mut Facts,
+) -> Result<(), Rejection> {
+    let history = History { begins: (u64::MAX, Revision::MAX), ..History::default() };
+    let mut search =
+        Search { reader, records, facts, history, known: BTreeMap::new(), exchanged: 0 };
     if let Some(kept) = reader.state::<RetentionState>(&Key::Retention)? {
-        history.is_limited = kept.changes > 0;
-        history.kept_days =
+        search.history.is_limited = kept.changes > 0;
+        search.history.kept_days =
             (kept.age_ms > 0).then(|| u32::try_from(kept.age_ms / DAY_MS).unwrap_or(u32::MAX));
     }
+    let mut unrecorded = vec![];
     if let Extent::Rows(keys) = extent {
         for key in keys.iter().filter(|key| key.first() == Some(&(RowKind::History as u8))) {
-            for (key, held) in reader.batch(KeyRange::single(key.clone()), 1)? {
-                history.add(reader.view(), &key, &held)?;
-            }
+            each(reader, KeyRange::single(key.clone()), |key, held| search.record(key, held))?;
         }
-        return Ok(history);
+    } else {
+        let all = |kind: RowKind| KeyRange::prefix(kind.prefix());
+        each(reader, all(RowKind::History), |key, held| search.record(key, held))?;
+        search.rollouts()?;
+        for kind in [RowKind::OpenException, RowKind::ReviewedException] {
+            each(reader, all(kind), |key, held| search.exception(key, held))?;
+        }
+        each(reader, all(RowKind::Content), |key, held| {
+            unrecorded.extend(search.is_unrecorded(held).then(|| key.clone()));
+            Ok(())
+        })?;
     }
-    let mut range = KeyRange::prefix(RowKind::History.prefix());
+    let mut history = search.history;
+    history.changes.sort_by_key(|change| change.revision);
+    facts.history = history;
+    for environment in facts.environments.iter_mut().filter(|one| !one.tags.is_empty()) {
+        let used =
+            unrecorded.iter().filter(|key| may_reach(key, &environment.name, &environment.parents));
+        environment.unrecorded = used.map(|key| shown(&key.to_string())).collect();
+    }
+    Ok(())
+}
+
+/// Visits the rows of a range without keeping them.
+fn each(
+    reader: &RowReader<'_>,
+    mut range: KeyRange,
+    mut visit: impl FnMut(&Key, &DecodedRow) -> Result<(), Rejection>,
+) -> Result<(), Rejection> {
     loop {
         let rows = reader.batch(range.clone(), BATCH)?;
-        for (key, held) in &rows {
-            history.add(reader.view(), key, held)?;
-        }
+        rows.iter().try_for_each(|(key, held)| visit(key, held))?;
         match rows.last() {
             Some((last, _)) if rows.len() == BATCH => range = after(&last.encode(), &range),
-            _ => return Ok(history),
+            _ => return Ok(()),
         }
     }
 }
 
-impl History {
-    fn add(&mut self, view: &dyn View, key: &Key, held: &DecodedRow) -> Result<(), Rejection> {
+struct Search<'s, 'v> {
+    reader: &'s RowReader<'v>,
+    records: &'s Records,
+    facts: &'s Facts,
+    history: History,
+    /// The names and times of all records.
+    known: BTreeMap<ChangeId, Vec<u64>>,
+    /// The revision of the last exchange of tenants. It brings layers with the names of the other tenant's changes.
+    exchanged: Revision,
+}
+
+impl Search<'_, '_> {
+    fn record(&mut self, key: &Key, held: &DecodedRow) -> Result<(), Rejection> {
         let Key::History { at_ms, change } = key else { return Ok(()) };
-        let record: Record = held.state()?;
-        let mut environments = BTreeSet::new();
-        for item in &record.items {
-            let Some(key) = Key::decode(&item.key) else { continue };
-            environments.extend(environment(&key));
-            if let (Key::Content(layer), Some(state)) = (&key, &item.after)
-                && may_have_cards(state)
-                && let Ok(value) = Value::decode(state)
-            {
-                let found = content::search_layer(layer, &value).into_iter();
-                let kinds = [FindingKind::CardNumber, FindingKind::SensitiveAuthentication];
-                let found = found.filter(|finding| kinds.contains(&finding.kind));
-                self.findings.extend(found.map(|finding| Finding {
-                    place: format!("{} at revision {}", finding.place, held.written_at()).into(),
-                    ..finding
-                }));
+        let (record, revision): (Record, _) = (held.state()?, held.written_at());
+        let history = &mut self.history;
+        history.oldest.get_or_insert(Day::of(*at_ms));
+        history.begins = (history.begins.0.min(*at_ms), history.begins.1.min(revision));
+        if record.reached.is_some() {
+            history.effects_begin_ms.get_or_insert(*at_ms);
+        }
+        let last = record.items.last().and_then(|item| Key::decode(&item.key));
+        if matches!(last, Some(Key::Setting { path, .. }) if &*path == "environment") {
+            self.exchanged = self.exchanged.max(revision);
+        }
+        self.add((change, *at_ms, revision), &record, ChangeKind::Applied)
+    }
+
+    fn rollouts(&mut self) -> Result<(), Rejection> {
+        for row in ROWS.rows(self.reader.view(), KeyRange::prefix(vec![scope::ROLLOUTS].into()))? {
+            let held = DecodedRow::new(row.mod_revision, Row::decode(&row.value)?);
+            if let Some(stamp) = held.row.stamps.first() {
+                let name = (&stamp.change, stamp.at_ms, held.revision);
+                self.add(name, &held.state()?, ChangeKind::RolloutStarted)?;
             }
         }
-        let used = match record.bypassed.as_slice() {
-            [] => None,
-            _ => uses::find(&RowReader::of(view), change, *at_ms)?,
-        };
-        if used.as_ref().is_some_and(|used| used.exception == Exception::ScheduledRotation) {
-            // No person has made this change, and the controls about rotation demand it.
+        Ok(())
+    }
+
+    fn exception(&mut self, key: &Key, held: &DecodedRow) -> Result<(), Rejection> {
+        let Key::Exception { change, at_ms, .. } = key else { return Ok(()) };
+        if self.known.get(change).is_some_and(|times| times.contains(at_ms)) {
             return Ok(());
         }
-        let mut people = vec![person::recorded(view, &record.author)?];
+        let used: ExceptionUse = held.state()?;
+        let record = Record {
+            author: used.author,
+            applied_by: used.applied_by,
+            reason: used.reason,
+            ticket: "".into(),
+            approvals: vec![],
+            bypassed: used.bypassed,
+            items: vec![],
+            owner: "".into(),
+            not_before_ms: 0,
+            reached: Some(used.environments),
+        };
+        self.add((change, *at_ms, held.written_at()), &record, ChangeKind::WithoutRecord)
+    }
+
+    /// Whether the last change of a layer is not in the history, although that goes back far enough.
+    fn is_unrecorded(&self, held: &DecodedRow) -> bool {
+        let is_known =
+            held.row.stamps.first().is_some_and(|stamp| self.known.contains_key(&stamp.change));
+        !is_known && held.written_at() >= self.history.begins.1 && held.revision > self.exchanged
+    }
+
+    fn add(
+        &mut self,
+        (id, at_ms, revision): (&ChangeId, u64, Revision),
+        record: &Record,
+        kind: ChangeKind,
+    ) -> Result<(), Rejection> {
+        self.known.entry(id.clone()).or_default().push(at_ms);
+        if !self.facts.period.contains(Day::of(at_ms)) {
+            return Ok(());
+        }
+        let keys: Vec<Key> =
+            record.items.iter().filter_map(|item| Key::decode(&item.key)).collect();
+        let (environments, possible) = self.reached(record, &keys, revision);
+        if environments.is_empty() && possible.is_empty() {
+            return Ok(());
+        }
+        let view = self.reader.view();
+        let mut approvers: Vec<&str> = vec![];
         for approval in &record.approvals {
-            let approver = person::recorded(view, &approval.approver)?;
-            if people.iter().all(|known| known.shared_person(&approver).is_none()) {
-                people.push(approver);
+            // Earlier versions accepted a second credential of the same person.
+            let is_new = own_approval(view, approvers.iter().copied(), &approval.approver)
+                .is_ok_and(|own| own.is_none());
+            if is_new && self.is_another(&record.author, &approval.approver) {
+                approvers.push(&approval.approver);
             }
         }
-        self.changes.push(Change {
-            id: change.as_str().into(),
-            revision: held.written_at(),
-            day: Day::of(*at_ms),
-            approvals: people.len().saturating_sub(1) as u32,
+        let mut objects: Vec<Box<str>> =
+            keys.iter().take(OBJECTS_MAX).map(|key| shown(&key.to_string())).collect();
+        objects.extend(
+            (keys.len() > OBJECTS_MAX)
+                .then(|| format!("and {} more", keys.len() - OBJECTS_MAX).into()),
+        );
+        let exception = match record.bypassed.as_slice() {
+            [] => None,
+            _ => Some(self.used_exception((id, at_ms), record, environments.union(&possible))?),
+        };
+        let reviewer = exception.iter().flat_map(|used| &used.review).map(|(name, _)| &**name);
+        let has_claimed_names =
+            approvers.iter().copied().chain(reviewer).any(|name| name.starts_with("as:"));
+        let author = person::recorded(view, &record.author)?;
+        self.history.changes.push(Change {
+            id: id.as_str().into(),
+            kind,
+            revision,
+            at_ms,
+            author: author.name().into(),
+            person: author.person,
+            applied_by: actor::name(&record.applied_by).into(),
+            approvers: approvers.iter().map(|name| actor::name(name).into()).collect(),
+            has_claimed_names,
             has_reason: !record.reason.trim().is_empty(),
-            is_emergency: !record.bypassed.is_empty(),
-            author: people.first().map_or(record.author, |author| author.to_string().into()),
-            reviewer: used.and_then(|used| used.review).map(|review| review.reviewer),
+            ticket: shown(&record.ticket),
+            exception,
             environments,
+            possible,
+            objects,
+            audit_record: None,
         });
         Ok(())
     }
+
+    /// Whether the guard would accept somebody as the approver or reviewer of an author.
+    fn is_another(&self, author: &str, other: &str) -> bool {
+        check_approver(self.reader.view(), &Principal::Anonymous, author, other).is_ok()
+    }
+
+    /// The environments that a change has reached after their first tag, and those that it may have reached.
+    fn reached(
+        &self,
+        record: &Record,
+        keys: &[Key],
+        revision: Revision,
+    ) -> (BTreeSet<Box<str>>, BTreeSet<Box<str>>) {
+        let is_tagged = |name: &str| {
+            let first = self.facts.scope.changes.get(name).and_then(|changes| changes.first());
+            first.is_some_and(|first| revision > first.revision)
+        };
+        let tagged = |names: Vec<&Environment>| -> BTreeSet<Box<str>> {
+            names
+                .iter()
+                .map(|name| name.as_str())
+                .filter(|name| is_tagged(name))
+                .map(Into::into)
+                .collect()
+        };
+        if let Some(reached) = &record.reached {
+            return (tagged(reached.iter().collect()), BTreeSet::new());
+        }
+        let edited = tagged(keys.iter().filter_map(owner).collect());
+        let others = self.facts.environments.iter().filter(|one| {
+            is_tagged(&one.name)
+                && !edited.contains(&one.name)
+                && keys.iter().any(|key| may_reach(key, &one.name, &one.parents))
+        });
+        let possible = others.map(|one| one.name.clone()).collect();
+        (edited, possible)
+    }
+
+    fn used_exception<'n>(
+        &self,
+        (id, at_ms): (&ChangeId, u64),
+        record: &Record,
+        environments: impl Iterator<Item = &'n Box<str>>,
+    ) -> Result<UsedException, Rejection> {
+        let used = uses::find(&RowReader::of(self.reader.view()), id, at_ms)?;
+        let exception = used.as_ref().map(|used| used.exception);
+        let review = used.and_then(|used| used.review);
+        if exception == Some(Exception::ReviewedElsewhere) {
+            // Its reviewer is the program itself.
+            let elsewhere = review.map(|review| shown(&review.text)).unwrap_or_default();
+            return Ok(UsedException { exception, review: None, elsewhere });
+        }
+        let places = environments.cloned().chain(["".into()]);
+        let mut attested = places.filter_map(|place| {
+            self.records.attestations.get(&(REVIEWS, place, id.as_str().into()))
+        });
+        let attested = attested.find(|it| {
+            it.recorded_ms >= at_ms
+                && self.is_another(&record.author, &it.author)
+                && self.is_another(&record.applied_by, &it.author)
+        });
+        let review = review.map(|review| (review.reviewer, review.at_ms));
+        let review = review.or_else(|| attested.map(|it| (it.author.clone(), it.recorded_ms)));
+        let review = review.map(|(reviewer, at_ms)| (actor::name(&reviewer).into(), at_ms));
+        Ok(UsedException { exception, review, elsewhere: "".into() })
+    }
+}
+
+/// A text of users, unless it contains a card number or other personal data.
+fn shown(text: &str) -> Box<str> {
+    if personal::find("", text).is_some() { "*".into() } else { text.into() }
 }
 
 /// The environment to which a row belongs.
-fn environment(key: &Key) -> Option<Box<str>> {
-    let name = match key {
+fn owner(key: &Key) -> Option<&Environment> {
+    match key {
         Key::Content(layer) | Key::Binding(layer) => match &layer.place {
-            Place::Environment(name) => name,
-            _ => return None,
+            Place::Environment(name) => Some(name),
+            _ => None,
         },
-        Key::Environment(name) => name,
-        Key::Secret(secret) => secret.environment.as_ref()?,
-        _ => return None,
-    };
-    Some(name.as_str().into())
+        Key::Environment(name) => Some(name),
+        Key::Secret(secret) => secret.environment.as_ref(),
+        _ => None,
+    }
 }
 
-/// Whether a text can contain a card number or a verification code. Most old versions are not parsed.
-fn may_have_cards(state: &[u8]) -> bool {
-    let mut digits = 0;
-    for byte in state {
-        match byte {
-            b'0'..=b'9' => digits += 1,
-            b' ' | b'-' => {}
-            _ => digits = 0,
-        }
-        if digits >= CARD_DIGITS_MIN {
-            return true;
-        }
+/// Whether what an environment gets can depend on a row.
+fn may_reach(key: &Key, environment: &str, parents: &[Box<str>]) -> bool {
+    match owner(key).map(Environment::as_str) {
+        Some(owner) => owner == environment || parents.iter().any(|parent| **parent == *owner),
+        None => !matches!(key, Key::Label(_) | Key::Freeze(_) | Key::RawBinding(_)),
     }
-    state.windows(2).any(|pair| pair.eq_ignore_ascii_case(b"cv"))
 }

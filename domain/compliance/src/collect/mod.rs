@@ -8,12 +8,16 @@
 //! Without scope tags, only the controls that apply everywhere need facts, so the content of layers is not read.
 
 mod access;
+mod callers;
 mod content;
 mod environments;
+mod forms;
 mod history;
 mod processing;
 mod secrets;
 
+pub use self::callers::CallerReader;
+pub use self::content::{SEARCHED_ROWS_MAX, Search};
 pub use self::processing::{ProcessingDocument, processing_documents};
 
 use std::collections::BTreeSet;
@@ -24,9 +28,11 @@ use meridian_configuration::secret::rows::keys_revisions;
 use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
 
-use crate::day::Day;
-use crate::facts::{Facts, Principal};
+use crate::day::{Day, Period};
+use crate::facts::{Access, Facts};
 use crate::record::Records;
+use crate::report::Selection;
+use crate::scope::Scope;
 
 /// Which rows are read.
 #[derive(Clone, Copy, Debug)]
@@ -39,17 +45,29 @@ pub(crate) enum Extent<'r> {
 }
 
 /// Collects everything that the rows of a tenant say.
-pub fn facts(view: &dyn View, today: Day) -> Result<Facts, Rejection> {
-    collect(view, today, Extent::All)
+pub fn facts(view: &dyn View, today: Day, selection: &Selection) -> Result<Facts, Rejection> {
+    collect(view, today, selection, Extent::All)
 }
 
-pub(crate) fn collect(view: &dyn View, today: Day, extent: Extent<'_>) -> Result<Facts, Rejection> {
+pub(crate) fn collect(
+    view: &dyn View,
+    today: Day,
+    selection: &Selection,
+    extent: Extent<'_>,
+) -> Result<Facts, Rejection> {
     let records = Records::read(view)?;
     let reader = RowReader::of(view);
     let tags = records.tags.get("").map(|tags| tags.0.keys().copied().collect());
     let is_tagged = !records.tags.is_empty();
+    let (scope, mut period) = Scope::of(&records, selection, today);
+    if !matches!(extent, Extent::All) {
+        // A protection judges a write at any time. Planning has no clock.
+        period = Period { from: Day(0), until: Day(u32::MAX) };
+    }
     let mut facts = Facts {
         today,
+        period,
+        scope,
         revision: view.revision(),
         tags: tags.unwrap_or_default(),
         environments: environments::all(&reader, &records)?,
@@ -59,15 +77,16 @@ pub(crate) fn collect(view: &dyn View, today: Day, extent: Extent<'_>) -> Result
     if reads_rules {
         facts.access = access::rules(view, &facts, today)?;
     }
-    if is_tagged && !matches!(extent, Extent::Access) {
-        content::scan(&reader, extent, &mut facts)?;
-        facts.history = history::read(&reader, extent)?;
+    if !facts.scope.changes.is_empty() && !matches!(extent, Extent::Access) {
+        if facts.searched_since().is_some() {
+            content::search(view, extent, &mut facts)?;
+        }
+        history::read(&reader, extent, &records, &mut facts)?;
     }
     if matches!(extent, Extent::All) {
         facts.keys = keys_revisions(view)?.map(|_| vec![]);
-        facts.secrets = secrets::all(&reader)?;
+        secrets::read(&reader, &mut facts)?;
         if is_tagged {
-            environments::find_unrecorded(&reader, &mut facts)?;
             processing::read(&reader, &mut facts)?;
         }
     }
@@ -81,7 +100,7 @@ fn after(key: &[u8], range: &meridian_core::key::KeyRange) -> meridian_core::key
     meridian_core::key::KeyRange { start, end: range.end.clone() }
 }
 
-/// Everybody with roles in a tenant.
-pub fn principals(view: &dyn View, today: Day) -> Result<Vec<Principal>, Rejection> {
-    Ok(collect(view, today, Extent::Access)?.access.principals)
+/// The access rules of a tenant.
+pub fn access_rules(view: &dyn View, today: Day) -> Result<Access, Rejection> {
+    access::rules(view, &Facts::default(), today)
 }

@@ -1,17 +1,19 @@
 //! The audit trail: completeness, proofs, receivers, alerts, retention, and the daily evaluation of the controls.
 
+use meridian_access::policy::ReadAuditLevel;
+use meridian_core::key::{KeyRange, Space};
+
 use super::count;
 use crate::check::Check;
 use crate::day::Day;
-use crate::facts::{Facts, FiringAlert, Trail};
+use crate::facts::{Environment, Facts, FiringAlert, Trail};
 use crate::reference::{Reference, ReferenceKind};
+use crate::tag::Tag;
 
 /// How long records must be available.
 const KEPT_DAYS: u32 = 365;
 /// How long evidence about financial reporting must be kept: seven years.
 const FINANCIAL_DAYS: u32 = 7 * 365;
-/// For how many days the daily evaluations are examined.
-const RUN_DAYS: u32 = 90;
 
 /// Alerts about failed controls of the cluster.
 const CONTROL_ALERTS: &[&str] = &[
@@ -45,7 +47,26 @@ pub(super) fn recorded_events(facts: &Facts) -> Check {
     let mut check = Check::new();
     let Some(trail) = trail(facts, &mut check) else { return check };
     check.refer(Reference::setting("access policy"));
-    check.fail_if(!facts.access.records_reads, "reads are not recorded");
+    let policy = &facts.access.policy;
+    // No rule for a single document or key matches these.
+    let tagged = facts.tagged(Tag::CardholderData).map(|one| {
+        (
+            format!("the configuration of {}", one.name),
+            Space::CONFIG,
+            format!("environment/{}/\0", one.name),
+        )
+    });
+    for (what, space, key) in tagged.chain([("keys".into(), Space::RAW, "\0\0".into())]) {
+        let is_off = policy.read_audit(space, &KeyRange::single(key.into())) == ReadAuditLevel::Off;
+        check.fail_if(is_off, format!("not all reads of {what} are recorded"));
+    }
+    for rule in policy.audited.iter().filter(|rule| rule.detail == ReadAuditLevel::Off) {
+        let scope = rule.scope.to_string();
+        check.need_for(&scope, format!("that reads of {scope} need no record"));
+    }
+    if let Some(gap) = trail.loss(facts.period) {
+        check.gap(gap);
+    }
     let kinds: Vec<String> =
         trail.kinds.iter().map(|(kind, number)| format!("{number} {kind}")).collect();
     check.evidence(format!("since {}: {}", trail.since, kinds.join(", ")));
@@ -54,8 +75,11 @@ pub(super) fn recorded_events(facts: &Facts) -> Check {
 
 /// C35
 pub(super) fn complete_records(facts: &Facts) -> Check {
-    let mut check = Check::new();
+    let mut check = Check::over_period();
     let Some(trail) = trail(facts, &mut check) else { return check };
+    if let Some(gap) = trail.gap(facts.period) {
+        check.gap(gap);
+    }
     for record in &trail.incomplete {
         check.fail_about(
             Reference::numbered(ReferenceKind::AuditRecord, *record),
@@ -80,6 +104,9 @@ pub(super) fn delivered_records(facts: &Facts) -> Check {
             format!("the receiver {} lacks records of more than five minutes", sink.name)
         }),
     );
+    if !remote.is_empty() && remote.iter().all(|sink| !sink.is_confirmed) {
+        check.need("that the records arrive, because no receiver confirms them");
+    }
     let names: Vec<&str> = remote.iter().map(|sink| &*sink.name).collect();
     check.evidence(format!(
         "receivers outside the cluster: {}",
@@ -97,6 +124,9 @@ pub(super) fn proven_records(facts: &Facts) -> Check {
         "the trail does not contain the records of its last signed tree head",
     );
     check.fail_if(trail.signed == 0 && trail.size > 0, "no tree head is signed yet");
+    if let Some(gap) = trail.loss(facts.period) {
+        check.gap(gap);
+    }
     let lost = facts.outside.lost_journals;
     check.fail_if(
         lost > 0,
@@ -136,16 +166,18 @@ pub(super) fn reviewed_alerts(facts: &Facts) -> Check {
 
 /// C40
 pub(super) fn retention(facts: &Facts) -> Check {
-    let mut check = Check::new();
-    trail(facts, &mut check);
+    let mut check = Check::over_period();
     kept(facts, &mut check, KEPT_DAYS);
     check
 }
 
 fn kept(facts: &Facts, check: &mut Check, needed: u32) {
+    if let Some(gap) = trail(facts, check).and_then(|trail| trail.loss(facts.period)) {
+        check.gap(gap);
+    }
     check.refer(Reference::setting("audit.retention"));
     match facts.outside.audit_kept_days {
-        None => check.evidence("audit records are kept for ever"),
+        None => check.evidence("no setting limits the age of audit records"),
         Some(days) => {
             check.fail_if(
                 days < needed,
@@ -180,14 +212,16 @@ pub(super) fn noticed_failures(facts: &Facts) -> Check {
 }
 
 /// C49
-pub(super) fn long_retention(facts: &Facts, _: &crate::facts::Environment) -> Check {
-    let mut check = Check::new();
-    trail(facts, &mut check);
+pub(super) fn long_retention(facts: &Facts, environment: &Environment) -> Check {
+    let mut check = Check::over_period();
     kept(facts, &mut check, FINANCIAL_DAYS);
+    for gap in facts.missing_changes(&environment.name, &[Tag::FinancialReporting]) {
+        check.gap(gap);
+    }
     check.refer(Reference::setting("retention of the configuration's history"));
     match facts.history.kept_days {
         None if !facts.history.is_limited => {
-            check.evidence("the history of configuration is kept for ever");
+            check.evidence("no setting limits the history of configuration");
         }
         Some(days) if days >= FINANCIAL_DAYS && !facts.history.is_limited => {
             check.evidence(format!("the history of configuration is kept for {days} days"));
@@ -201,17 +235,25 @@ pub(super) fn long_retention(facts: &Facts, _: &crate::facts::Environment) -> Ch
 
 /// C60
 pub(super) fn daily_evaluation(facts: &Facts) -> Check {
-    let mut check = Check::new();
+    let mut check = Check::over_period();
     check.refer(Reference::setting("scope tags"));
-    let runs = &facts.records.runs;
+    let (runs, period) = (&facts.records.runs, facts.period);
     let Some(first) = runs.keys().next().copied() else {
-        check.need("the daily evaluation, which begins some minutes after the first scope tag");
+        check.gap(
+            "there is no evaluation yet; the first one follows the first scope tag within minutes",
+        );
         return check;
     };
-    let begin = first.max(Day(facts.today.0.saturating_sub(RUN_DAYS)));
+    // A tag that is set before midnight is evaluated after it.
+    if first > period.from.plus(facts.scope.begins_with_tag.into()) {
+        check.gap(format!("there is no record of evaluations before {first}"));
+    }
     // The evaluation of today may follow.
-    let missed = (begin.0..facts.today.0).map(Day).filter(|day| !runs.contains_key(day));
+    let days =
+        (first.max(period.from).0..facts.today.0).map(Day).filter(|day| period.contains(*day));
+    let missed = days.filter(|day| !runs.contains_key(day));
     check.fail_each(missed.map(|day| format!("the controls were not evaluated on {day}")));
-    check.evidence(format!("evaluated daily since {begin}"));
+    let evaluated = runs.keys().filter(|day| period.contains(**day)).count();
+    check.evidence(format!("evaluated on {}", count(evaluated, "day", "days")));
     check
 }

@@ -110,7 +110,7 @@ pub const CATALOGUE: &[Control] = &[
         &[CardholderData],
         Auto,
         Tenant(keys::retired_keys),
-        "destroy retired keys that nothing needs any more",
+        "`meridian secret key rotate` destroys the keys that no value needs; replace tokens and destroy their old key",
     ),
     control(
         "C07",
@@ -146,7 +146,7 @@ pub const CATALOGUE: &[Control] = &[
         &[CardholderData],
         Auto,
         Tenant(data::card_numbers),
-        "store the value as a secret of the class `pan`, replace it by a reference, and remove it from the history",
+        "store the value as a secret and refer to it; `meridian secret clean-history` and `meridian kv compact` remove earlier versions",
     ).protectable(),
     control(
         "C11",
@@ -178,7 +178,7 @@ pub const CATALOGUE: &[Control] = &[
     control(
         "C14",
         "Strong transport everywhere",
-        &["PCI 4.2.1", "PCI 4.2.1.1", "PCI 2.2.7"],
+        &["PCI 4.2.1", "PCI 4.2.1.1", "PCI 2.2.7", "COBIT DSS05.02", "GDPR 32(1)(a)"],
         &[Base],
         Auto,
         Cluster(cluster::transport),
@@ -187,7 +187,7 @@ pub const CATALOGUE: &[Control] = &[
     control(
         "C15",
         "No default credential is alive",
-        &["PCI 2.2.2"],
+        &["PCI 2.2.2", "COBIT DSS05.04", "GDPR 32(1)(b)"],
         &[Base],
         Auto,
         Cluster(cluster::default_credentials),
@@ -268,7 +268,7 @@ pub const CATALOGUE: &[Control] = &[
     control(
         "C24",
         "Access is denied by default",
-        &["PCI 7.3.3"],
+        &["PCI 7.3.3", "COBIT DSS05.04", "GDPR 32(1)(b)"],
         &[Base],
         Auto,
         Tenant(access::denied_by_default),
@@ -290,7 +290,7 @@ pub const CATALOGUE: &[Control] = &[
         &[CardholderData],
         Auto,
         Tenant(access::leavers),
-        "replace the tokens that former users have issued",
+        "replace the tokens that former users hold or have issued",
     ),
     control(
         "C27",
@@ -308,12 +308,12 @@ pub const CATALOGUE: &[Control] = &[
         &[CardholderData],
         Auto,
         Cluster(cluster::idle_logins),
-        "record an exception, or turn the console off with `--console=false`",
+        "let computers lock after 15 idle minutes, and record it",
     ),
     control(
         "C29",
         "Passwords are strong and stored safely",
-        &["PCI 8.3.2", "PCI 8.3.4", "PCI 8.3.6"],
+        &["PCI 8.3.2", "PCI 8.3.4", "PCI 8.3.6", "COBIT DSS05.04", "GDPR 32(1)(b)"],
         &[Base],
         Auto,
         Tenant(access::passwords),
@@ -344,7 +344,7 @@ pub const CATALOGUE: &[Control] = &[
         &[CardholderData],
         Auto,
         Environment(data::credentials),
-        "store the value as a secret, and refer to it with ${secret:APPLICATION/NAME}",
+        "store the value as a secret, and refer to it with ${secret:APPLICATION/NAME}; `meridian secret clean-history` and `meridian kv compact` remove earlier versions",
     ).protectable(),
     control(
         "C33",
@@ -353,7 +353,7 @@ pub const CATALOGUE: &[Control] = &[
         &[CardholderData],
         Auto,
         Environment(data::rotated_credentials),
-        "`meridian rotation set` creates a rotation, `meridian rotation show` names its problem",
+        "`meridian rotation set --every 90d` creates a rotation, `meridian rotation show` names its problem",
     ),
     control(
         "C34",
@@ -362,7 +362,7 @@ pub const CATALOGUE: &[Control] = &[
         &[CardholderData, ServiceProvider],
         Auto,
         Tenant(audit::recorded_events),
-        "record reads with `meridian access policy set --audit-reads`",
+        "record all reads with `meridian access policy set --audit-reads summary:`",
     ),
     control(
         "C35",
@@ -376,7 +376,7 @@ pub const CATALOGUE: &[Control] = &[
     control(
         "C36",
         "Auditors are not administrators",
-        &["PCI 10.3.1", "PCI 10.3.2"],
+        &["PCI 10.3.1", "PCI 10.3.2", "COBIT DSS06.03"],
         &[CardholderData, FinancialReporting],
         Auto,
         Tenant(access::separate_auditors),
@@ -470,7 +470,7 @@ pub const CATALOGUE: &[Control] = &[
         &[FinancialReporting],
         Record,
         Environment(change::reviewed_emergencies),
-        "let somebody other than the author review the change, and record it with the name of the change",
+        "let an approver who is not its author run `meridian change review CHANGE -m TEXT`",
     ),
     control(
         "C47",
@@ -479,7 +479,7 @@ pub const CATALOGUE: &[Control] = &[
         &[FinancialReporting],
         Auto,
         Environment(change::complete_history),
-        "keep the history for at least a year",
+        "report the layer as a fault of the product",
     ),
     control(
         "C48",
@@ -601,7 +601,7 @@ pub const CATALOGUE: &[Control] = &[
     control(
         "C61",
         "Files of all members are encrypted",
-        &["GDPR 32(1)(a)", "PCI 3.5.1.2"],
+        &["GDPR 32(1)(a)", "PCI 3.5.1.2", "COBIT DSS06.06"],
         &[Base],
         Auto,
         Cluster(keys::encryption_at_rest),
@@ -610,7 +610,7 @@ pub const CATALOGUE: &[Control] = &[
     control(
         "C62",
         "Every secret is encrypted",
-        &["PCI 3.5.1", "GDPR 32(1)(a)"],
+        &["PCI 3.5.1", "GDPR 32(1)(a)", "COBIT DSS06.06"],
         &[Base],
         Auto,
         Tenant(keys::sealed_secrets),
@@ -618,11 +618,11 @@ pub const CATALOGUE: &[Control] = &[
     ),
     control(
         "C63",
-        "Backups contain no key of a tenant",
-        &["PCI 3.6.1.2", "GDPR 17"],
+        "Keys in backups are protected",
+        &["PCI 3.6.1.2", "GDPR 17", "COBIT DSS06.06"],
         &[Base],
         Auto,
         Cluster(keys::keys_in_backups),
-        "give the tenant a key of its own, which backups do not contain (`meridian secret key lock`), and record an exception",
+        "keep key files, passphrases and shares apart from backups, and record it",
     ),
 ];

@@ -1,60 +1,134 @@
-//! Changes of configuration: approvals, emergencies, drift, and the completeness of the history.
+//! Changes of configuration: approvals, exceptions, drift, and the completeness of the history.
 
-use meridian_core::actor::Actor;
+use std::collections::{BTreeMap, BTreeSet};
+
+use meridian_access::reach::Exception;
+use meridian_core::shell::quote;
 
 use super::count;
-use crate::check::Check;
-use crate::facts::{Change, Environment, Facts};
+use crate::check::{Check, Need};
+use crate::day::Day;
+use crate::facts::{Change, Environment, Facts, UsedException};
 use crate::reference::{Reference, ReferenceKind};
 use crate::tag::Tag;
 
 /// An emergency must be reviewed within five business days, which are at most so many days.
 const REVIEW_DAYS: u32 = 7;
-/// How far back changes are examined.
-const YEAR_DAYS: u32 = 365;
+/// The tags that demand approvals.
+const TAGS: &[Tag] = &[Tag::FinancialReporting, Tag::CardholderData];
 
-/// The changes of an environment since it has a tag, within the last year.
-fn changes<'f>(facts: &'f Facts, environment: &'f Environment) -> impl Iterator<Item = &'f Change> {
-    let tags = [Tag::FinancialReporting, Tag::CardholderData];
-    let since = tags.iter().filter_map(|tag| environment.tags.get(tag)).min();
-    let since = since.copied().unwrap_or_default();
-    facts.history.changes.iter().filter(move |change| {
-        let is_recent = change.revision > since && facts.today.since(change.day) <= YEAR_DAYS;
-        is_recent && change.environments.contains(&environment.name)
-    })
+/// Begins a check with the changes that have reached an environment in the period, and with the reasons why some can be missing.
+fn changes<'f>(facts: &'f Facts, environment: &Environment) -> (Check, Vec<&'f Change>) {
+    let (mut check, name) = (Check::over_period(), &environment.name);
+    let since = facts.scope.first(name, TAGS).map_or(0, |first| first.revision);
+    let reached = facts.history.changes.iter().filter(|change| {
+        change.revision > since
+            && (change.environments.contains(name) || change.possible.contains(name))
+    });
+    let reached: Vec<&Change> = reached.collect();
+    for change in reached.iter().rev() {
+        check.refer(Reference::change(change));
+    }
+    for gap in facts.missing_changes(name, TAGS) {
+        check.gap(gap);
+    }
+    (check, reached)
 }
 
 /// C16
 pub(super) fn approved(facts: &Facts, environment: &Environment) -> Check {
-    let mut check = Check::new();
-    let name = &environment.name;
-    check.refer(Reference::named(ReferenceKind::Environment, name));
-    check.fail_if(environment.approvals == 0, format!("changes of {name} need no approval"));
-    let (mut approved, mut emergencies) = (0, 0);
-    for change in changes(facts, environment) {
-        let (id, revision) = (&change.id, change.revision);
-        check.refer(Reference::change(change));
-        if change.is_emergency {
-            emergencies += 1;
-            continue;
-        }
-        check.fail_if(
-            change.approvals == 0,
-            format!("nobody has approved the change {id} (revision {revision})"),
-        );
-        check.fail_if(
-            !change.has_reason,
-            format!("the change {id} has no reason (revision {revision})"),
-        );
-        approved += usize::from(change.approvals > 0 && change.has_reason);
+    let ((mut check, changes), name) = (changes(facts, environment), &environment.name);
+    check.refer_first([Reference::named(ReferenceKind::Environment, name)]);
+    if facts.period.until >= facts.today && !environment.tags.is_empty() {
+        check.fail_if(environment.approvals == 0, format!("changes of {name} need no approval"));
+        let needed = count(environment.approvals as usize, "approval", "approvals");
+        check.evidence(format!("a change needs {needed} of others"));
     }
+    let (mut approved, mut exceptions, mut programs) = (0, BTreeMap::new(), BTreeSet::new());
+    for change in &changes {
+        let (id, revision) = (&change.id, change.revision);
+        if let Some(used) = &change.exception {
+            *exceptions.entry(used.name()).or_insert(0) += 1;
+            if used.exception == Some(Exception::ReviewedElsewhere) {
+                programs.insert(&change.person);
+            }
+            review(facts, change, used, &mut check);
+        } else if change.approvers.is_empty() && change.possible.contains(name) {
+            check
+                .gap(format!("nobody has approved the change {id}, which may have reached {name}"));
+        } else if change.approvers.is_empty() {
+            check.fail(format!("nobody has approved the change {id} (revision {revision})"));
+        } else {
+            approved += 1;
+            check.fail_if(
+                !change.has_reason,
+                format!("the change {id} has no reason (revision {revision})"),
+            );
+            claimed_names(change, &mut check);
+        }
+    }
+    for program in programs {
+        // The cluster records the commit and the address, and cannot verify them.
+        check.need_for(
+            program,
+            format!("that other people have approved each review that {program} reports"),
+        );
+    }
+    let exceptions = exceptions.iter().map(|(name, number)| format!(", {number} as {name}"));
     check.evidence(format!(
-        "{} of others; {}, {}",
-        count(environment.approvals as usize, "required approval", "required approvals"),
-        count(approved, "approved change", "approved changes"),
-        count(emergencies, "emergency change", "emergency changes"),
+        "{} reached {name}: {approved} approved{}",
+        count(changes.len(), "change", "changes"),
+        exceptions.collect::<Vec<_>>().concat(),
     ));
     check
+}
+
+fn claimed_names(change: &Change, check: &mut Check) {
+    if change.has_claimed_names {
+        let id = &change.id;
+        check.gap(format!(
+            "authentication was off, so it is not known who has approved or reviewed {id}"
+        ));
+    }
+}
+
+/// Demands that somebody else reviews the use of an exception.
+fn review(facts: &Facts, change: &Change, used: &UsedException, check: &mut Check) {
+    let (id, day) = (&change.id, Day::of(change.at_ms));
+    let what = format!("the change {id} of {day} ({})", used.name());
+    match &used.review {
+        _ if !used.needs_review() => {}
+        Some((reviewer, at_ms)) => {
+            let days = Day::of(*at_ms).since(day);
+            let late = if days > REVIEW_DAYS {
+                format!(", but only after {days} days")
+            } else {
+                String::new()
+            };
+            check.evidence(format!("{reviewer} has reviewed {id}{late}"));
+            claimed_names(change, check);
+        }
+        None if facts.today.since(day) > REVIEW_DAYS => {
+            check.fail(format!("nobody else has reviewed {what}"));
+        }
+        None => {
+            let command = match used.exception {
+                Some(_) => format!("change review {} -m TEXT", quote(id)),
+                None => format!(
+                    "compliance attest C46 --item {} --owner NAME --statement TEXT",
+                    quote(id)
+                ),
+            };
+            check.add_need(Need {
+                item: id.clone(),
+                what: format!("a review of {what} by somebody else").into(),
+                step: format!(
+                    "an approver who is not its author checks it, then `meridian {command}`"
+                )
+                .into(),
+            });
+        }
+    }
 }
 
 /// C43
@@ -79,37 +153,15 @@ pub(super) fn drift(facts: &Facts, environment: &Environment) -> Check {
 
 /// C46
 pub(super) fn reviewed_emergencies(facts: &Facts, environment: &Environment) -> Check {
-    let mut check = Check::new();
+    let (mut check, changes) = changes(facts, environment);
+    check.references.clear();
+    check.more_references = 0;
     let mut emergencies = 0;
-    for change in changes(facts, environment).filter(|change| change.is_emergency) {
-        emergencies += 1;
-        check.refer(Reference::change(change));
-        let (id, day) = (&change.id, change.day);
-        if let Some(reviewer) = &change.reviewer {
-            check.evidence(format!("{} has reviewed {id}", Actor::parse(reviewer).name()));
-            continue;
-        }
-        let reviews = &facts.records;
-        let review = reviews.attestation(46, &environment.name, id, facts.today);
-        if let Some(review) = review {
-            // Otherwise the own review would count as the missing one.
-            check.fail_if(
-                Actor::parse(&review.author).shared_person(&Actor::parse(&change.author)).is_some(),
-                format!("the emergency change {id} of {day} was only reviewed by its author"),
-            );
-            check.evidence(format!("{} has reviewed {id}: {}", review.owner, review.statement));
-            let number = review.recorded_ms;
-            check
-                .refer(Reference { number, ..Reference::named(ReferenceKind::Attestation, "C46") });
-            continue;
-        }
-        if facts.today.since(day) > REVIEW_DAYS {
-            check.fail(format!("nobody else has reviewed the emergency change {id} of {day}"));
-        } else {
-            check.need_for(
-                id,
-                format!("a review of the emergency change {id} of {day} by somebody else"),
-            );
+    for change in changes {
+        if let Some(used) = change.exception.as_ref().filter(|used| used.needs_review()) {
+            emergencies += 1;
+            check.refer(Reference::change(change));
+            review(facts, change, used, &mut check);
         }
     }
     check.evidence(count(emergencies, "emergency change", "emergency changes"));
@@ -118,26 +170,14 @@ pub(super) fn reviewed_emergencies(facts: &Facts, environment: &Environment) -> 
 
 /// C47
 pub(super) fn complete_history(facts: &Facts, environment: &Environment) -> Check {
-    let mut check = Check::new();
+    let (mut check, changes) = changes(facts, environment);
     for layer in &environment.unrecorded {
         check.fail_about(
             Reference::named(ReferenceKind::Document, layer),
             format!("the history has no record of the last change of {layer}"),
         );
     }
-    let mut recorded = 0;
-    for change in changes(facts, environment) {
-        recorded += 1;
-        check.refer(Reference::change(change));
-    }
-    check.evidence(format!(
-        "{}, {} with the record of their last change",
-        count(recorded, "recorded change", "recorded changes"),
-        count(environment.content.scanned as usize, "layer", "layers"),
-    ));
-    if facts.history.is_limited || facts.history.kept_days.is_some_and(|days| days < YEAR_DAYS) {
-        check.need("the changes of the last year that the history no longer has");
-    }
+    check.evidence(count(changes.len(), "recorded change", "recorded changes"));
     check
 }
 

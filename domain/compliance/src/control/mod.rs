@@ -18,6 +18,7 @@ mod change;
 mod cluster;
 mod data;
 mod keys;
+mod persons;
 mod privacy;
 
 mod catalogue;
@@ -25,10 +26,12 @@ mod catalogue;
 mod tests;
 
 pub use self::catalogue::CATALOGUE;
+pub use self::data::CREDENTIAL_DAYS;
 
 use crate::ComplianceRejection;
 use crate::check::Check;
-use crate::facts::{Environment, Facts};
+use crate::facts::{Environment, Facts, Member, MemberState};
+use crate::reference::{Reference, ReferenceKind};
 use crate::tag::Tag;
 
 /// The longest time for which an attestation counts, unless the control says otherwise.
@@ -120,6 +123,21 @@ impl Control {
     pub fn numbered(number: u8) -> Option<&'static Self> {
         CATALOGUE.iter().find(|control| control.number == number)
     }
+}
+
+/// The members that have answered, with their state. The others are gaps.
+fn answered<'f>(facts: &'f Facts, check: &mut Check) -> Vec<(&'f Member, &'f MemberState)> {
+    if facts.outside.members.is_empty() {
+        check.gap("the state of the members is not known");
+    }
+    for member in &facts.outside.members {
+        check.refer(Reference::named(ReferenceKind::Member, &member.name));
+        if member.state.is_none() {
+            check.gap(format!("the member {} does not answer", member.name));
+        }
+    }
+    let members = facts.outside.members.iter();
+    members.filter_map(|member| Some((member, member.state.as_ref()?))).collect()
 }
 
 /// A text with a number and its noun.

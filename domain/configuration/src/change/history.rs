@@ -26,7 +26,7 @@ use crate::change::history_index::HistoryIndex;
 use crate::change::reapply::has_same_parents;
 use crate::change::{Approval, WaitingChange};
 use crate::key::{Key, RowKind};
-use crate::name::ChangeId;
+use crate::name::{ChangeId, Environment};
 use crate::pointer::Pointer;
 use crate::reader::{DecodedRow, RowReader, Rows};
 use crate::rejection::ConfigRejection;
@@ -57,6 +57,8 @@ pub struct Record {
     /// See [`ChangeSet::not_before_ms`](crate::change::set::ChangeSet::not_before_ms). Zero below the level
     /// [`SCHEDULES_IN_HISTORY`](meridian_core::level::SCHEDULES_IN_HISTORY).
     pub not_before_ms: u64,
+    /// The environments with [scope tags](crate::change::guard::scope) that it has reached. `None`: this was not recorded.
+    pub reached: Option<BTreeSet<Environment>>,
 }
 
 /// A history record with its change, time and revision.
@@ -71,7 +73,7 @@ pub struct HistoryEntry {
     pub exception: Option<ExceptionUse>,
 }
 
-/// Earlier versions cannot read the last two fields, so they are omitted if they are empty.
+/// Earlier versions cannot read the last three fields, so they are omitted if they are empty.
 impl Encoding for Record {
     fn write(&self, row: &mut Writer) {
         for text in [&self.author, &self.applied_by, &self.reason, &self.ticket] {
@@ -80,11 +82,14 @@ impl Encoding for Record {
         self.approvals.write(row);
         self.bypassed.write(row);
         self.items.write(row);
-        if self.not_before_ms == 0 {
+        if self.not_before_ms == 0 && self.reached.is_none() {
             last_text::write(&self.owner, row);
         } else {
             row.text(&self.owner);
             row.number(self.not_before_ms);
+        }
+        if let Some(reached) = &self.reached {
+            reached.write(row);
         }
     }
 
@@ -99,6 +104,7 @@ impl Encoding for Record {
             items: Encoding::read(row)?,
             owner: "".into(),
             not_before_ms: 0,
+            reached: None,
         };
         if row.is_at_end() {
             return Some(record);
@@ -109,7 +115,11 @@ impl Encoding for Record {
             return (!record.owner.is_empty()).then_some(record);
         }
         record.not_before_ms = row.number()?;
-        (record.not_before_ms != 0).then_some(record)
+        if row.is_at_end() {
+            return (record.not_before_ms != 0).then_some(record);
+        }
+        record.reached = Some(Encoding::read(row)?);
+        Some(record)
     }
 }
 
@@ -464,6 +474,7 @@ mod tests {
             items: vec![ChangedRow { key: Bytes::from_static(b"k"), before: None, after: None }],
             owner: owner.into(),
             not_before_ms,
+            reached: None,
         };
         for (owner, not_before_ms, end) in [
             ("", 0, &b""[..]),
@@ -472,6 +483,13 @@ mod tests {
             ("o", 1, b"\x01o\x01"),
         ] {
             let record = record(owner, not_before_ms);
+            let bytes = [BEGIN, end].concat();
+            assert_eq!(record.encode(), bytes);
+            assert_eq!(Record::decode(&bytes), Ok(record));
+        }
+        let prod = Environment::new("prod").unwrap();
+        for (reached, end) in [([].into(), &b"\0\0\0"[..]), ([prod].into(), b"\0\0\x01\x04prod")] {
+            let record = Record { reached: Some(reached), ..record("", 0) };
             let bytes = [BEGIN, end].concat();
             assert_eq!(record.encode(), bytes);
             assert_eq!(Record::decode(&bytes), Ok(record));

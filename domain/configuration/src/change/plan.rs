@@ -18,7 +18,7 @@ use meridian_core::view::View;
 use crate::binding::rows::KeyBindingState;
 use crate::change::blast::{Blast, Effect, MaySee, ViolationSource, blast, blast_with_notes};
 use crate::change::guard::approvals::{self, Tally};
-use crate::change::guard::{self, Claim, uses};
+use crate::change::guard::{self, Claim, scope, uses};
 use crate::change::history::{self, ChangedRow, Record};
 use crate::change::persons::{check_author, check_rebase, own_approval};
 use crate::change::protection::{self, Restrictions};
@@ -294,8 +294,8 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
 pub struct PlannedCommit {
     pub txn: Txn,
     pub effects: Vec<Effect>,
-    /// The operation of the transaction that stores the use of an exception. A rollout changes what instances get before it commits.
-    pub exception: Option<Op>,
+    /// The operations that record the start of a rollout and its exception. It changes what instances get before it commits.
+    pub exception: Vec<Op>,
 }
 
 /// The people behind a commit, its time, and what the caller may see.
@@ -373,7 +373,7 @@ fn commit(
     if items.is_empty() && waiting.is_none() {
         // The configuration already has the requested state.
         let txn = if files.is_empty() { Txn::default() } else { Txn::guarded(vec![], files) };
-        return Ok(PlannedCommit { txn, effects: blast.effects, exception: None });
+        return Ok(PlannedCommit { txn, effects: blast.effects, exception: vec![] });
     }
     ops.extend(files);
     let has_schedule =
@@ -384,9 +384,12 @@ fn commit(
         ticket: set.ticket.clone(),
         owner: set.owner.clone(),
         not_before_ms: set.scheduled_ms().filter(|_| has_schedule).unwrap_or(0),
+        reached: scope::reached((&draft, &blast), &passage, by.now_ms)?,
         ..Record::of(by.author, &passage, items)
     };
-    let exception = uses::put(reader.view(), &record, &passage, &now);
+    let used = uses::put(reader.view(), &record, &passage, &now);
+    let exception =
+        used.into_iter().chain(waiting.and_then(|_| scope::rollout(&record, &now))).collect();
     ops.extend(record::ops(&draft, &record, &passage, now)?);
     if blast.raw.bindings_changed {
         ops.push(Op::put(Space::ACCESS, raw_keys::marker(), set.id.as_str().to_owned().into()));

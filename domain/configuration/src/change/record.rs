@@ -4,7 +4,7 @@ use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::Op;
 
-use crate::change::guard::{Passage, uses};
+use crate::change::guard::{Passage, scope, uses};
 use crate::change::history::{self, ChangedRow, Record};
 use crate::key::Key;
 use crate::reader::{Draft, Rows as _};
@@ -24,6 +24,7 @@ impl Record {
             items,
             owner: "".into(),
             not_before_ms: 0,
+            reached: None,
         }
     }
 }
@@ -63,7 +64,11 @@ pub(super) fn ops(
     let Some(keep) = draft.state(&Key::Retention)? else {
         return Ok(ops);
     };
-    for key in history::expired(reader, &keep, now_ms)? {
+    let expired = history::expired(reader, &keep, now_ms)?;
+    if let Some(Key::History { at_ms, .. }) = expired.last() {
+        ops.extend(scope::remove_rollouts(view, *at_ms)?);
+    }
+    for key in expired {
         ops.push(Space::CONFIG.delete(key.encode()));
         if let Key::History { change, .. } = &key {
             ops.extend(uses::remove_reviewed(view, change)?);

@@ -5,6 +5,7 @@
 //! 2. The plan that they saw contained the whole difference.
 //! 3. Nobody learned a planted secret without `reveal`, also through outside services.
 //! 4. Nothing is done in the name of a removed person.
+//! 5. The compliance report lists each change of a tagged environment, and each exception.
 //!
 //! It knows [people] and [changes](ledger) from the requests that succeeded, and everything else from the [view] of programs. It
 //! never predicts that a request succeeds: a member that refuses too much is a matter for other tests.
@@ -15,6 +16,7 @@ pub mod view;
 
 mod exceptions;
 mod plan;
+mod report;
 mod secrets;
 mod verdict;
 

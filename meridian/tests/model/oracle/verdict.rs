@@ -56,6 +56,7 @@ impl Interval<'_> {
             situations.extend(difference.is_new.then_some("new environment with own values"));
         }
         situations.extend(self.check_rollout()?);
+        situations.extend(super::report::check(self, &records, &differences)?);
         situations.extend(exceptions::check_reviews(self)?);
         for situation in situations {
             reached.count(situation);

@@ -1,8 +1,10 @@
 //! The facts of the reports as JSON. Field names are part of the API.
 
+use meridian_domain::actor;
 use meridian_domain::compliance::check::{Check, LISTED_MAX, Status};
 use meridian_domain::compliance::control::Control;
-use meridian_domain::compliance::reference::Reference;
+use meridian_domain::compliance::facts::{Change, UsedException};
+use meridian_domain::compliance::reference::{Reference, ReferenceKind};
 use meridian_domain::compliance::report::{ControlResult, Report};
 use meridian_domain::compliance::standard::Standard;
 use meridian_domain::hex::hex;
@@ -12,8 +14,15 @@ use super::{ErasureRecord, ReportSubject};
 use crate::facts::time;
 
 /// The statuses in the order of a summary.
-const STATUSES: [Status; 5] =
-    [Status::Fail, Status::NeedsAttestation, Status::Excepted, Status::Pass, Status::NotApplicable];
+const STATUSES: [Status; 7] = [
+    Status::Fail,
+    Status::Incomplete,
+    Status::NeedsAttestation,
+    Status::Excepted,
+    Status::Pass,
+    Status::ByDesign,
+    Status::NotApplicable,
+];
 
 /// The first texts, and how many there are beyond them.
 pub(super) fn listed<'t>(texts: impl ExactSizeIterator<Item = &'t str>) -> Vec<String> {
@@ -48,13 +57,42 @@ pub(super) fn console(subject: &ReportSubject) -> Option<String> {
     (!url.is_empty()).then(|| format!("{url}/ui/"))
 }
 
-fn reference(subject: &ReportSubject, reference: &Reference) -> Value {
+fn reference(report: &Report, subject: &ReportSubject, reference: &Reference) -> Value {
     json!({
         "kind": reference.kind.name(),
         "name": reference.name,
         "number": reference.number,
-        "address": reference.address(subject.tenant.as_str()),
+        "address": reference.address(subject.tenant.as_str(), report.period),
         "text": reference.to_string(),
+    })
+}
+
+/// The environments that a change has reached, for people.
+pub(super) fn reached(change: &Change) -> String {
+    let possible = change.possible.iter().map(|name| format!("perhaps {name}"));
+    let all = change.environments.iter().map(ToString::to_string).chain(possible);
+    all.collect::<Vec<_>>().join(", ")
+}
+
+fn change(report: &Report, subject: &ReportSubject, change: &Change) -> Value {
+    let used = change.exception.as_ref();
+    let record =
+        change.audit_record.map(|number| Reference::numbered(ReferenceKind::AuditRecord, number));
+    json!({
+        "id": change.id,
+        "kind": change.kind.name(),
+        "revision": change.revision,
+        "time": time(change.at_ms),
+        "environments": change.environments,
+        "possible_environments": change.possible,
+        "objects": change.objects,
+        "author_name": change.author,
+        "applied_by_name": change.applied_by,
+        "approver_names": change.approvers,
+        "ticket": change.ticket,
+        "exception": used.map(UsedException::name).unwrap_or_default(),
+        "review": used.map(UsedException::review_text).unwrap_or_default(),
+        "audit_record": record.map(|record| reference(report, subject, &record)),
     })
 }
 
@@ -65,9 +103,10 @@ fn result(report: &Report, subject: &ReportSubject, result: &ControlResult) -> V
             "owner": exception.owner,
             "reason": exception.reason,
             "expires": exception.expires.to_string(),
+            "author_name": actor::name(&exception.author),
         })
     });
-    let references = result.check.references.iter().map(|one| reference(subject, one));
+    let references = result.check.references.iter().map(|one| reference(report, subject, one));
     json!({
         "control": result.control.id,
         "title": result.control.title,
@@ -77,6 +116,8 @@ fn result(report: &Report, subject: &ReportSubject, result: &ControlResult) -> V
         "requirements": requirements(report, result.control),
         "evidence": texts(&result.check.evidence),
         "failures": texts(&result.check.failures),
+        "gaps": texts(&result.check.gaps),
+        "judges": result.judges(),
         "open": needs(&result.check),
         "next_step": result.next_step(),
         "exception": exception,
@@ -93,6 +134,14 @@ pub(super) fn title(report: &Report) -> &'static str {
 pub(super) fn report(report: &Report, subject: &ReportSubject) -> Value {
     let summary =
         STATUSES.iter().map(|status| (status.name().to_owned(), report.count(*status).into()));
+    let tags = report.tags.iter().map(|(environment, change)| {
+        let tags: Vec<&str> = change.tags.iter().map(|tag| tag.name()).collect();
+        let (time, author) = (time(change.at_ms), actor::name(&change.author));
+        json!({"environment": environment, "tags": tags, "time": time, "author_name": author})
+    });
+    let uncovered = report.uncovered.iter();
+    let uncovered =
+        uncovered.map(|one| json!({"subject": one.subject, "requirements": one.requirements}));
     json!({
         "title": title(report),
         "standard": report.standard.map(Standard::name),
@@ -101,10 +150,16 @@ pub(super) fn report(report: &Report, subject: &ReportSubject) -> Value {
         "console": console(subject),
         "revision": report.revision,
         "date": report.today.to_string(),
+        "from": report.period.from.to_string(),
+        "until": report.period.until.to_string(),
         "audit_trail": subject.trail.as_ref().map(|(size, root)| {
             json!({"records": size, "root": hex(root)})
         }),
         "summary": summary.collect::<serde_json::Map<_, _>>(),
+        "scope": tags.collect::<Vec<_>>(),
+        "changes": report.changes.iter().map(|one| change(report, subject, one)).collect::<Vec<_>>(),
+        "gaps": listed(report.gaps.iter().map(String::as_str)),
+        "not_covered": uncovered.collect::<Vec<_>>(),
         "results": report.results.iter().map(|one| result(report, subject, one)).collect::<Vec<_>>(),
     })
 }

@@ -1,7 +1,10 @@
 //! Reports as assessment results of OSCAL (Open Security Controls Assessment Language of NIST).
 //!
 //! ```text
-//!   result of a control       finding with an observation       pass: satisfied; all others: not-satisfied
+//!   result of a control       finding with an observation       pass: satisfied; by design: no finding; others: not-satisfied
+//!   requirement               finding with the id of the standard, which is satisfied if all of its results pass
+//!   uncovered requirement     excluded control
+//!   change                    observation
 //!   references                evidence of the observation, with links to the console
 //!   exception                 risk with the status deviation-approved and a deadline
 //!   control without a scope   not among the reviewed controls, named in a remark
@@ -10,15 +13,18 @@
 //! OSCAL demands an assessment plan. There is none, so the reference leads to a resource that says so. Ids are UUIDs of version 5, which
 //! follow from the cluster, the revision and the control: the same state gives the same file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use meridian_domain::actor;
 use meridian_domain::compliance::check::Status;
+use meridian_domain::compliance::facts::{Change, UsedException};
 use meridian_domain::compliance::report::{ControlResult, Report};
 use serde_json::{Map, Value, json};
 use sha1::{Digest as _, Sha1};
 
 use super::ReportSubject;
-use super::facts::{console, needs, requirements, title};
+use super::facts::{console, listed, needs, reached, requirements, title};
+use crate::facts::time;
 use crate::markdown;
 
 const OSCAL_VERSION: &str = "1.2.2";
@@ -53,6 +59,31 @@ fn property(name: &str, value: &str) -> Value {
     json!({"name": name, "ns": PROPERTIES, "value": value.trim()})
 }
 
+/// The id of a requirement: `cc8.1`, `pci-6.5.1`, `gdpr-32.1.a`. It must begin with a letter.
+fn control_id(requirement: &str) -> String {
+    let id = requirement
+        .to_lowercase()
+        .replace(". ", "-")
+        .replace(' ', "-")
+        .replace("-(", "-")
+        .replace('(', ".")
+        .replace(')', "");
+    if id.starts_with(|first: char| first.is_ascii_digit()) { format!("us-{id}") } else { id }
+}
+
+fn ids(ids: impl IntoIterator<Item = String>) -> Vec<Value> {
+    ids.into_iter().map(|id| json!({"control-id": id})).collect()
+}
+
+fn status(status: Status) -> Value {
+    let (state, reason) = match status {
+        Status::Pass => ("satisfied", "pass"),
+        Status::Fail => ("not-satisfied", "fail"),
+        _ => ("not-satisfied", "other"),
+    };
+    json!({"state": state, "reason": reason})
+}
+
 /// Inserts a list unless it is empty, which OSCAL does not allow.
 fn insert(object: &mut Map<String, Value>, name: &str, list: Vec<Value>) {
     if !list.is_empty() {
@@ -75,7 +106,8 @@ impl Writer<'_> {
     }
 
     fn properties(&self, result: &ControlResult) -> Vec<Value> {
-        let mut properties = vec![property("status", result.status.name())];
+        let mut properties =
+            vec![property("status", result.status.name()), property("judges", result.judges())];
         if !result.environment.is_empty() {
             properties.push(property("environment", &result.environment));
         }
@@ -88,7 +120,7 @@ impl Writer<'_> {
     fn records(&self, result: &ControlResult) -> Vec<Value> {
         let records = result.check.references.iter().map(|reference| {
             let mut record = Map::new();
-            let address = reference.address(self.subject.tenant.as_str());
+            let address = reference.address(self.subject.tenant.as_str(), self.report.period);
             if let (Some(console), Some(address)) = (console(self.subject), address) {
                 record.insert("href".into(), format!("{console}{address}").into());
             }
@@ -109,18 +141,74 @@ impl Writer<'_> {
         ] {
             observation.insert(name.into(), value);
         }
+        insert(&mut observation, "props", self.properties(result));
         insert(&mut observation, "relevant-evidence", self.records(result));
         observation.into()
     }
 
+    fn change(&self, change: &Change) -> Value {
+        let used = change.exception.as_ref();
+        let named = [
+            ("change", change.id.to_string()),
+            ("kind", change.kind.name().into()),
+            ("revision", change.revision.to_string()),
+            ("environment", reached(change)),
+            ("author", change.author.to_string()),
+            ("applied-by", change.applied_by.to_string()),
+            ("ticket", change.ticket.to_string()),
+            ("exception", used.map(|used| used.name().into()).unwrap_or_default()),
+            ("review", used.map(UsedException::review_text).unwrap_or_default()),
+            (
+                "audit-record",
+                change.audit_record.map(|number| number.to_string()).unwrap_or_default(),
+            ),
+        ];
+        let all = named
+            .into_iter()
+            .chain(change.approvers.iter().map(|name| ("approver", name.to_string())));
+        let all = all.map(|(name, value)| property(name, &value));
+        let properties: Vec<Value> =
+            all.filter(|one| one.get("value").is_some_and(|value| value != "")).collect();
+        json!({
+            "uuid": uuid(&format!("{}/change/{}/{}", self.prefix, change.id, change.revision)),
+            "title": text(&format!("Change {}", change.id)),
+            "description": text(&change.objects.join("; ")),
+            "props": properties,
+            "methods": ["EXAMINE"],
+            "collected": time(change.at_ms),
+        })
+    }
+
+    /// The results for each requirement, without those that have examined nothing.
+    fn by_requirement(&self) -> BTreeMap<&'static str, Vec<&ControlResult>> {
+        let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for result in self.report.results.iter().filter(|one| is_examined(one)) {
+            for requirement in requirements(self.report, result.control) {
+                found.entry(requirement).or_default().push(result);
+            }
+        }
+        found
+    }
+
+    fn requirement(&self, requirement: &str, results: &[&ControlResult]) -> Value {
+        let worst = results.iter().map(|one| one.status).min().unwrap_or(Status::Incomplete);
+        let controls: BTreeSet<&str> = results.iter().map(|one| one.control.id).collect();
+        let controls = controls.into_iter().collect::<Vec<_>>().join(", ");
+        let observations =
+            results.iter().map(|one| json!({"observation-uuid": self.id("observation", one)}));
+        json!({
+            "uuid": uuid(&format!("{}/requirement/{requirement}", self.prefix)),
+            "title": text(requirement),
+            "description": text(&format!("Only the part of it that concerns Meridian: {controls}")),
+            "target": {"type": "objective-id", "target-id": control_id(requirement), "status": status(worst)},
+            "related-observations": observations.collect::<Vec<_>>(),
+        })
+    }
+
     fn finding(&self, result: &ControlResult) -> Value {
-        let (state, reason) = match result.status {
-            Status::Pass => ("satisfied", "pass"),
-            Status::Fail => ("not-satisfied", "fail"),
-            _ => ("not-satisfied", "other"),
-        };
         let mut found: Vec<String> =
             result.check.failures.iter().map(ToString::to_string).collect();
+        found.extend(result.check.gaps.iter().map(|gap| format!("no evidence: {gap}")));
         found.extend(needs(&result.check).iter().map(|need| format!("to be confirmed: {need}")));
         if found.is_empty() {
             found.push("nothing is wrong".into());
@@ -128,7 +216,7 @@ impl Writer<'_> {
         let target = json!({
             "type": "objective-id",
             "target-id": result.control.id.to_lowercase(),
-            "status": {"state": state, "reason": reason},
+            "status": status(result.status),
         });
         let observation = json!({"observation-uuid": self.id("observation", result)});
         let mut finding = Map::new();
@@ -145,7 +233,12 @@ impl Writer<'_> {
 
     fn risk(&self, result: &ControlResult) -> Option<Value> {
         let exception = result.exception.as_ref()?;
-        let statement = format!("{} has accepted it: {}", exception.owner, exception.reason);
+        let statement = format!(
+            "{} recorded that {} accepts it: {}",
+            actor::name(&exception.author),
+            exception.owner,
+            exception.reason
+        );
         Some(json!({
             "uuid": self.id("risk", result),
             "title": text(result.control.title),
@@ -158,19 +251,31 @@ impl Writer<'_> {
 
     fn reviewed(&self) -> Value {
         let is_reviewed = |one: &&ControlResult| one.status != Status::NotApplicable;
-        let ids = |results: Vec<&ControlResult>| -> BTreeSet<String> {
+        let own = |results: Vec<&ControlResult>| -> BTreeSet<String> {
             results.iter().map(|one| one.control.id.to_lowercase()).collect()
         };
         let (reviewed, others) = self.report.results.iter().partition(is_reviewed);
-        let (reviewed, others) = (ids(reviewed), ids(others));
-        let selection = if reviewed.is_empty() {
-            json!({"include-all": {}})
-        } else {
-            let each = reviewed.iter().map(|id| json!({"control-id": id}));
-            json!({"include-controls": each.collect::<Vec<_>>()})
-        };
+        let (reviewed, others) = (own(reviewed), own(others));
+        let covered = ids(self.by_requirement().into_keys().map(control_id));
+        let uncovered = self.report.uncovered.iter().flat_map(|chapter| &chapter.requirements);
+        let uncovered = ids(uncovered.map(|requirement| control_id(requirement)));
+        let mut selections = vec![];
+        for (description, included, excluded) in [
+            ("Controls of Meridian", ids(reviewed), vec![]),
+            ("Requirements of the standard", covered, uncovered),
+        ] {
+            if !included.is_empty() {
+                let mut selection = Map::from_iter([("description".into(), description.into())]);
+                insert(&mut selection, "include-controls", included);
+                insert(&mut selection, "exclude-controls", excluded);
+                selections.push(selection.into());
+            }
+        }
+        if selections.is_empty() {
+            selections.push(json!({"include-all": {}}));
+        }
         let mut controls = Map::new();
-        insert(&mut controls, "control-selections", vec![selection]);
+        insert(&mut controls, "control-selections", selections);
         if !others.is_empty() {
             let others: Vec<String> = others.into_iter().collect();
             let remark = format!("not applicable: {}", others.join(", "));
@@ -180,11 +285,15 @@ impl Writer<'_> {
     }
 }
 
+fn is_examined(result: &ControlResult) -> bool {
+    !matches!(result.status, Status::NotApplicable | Status::ByDesign)
+}
+
 pub(super) fn write(report: &Report, subject: &ReportSubject) -> Value {
     let standard = title(report);
     let tenant = subject.tenant.as_str();
-    let (revision, day) = (report.revision, report.today);
-    let prefix = format!("{:x}/{tenant}/{standard}/{revision}/{day}", subject.cluster);
+    let (revision, day, period) = (report.revision, report.today, report.period);
+    let prefix = format!("{:x}/{tenant}/{standard}/{revision}/{day}/{period}", subject.cluster);
     let time = format!("{day}T00:00:00Z");
     let (plan, own) = (uuid(&format!("{prefix}/plan")), uuid(&prefix));
     let writer = Writer { report, subject, prefix, time };
@@ -195,18 +304,23 @@ pub(super) fn write(report: &Report, subject: &ReportSubject) -> Value {
         ("uuid", uuid(&format!("{}/result", writer.prefix)).into()),
         ("title", text(&format!("Controls for {standard}")).into()),
         ("description", text(&format!("Tenant {tenant} at revision {revision}")).into()),
-        ("start", writer.time.clone().into()),
+        ("start", format!("{}T00:00:00Z", period.from).into()),
+        ("end", format!("{}T23:59:59Z", period.until).into()),
         ("reviewed-controls", writer.reviewed()),
     ] {
         result.insert(name.into(), value);
     }
-    insert(
-        &mut result,
-        "observations",
-        applicable.iter().map(|one| writer.observation(one)).collect(),
-    );
+    let gaps = listed(report.gaps.iter().map(String::as_str));
+    insert(&mut result, "props", gaps.iter().map(|gap| property("gap", gap)).collect());
+    let observations = applicable.iter().map(|one| writer.observation(one));
+    let changes = report.changes.iter().map(|change| writer.change(change));
+    insert(&mut result, "observations", observations.chain(changes).collect());
     insert(&mut result, "risks", applicable.iter().filter_map(|one| writer.risk(one)).collect());
-    insert(&mut result, "findings", applicable.iter().map(|one| writer.finding(one)).collect());
+    let findings = applicable.iter().filter(|one| is_examined(one)).map(|one| writer.finding(one));
+    let of_standard = writer.by_requirement().into_iter();
+    let of_standard =
+        of_standard.map(|(requirement, results)| writer.requirement(requirement, &results));
+    insert(&mut result, "findings", findings.chain(of_standard).collect());
     json!({"assessment-results": {
         "uuid": own,
         "metadata": {

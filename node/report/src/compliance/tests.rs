@@ -4,11 +4,11 @@
 
 use std::collections::BTreeSet;
 
-use meridian_domain::compliance::Day;
 use meridian_domain::compliance::facts::{Change, Environment, Facts, History};
 use meridian_domain::compliance::record::Exception;
 use meridian_domain::compliance::report::{Selection, run};
 use meridian_domain::compliance::tag::Tag;
+use meridian_domain::compliance::{Day, Period};
 use serde_json::{Value, json};
 
 use super::*;
@@ -24,13 +24,15 @@ fn facts() -> Facts {
     let change = Change {
         id: "c1".into(),
         revision: 5,
-        day: Day(20_000),
+        at_ms: Day(20_000).start_ms(),
+        ticket: "SEC-7".into(),
         author: "<script>alert(1)</script>".into(),
         environments: BTreeSet::from(["prod".into()]),
         ..Change::default()
     };
     let mut facts = Facts {
         today: Day(20_000),
+        period: Period { from: Day(19_990), until: Day(20_000) },
         revision: 9,
         environments: vec![environment("books"), environment("prod")],
         history: History { changes: vec![change], ..History::default() },
@@ -80,17 +82,21 @@ fn every_format_names_the_exception_and_keeps_texts_as_texts() {
             && !html.contains("<script")
     );
     // The evidence leads to the change.
-    let address = "#/changes?tenant=shop&view=applied&applied=c1";
     let references = prod["references"].as_array().unwrap();
-    assert!(references.iter().any(|one| one["number"] == 5 && one["address"] == address), "{prod}");
-    assert!(
-        html.contains(
-            "https://m1.example:2379/ui/#/changes?tenant=shop&amp;view=applied&amp;applied=c1"
-        ) || html.contains("applied=c1\">"),
-        "{html}"
-    );
-    let csv = write(ComplianceFormat::Csv);
-    assert!(csv.contains(",'=cmd|") && csv.lines().count() == results.len() + 1);
+    assert!(references.iter().any(|one| one["number"] == 5 && one["kind"] == "change"), "{prod}");
+    assert!(html.contains("href=\"#change-5\"") && html.contains("id=\"change-5\""), "{html}");
+    assert!(write(ComplianceFormat::Csv).contains(",'=cmd|"));
+}
+
+#[test]
+fn every_format_has_the_period_its_changes_and_what_is_not_covered() {
+    use ComplianceFormat::{Csv, Html, Json, Oscal};
+    for format in [Json, Html, Csv, Oscal] {
+        let text = write(format).to_lowercase();
+        for part in ["2024-09-24", "sec-7", "alert(1)", "user:ben", "bai06.04"] {
+            assert!(text.contains(part), "{format:?} lacks {part}");
+        }
+    }
 }
 
 #[test]
@@ -103,7 +109,16 @@ fn ids_of_oscal_are_unique_and_refer_to_each_other() {
         each.map(|one| one["uuid"].as_str().unwrap().to_owned()).collect()
     };
     let (observations, findings, risks) = (ids("observations"), ids("findings"), ids("risks"));
-    assert_eq!(observations.len(), findings.len());
+    assert_eq!(findings.len(), result["findings"].as_array().unwrap().len());
+    let state = |id: &str| {
+        let mut all = result["findings"].as_array().unwrap().iter();
+        all.find(|one| one["target"]["target-id"] == id)
+            .map(|one| &one["target"]["status"]["state"])
+    };
+    // One of its two environments passes.
+    assert_eq!(state("cobit-bai06.01").unwrap(), "not-satisfied");
+    assert_eq!(state("cobit-bai06.03").unwrap(), "satisfied");
+    assert!(state("c16").is_some() && state("us-17-cfr-210.2-06").is_some());
     assert_eq!(risks.len(), 1);
     for finding in result["findings"].as_array().unwrap() {
         let observation = finding["related-observations"][0]["observation-uuid"].as_str().unwrap();

@@ -14,7 +14,7 @@ use meridian_core::view::View;
 use sha2::{Digest as _, Sha256};
 
 use super::prepared::PreparedWrite;
-use super::{Claim, decide};
+use super::{Claim, decide, scope};
 use crate::change::blast::Blast;
 use crate::change::history::{ChangedRow, Record};
 use crate::change::plan::{self, author};
@@ -28,7 +28,7 @@ use crate::rejection::ConfigRejection;
 use crate::row::{Row, RowState as _, WriteStamp};
 use crate::value::{Object, Value};
 
-/// Returns the transaction with which a planned write may take effect: the same one, one that also records an exception, or one that
+/// Returns the transaction with which a planned write may take effect: the same one, one that also has a record, or one that
 /// stores the write as a waiting change.
 pub fn enforce(call: Call<'_>, reach: Reach, txn: Txn) -> Result<Txn, Rejection> {
     if call.guard.propose.is_some() && reach == Reach::Change {
@@ -85,7 +85,10 @@ fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection>
     }
     let reader = RowReader::of(view);
     let draft = draft_of(&reader, write, &txn)?;
-    if options.propose.is_none() && !protection::has_restrictions(&reader, now_ms)? {
+    if options.propose.is_none()
+        && !protection::has_restrictions(&reader, now_ms)?
+        && scope::tagged(view)?.is_none()
+    {
         return with_more(txn, &reader, vec![]);
     }
     let items = record::changed_rows(&draft)?;
@@ -97,8 +100,10 @@ fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection>
     }
     let exception = options.break_glass.then_some(Exception::EmergencyChange).or(write.exception);
     let claim = Claim { mandate: None, principal, waiting: None, exception, now_ms };
-    let passage = decide(&draft, &Blast::without_documents(&draft)?, &claim)?;
-    if passage.exception.is_none() {
+    let blast = Blast::without_documents(&draft)?;
+    let passage = decide(&draft, &blast, &claim)?;
+    let reached = scope::reached((&draft, &blast), &passage, now_ms)?;
+    if passage.exception.is_none() && reached.iter().flatten().next().is_none() {
         return with_more(txn, &reader, vec![]);
     }
     let change = generated_id(view, &write.summary, now_ms)?;
@@ -106,6 +111,7 @@ fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection>
     let record = Record {
         reason: reason(call, write),
         ticket: options.ticket.into(),
+        reached,
         ..Record::of(&stamp.author, &passage, readable_by_all_members(view, items))
     };
     let ops = record::ops(&draft, &record, &passage, stamp)?;

@@ -23,7 +23,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use super::declared::{readable_by_all_members, setting_row};
-use super::{Claim, Passage, decide, uses};
+use super::{Claim, Passage, decide, scope, uses};
 use crate::change::blast::Blast;
 use crate::change::history::{ChangedRow, Record};
 use crate::change::record;
@@ -151,7 +151,8 @@ impl FeatureWrite for RecordExchange {
                 let passage = Passage { bypassed: bypassed.clone(), ..Passage::default() };
                 let record =
                     Record::of(&self.author, &passage, readable_by_all_members(view, items));
-                record::ops(&Draft::over(&reader), &Record { reason, ..record }, &passage, stamp)?
+                let record = Record { reason, reached: scope::tagged(view)?, ..record };
+                record::ops(&Draft::over(&reader), &record, &passage, stamp)?
             }
         };
         Ok(Txn::guarded(reader.guards()?, ops))

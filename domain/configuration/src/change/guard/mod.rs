@@ -13,6 +13,7 @@
 //! | [`elsewhere`] | reviews that a declared program reports |
 //! | [`prepared`] | a direct write that waits for approvals |
 //! | [`refusals`] | exceptions that an environment refuses |
+//! | [`scope`] | which environments with scope tags a write has reached |
 //! | [`uses`] | the records of used exceptions, and their review |
 //! | [`exchange`] | the exchange of two tenants |
 //!
@@ -25,6 +26,7 @@ pub mod exchange;
 pub mod prepared;
 pub mod refusals;
 mod rights;
+pub mod scope;
 pub mod uses;
 
 pub use declared::enforce;
@@ -38,14 +40,13 @@ use meridian_core::rejection::Rejection;
 
 use self::approvals::Tally;
 use crate::change::blast::Blast;
-use crate::change::diff::Difference;
+use crate::change::budget::disables_flag;
 use crate::change::protection::{self, Restrictions};
 use crate::change::{Approval, WaitingChange, review, standing};
 use crate::key::Key;
 use crate::name::{Document, Environment};
 use crate::reader::{DecodedRow, Draft};
 use crate::rejection::ConfigRejection;
-use crate::value::Value;
 
 /// Why a write should take effect.
 #[derive(Clone, Copy)]
@@ -206,17 +207,8 @@ fn only_disables_flags(draft: &Draft<'_, '_>, blast: &Blast) -> bool {
 
 /// Whether all that programs notice of a change is that feature flags are off.
 pub fn is_kill_switch(blast: &Blast) -> bool {
-    let disables = |difference: &Difference| {
-        let steps: Vec<&str> = difference.pointer.steps().iter().map(|step| &**step).collect();
-        matches!(
-            (steps.as_slice(), &difference.after),
-            (["flags", _, "enabled"], Some(Value::Bool(false)))
-                | (["flags", _, "killed"], Some(Value::Bool(true)))
-        )
-    };
-    !blast.effects.is_empty()
-        && blast.effects.iter().any(|effect| is_flags(&effect.document))
-        && blast.effects.iter().all(|effect| effect.differences().iter().all(disables))
+    blast.effects.iter().any(|effect| is_flags(&effect.document))
+        && blast.effects.iter().all(|effect| effect.differences().iter().all(disables_flag))
 }
 
 fn is_flags(document: &Document) -> bool {

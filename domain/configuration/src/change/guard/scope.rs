@@ -1,0 +1,89 @@
+//! Which environments with scope tags a write has reached, for the reports of `meridian_compliance`.
+//!
+//! The effect of an old change cannot be computed again once its revisions are compacted, so its record keeps what the guard has seen.
+//! An environment counts from its first tag on, also while it has none: removing a tag hides no change.
+//!
+//! A rollout changes what instances get before its change is applied, and also if it never is. So its start has a record, too. This one
+//! is in [`Space::COMPLIANCE`], because everything in the history has taken effect.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use meridian_core::key::{KeyRange, RangeEnd, Space};
+use meridian_core::kv::Range;
+use meridian_core::level;
+use meridian_core::rejection::Rejection;
+use meridian_core::txn::Op;
+use meridian_core::view::View;
+
+use super::Passage;
+use crate::change::blast::Blast;
+use crate::change::history::{ChangedRow, Record};
+use crate::change::protection;
+use crate::name::Environment;
+use crate::reader::Draft;
+use crate::row::{Row, RowState as _, WriteStamp};
+
+/// The first bytes of keys in [`Space::COMPLIANCE`]. The name of an environment follows these two.
+pub const TAGS: u8 = b'g';
+pub const TAG_CHANGES: u8 = b't';
+/// The time and the name of a change follow. No other key is greater.
+pub const ROLLOUTS: u8 = b'u';
+
+/// The environments that have or had tags. `None` if the tenant never had any, or earlier versions could not read the record.
+pub(in crate::change) fn tagged(
+    view: &dyn View,
+) -> Result<Option<BTreeSet<Environment>>, Rejection> {
+    if view.cluster().level() < level::SCOPE_RECORDS {
+        return Ok(None);
+    }
+    let mut rows = vec![];
+    for letter in [TAGS, TAG_CHANGES] {
+        let range = Range::of(Space::COMPLIANCE, KeyRange::prefix(vec![letter].into()));
+        rows.extend(view.range(&Range { keys_only: true, ..range })?.kvs);
+    }
+    let name = |key: &Bytes| Environment::new(std::str::from_utf8(key.get(1..)?).ok()?).ok();
+    Ok((!rows.is_empty()).then(|| rows.iter().filter_map(|row| name(&row.key)).collect()))
+}
+
+/// The value of [`Record::reached`].
+pub(in crate::change) fn reached(
+    (draft, blast): (&Draft<'_, '_>, &Blast),
+    passage: &Passage,
+    now_ms: u64,
+) -> Result<Option<BTreeSet<Environment>>, Rejection> {
+    let Some(mut found) = tagged(draft.stored().view())? else { return Ok(None) };
+    let opened = match passage.exception {
+        Some(_) => protection::under_edited_freezes(draft, now_ms)?,
+        None => vec![],
+    };
+    found.retain(|name| blast.reached.contains(&Some(name.clone())) || opened.contains(name));
+    Ok(Some(found))
+}
+
+fn rollout_key(at_ms: u64, change: &str) -> Bytes {
+    [&[ROLLOUTS][..], &at_ms.to_be_bytes(), change.as_bytes()].concat().into()
+}
+
+/// The operation that records the start of a rollout, if it reaches a tagged environment. Secrets cannot be removed from this record, so
+/// it has no values, and only says whether there is a reason.
+pub(in crate::change) fn rollout(record: &Record, stamp: &WriteStamp) -> Option<Op> {
+    record.reached.as_ref().filter(|reached| !reached.is_empty())?;
+    let name = |item: &ChangedRow| ChangedRow { key: item.key.clone(), before: None, after: None };
+    let reason = if record.reason.trim().is_empty() { "" } else { "given" };
+    let items = record.items.iter().map(name).collect();
+    let record = Record { items, reason: reason.into(), ..record.clone() };
+    let row = Row { state: record.encode(), stamps: vec![stamp.clone()], blame: vec![] };
+    Some(Space::COMPLIANCE.put(rollout_key(stamp.at_ms, stamp.change.as_str()), row.encode()))
+}
+
+/// The operation that removes the starts of rollouts before a record of the history that expires.
+pub(in crate::change) fn remove_rollouts(
+    view: &dyn View,
+    before_ms: u64,
+) -> Result<Option<Op>, Rejection> {
+    let end = RangeEnd::Before(rollout_key(before_ms, ""));
+    let range = KeyRange { start: vec![ROLLOUTS].into(), end };
+    let exist = Space::COMPLIANCE.count(view, range.clone())? > 0;
+    Ok(exist.then(|| Op::delete(Space::COMPLIANCE, range)))
+}
