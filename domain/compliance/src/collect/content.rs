@@ -210,7 +210,7 @@ impl Search {
             let is_complete = found.kvs.iter().all(|row| self.row(space, row, None));
             match found.kvs.last() {
                 Some(last) if is_complete && found.more => {
-                    range.range = after(&last.key, &range.range)
+                    range.range = after(&last.key, &range.range);
                 }
                 _ => return Ok(()),
             }
@@ -262,10 +262,10 @@ impl Search {
                 }
             }
             Key::Environment(_) => {
-                self.text(place, &EnvironmentState::decode(state).ok()?.description)
+                self.text(place, &EnvironmentState::decode(state).ok()?.description);
             }
             Key::Application(_) => {
-                self.text(place, &ApplicationState::decode(state).ok()?.description)
+                self.text(place, &ApplicationState::decode(state).ok()?.description);
             }
             Key::Freeze(_) => self.text(place, &FreezeState::decode(state).ok()?.reason),
             Key::SchemaVersion(..) => self.text(place, &VersionState::decode(state).ok()?.source),

@@ -129,7 +129,7 @@ fn nested(name: &str, text: &str, depth: usize) -> Kinds {
             && let Ok(value) = json::read(text.as_bytes())
         {
             walk(name, &value, &mut String::new(), depth + 1, &mut |kind, _| {
-                _ = kinds.insert(kind)
+                _ = kinds.insert(kind);
             });
             return kinds;
         }

@@ -14,7 +14,7 @@ const ONLY_STATED: [&str; 11] =
     ["C03", "C22", "C23", "C28", "C41", "C48", "C54", "C55", "C58", "C59", "C63"];
 
 /// Controls that all members of the scripts break, with their key files and plain listeners. Unit tests have the passing states.
-const ALWAYS_BROKEN: [&str; 2] = ["C02", "C14"];
+const ALWAYS_BROKEN: [&str; 3] = ["C02", "C14", "C37"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn searches_find_values_wherever_they_are_stored() {
@@ -71,8 +71,8 @@ fn each_control_is_broken_by_a_test_or_never_passes_by_itself() {
         let has = |status| seen.contains(&(*id, status));
         let is_stated = has("needs_attestation") || has("by_design");
         let is_broken = has("fail") && (is_stated || has("pass") || ALWAYS_BROKEN.contains(id));
-        // No interface writes a layer without a record, but its history can be removed.
-        let is_broken = is_broken || *id == "C47" && has("incomplete") && has("pass");
+        // No interface forges a record or omits one, but records can be removed.
+        let is_broken = is_broken || ["C35", "C38", "C47"].contains(id) && has("incomplete");
         is_broken || ONLY_STATED.contains(id) && is_stated
     };
     let missing: Vec<_> =
