@@ -294,7 +294,7 @@ async fn controls_see_the_person_behind_a_token() {
         ("C26", "its issuer user:adm has left"),
         ("C36", "user:nobody is administrator and auditor"),
         ("C45", "user:nobody has conflicting duties"),
-        ("C46", "only reviewed by its author"),
+        ("C46", "(emergency-change) by somebody else"),
     ] {
         let (_, output) =
             run(&secured, aud, &format!("compliance run --control {control} -o json")).await;
