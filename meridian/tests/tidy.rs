@@ -47,7 +47,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("domain/rollout", &["core", "schema", "access", "configuration", "drift"]),
     ("domain/alert-rules", &["core", "schema"]),
     ("domain/alert", &["core", "access", "alert-rules", "configuration"]),
-    ("domain/service-level", &["core", "schema", "access", "configuration", "instance"]),
+    (
+        "domain/service-level",
+        &["core", "schema", "access", "alert-rules", "configuration", "instance"],
+    ),
     ("domain/forecast", &["core", "access", "configuration"]),
     ("domain/incident", &["core", "schema", "access", "audit", "configuration"]),
     ("domain/secret", &["core", "access", "configuration", "secret-value"]),

@@ -1106,6 +1106,10 @@ export interface components {
             exception?: components["schemas"]["ControlException"];
             /** @description What is wrong. */
             failures: string[];
+            /** @description Evidence that was removed, never recorded, or not read. A result with a gap is never pass. */
+            gaps: string[];
+            /** @description What the result is about: period, present or design; empty if the control does not apply. */
+            judges: string;
             /**
              * Format: int64
              * @description The number of further ones.
@@ -1119,7 +1123,7 @@ export interface components {
             references: components["schemas"]["ControlReference"][];
             /** @description The requirements of the standard. */
             requirements: string[];
-            /** @description pass, fail, excepted, needs_attestation or not_applicable. */
+            /** @description pass, fail, incomplete, excepted, needs_attestation, by_design or not_applicable. */
             status: string;
             /** @description What it checks. */
             title: string;
@@ -2206,7 +2210,7 @@ export interface components {
             environment: string;
             /** @description What the cluster may change; absent: nothing. */
             grant?: components["schemas"]["ForecastGrant"];
-            /** @description The method: week, day or histogram, depending on the length of the history. */
+            /** @description The method: week, day or histogram, depending on the length of the history; last-week while it is disabled. */
             method: string;
             /** @description The name, as app or app@environment. */
             name: string;
@@ -2227,7 +2231,7 @@ export interface components {
              * @description When the metric was last read, in milliseconds since 1970-01-01T00:00:00Z; zero if never.
              */
             read_unix_ms: number;
-            /** @description ok, waiting if there is too little history, unanswered if the metric cannot be read, fallback if that takes too long, or disabled if the forecast was worse than the value a week earlier. */
+            /** @description ok, waiting if there is too little history, unanswered if the metric cannot be read, fallback if that takes too long, disabled if the value a week earlier was better and is used instead, or suspended after a person has changed the value. */
             state: string;
             /**
              * Format: int64
@@ -2286,7 +2290,7 @@ export interface components {
         ForecastPoint: {
             /** @description The expected value, as it was forecast at the beginning of its day. */
             expected?: number;
-            /** @description The measured value; absent in the future and in gaps. */
+            /** @description The highest measured value; absent in the future and in gaps. */
             measured?: number;
             /**
              * Format: date-time
@@ -4836,10 +4840,18 @@ export interface components {
         };
         /** @description The response of Run. */
         RunControlsResponse: {
+            /** @description The changes of the period, oldest first, if no format was requested. */
+            changes: components["schemas"]["ScopedChange"][];
             /** @description The day for which ages and expiry dates were calculated, as YYYY-MM-DD. */
             date: string;
             /** @description A name for the file with the report. */
             file_name: string;
+            /** @description The first day of the period, as YYYY-MM-DD. */
+            from: string;
+            /** @description Why further changes can be missing. */
+            gaps: string[];
+            /** @description What the results do not cover, if a standard and no format was requested. */
+            not_covered: components["schemas"]["UncoveredRequirements"][];
             /** @description The report in the requested format. */
             report: string;
             /** @description The results, if no format was requested. */
@@ -4851,6 +4863,8 @@ export interface components {
             revision: number;
             /** @description The signature of the report as a signed note. `meridian audit verify` verifies both. */
             signature: string;
+            /** @description The last day of the period, as YYYY-MM-DD. */
+            until: string;
         };
         /** @description The response of Run. */
         RunRotationResponse: {
@@ -4967,6 +4981,48 @@ export interface components {
             environment: string;
             /** @description The tags, such as sox:icfr. */
             tags: string[];
+        };
+        /** @description A change that has reached environments with scope tags. It has no values. */
+        ScopedChange: {
+            /** @description Who has applied it; empty: the author. */
+            applied_by_name: string;
+            /** @description The other people who have approved it. */
+            approver_names: string[];
+            /** @description Its audit record, if the trail has it. */
+            audit_record?: components["schemas"]["ControlReference"];
+            /** @description Its author, for people to read. */
+            author_name: string;
+            /** @description The environments that it has reached. */
+            environments: string[];
+            /** @description The exception from approvals and freezes that it has used, such as emergency-change; empty: none. */
+            exception: string;
+            /** @description The name of the change. */
+            id: string;
+            /** @description applied; rollout_started: instances began to get it; without_record: only the use of its exception is left. */
+            kind: string;
+            /** @description The first things that it has edited. */
+            objects: string[];
+            /** @description Further ones that it may have reached, if an earlier version has recorded it. */
+            possible_environments: string[];
+            /** @description Who has reviewed the exception and when, in words. */
+            review: string;
+            /**
+             * Format: int64
+             * @description Its revision.
+             */
+            revision: number;
+            /** @description Its ticket. */
+            ticket: string;
+            /**
+             * Format: date-time
+             * @description The time in `time_unix_ms`; absent if there is none.
+             */
+            time?: string;
+            /**
+             * Format: int64
+             * @description When it took effect, in milliseconds since 1970-01-01T00:00:00Z.
+             */
+            time_unix_ms: number;
         };
         /** @description A page of results, the best ones of each kind first. Each request searches a limited number of values. */
         SearchConfigResponse: {
@@ -5226,6 +5282,11 @@ export interface components {
             threshold_ms: number;
             /** @description What the amounts count: requests, events, or milliseconds of clients. */
             unit: string;
+            /**
+             * Format: int64
+             * @description The time of the period that was not measured, in milliseconds: queries had no samples, or the store no requests.
+             */
+            unmeasured_ms?: number;
         };
         /** @description An alert of an objective: it fires while both windows exceed the rate. */
         ServiceLevelAlert: {
@@ -5297,6 +5358,8 @@ export interface components {
             bad: number;
             /** @description The resulting credit, in percent of the bill. */
             credit_percent: number;
+            /** @description What has counted the events, for people; empty if that is not known, and in the report of all tenants. */
+            definition: string;
             /**
              * Format: date-time
              * @description The time in `deleted_unix_ms`; absent if there is none.
@@ -5343,6 +5406,8 @@ export interface components {
             last_unix_ms: number;
             /** @description The name of the objective. */
             name: string;
+            /** @description What has changed the result during the month, such as an edit of the credits, and why it cannot be measured; for people. */
+            notes: string[];
             /** @description The share that was reached; absent if there were no events. */
             reached?: number;
             /** @description The service. */
@@ -5353,6 +5418,11 @@ export interface components {
             tenant: string;
             /** @description What the amounts count: requests, events, or milliseconds of clients. */
             unit: string;
+            /**
+             * Format: int64
+             * @description The time of the month that has passed and was not measured, in milliseconds; absent if an earlier version has counted the month.
+             */
+            unmeasured_ms?: number;
         };
         /** @description Where the events of the days come from, so that people can count them again. */
         ServiceLevelSource: {
@@ -5835,7 +5905,7 @@ export interface components {
         TenantCosts: {
             /** @description The budget, if there is one. */
             budget?: components["schemas"]["CostBudget"];
-            /** @description The usage by day, from which the quantities of the lines are added up. Only in reports about one tenant. */
+            /** @description The usage by day, from which the quantities of the lines are added up. Only in reports about one tenant, and only as long as all days of the month are kept. */
             days: components["schemas"]["UsageDay"][];
             /** @description Whether the tenant was deleted. */
             deleted: boolean;
@@ -6062,6 +6132,13 @@ export interface components {
              * @description The revision of the tenant after the change.
              */
             revision: number;
+        };
+        /** @description Requirements of one chapter of a standard for which a report has no evidence. */
+        UncoveredRequirements: {
+            /** @description Their names. */
+            requirements: string[];
+            /** @description The subject of the chapter. */
+            subject: string;
         };
         /** @description The response of UndeleteKeys. */
         UndeleteSecretKeysResponse: {

@@ -6,7 +6,6 @@ use meridian_core::revision::Revision;
 
 use crate::day::{Day, Period, time};
 use crate::record::{Records, TagChange};
-use crate::report::Selection;
 use crate::tag::Tag;
 
 /// The tags of a tenant over time.
@@ -26,18 +25,21 @@ impl TagChange {
 
 impl Scope {
     /// The scope, and the period of a report: unless the request says otherwise, 365 days until today, but none before the first tag.
-    pub fn of(records: &Records, selection: &Selection, today: Day) -> (Self, Period) {
+    pub fn of(
+        records: &Records,
+        tags: &[Tag],
+        (from, until): (Option<Day>, Option<Day>),
+        today: Day,
+    ) -> (Self, Period) {
         let names: BTreeSet<&Box<str>> =
             records.tags.keys().chain(records.tag_changes.keys()).collect();
         let each =
             names.into_iter().map(|name| (name.clone(), records.changes_of_tags(name, today)));
         let mut scope = Self { changes: each.collect(), begins_with_tag: false };
-        let mut period =
-            Period::year_until(selection.until.map_or(today, |until| until.min(today)));
-        let tags = selection.settable_tags();
-        let firsts = scope.changes.keys().filter_map(|name| scope.first(name, &tags));
+        let mut period = Period::year_until(until.map_or(today, |until| until.min(today)));
+        let firsts = scope.changes.keys().filter_map(|name| scope.first(name, tags));
         let first = firsts.map(|change| Day::of(change.at_ms)).min();
-        match (selection.from, first) {
+        match (from, first) {
             (Some(from), _) => period.from = from,
             (None, Some(first)) if period.contains(first) => {
                 period.from = first;
@@ -118,6 +120,7 @@ mod tests {
     use super::*;
     use crate::day::DAY_MS;
     use crate::record::{DailyRun, ScopeTags, TagChanges};
+    use crate::report::Selection;
     use crate::standard::Standard;
 
     const SOX: &[Tag] = &[Tag::FinancialReporting];
@@ -134,6 +137,10 @@ mod tests {
         records
     }
 
+    fn of(records: &Records, selection: &Selection, today: Day) -> (Scope, Period) {
+        Scope::of(records, &selection.settable_tags(), (selection.from, selection.until), today)
+    }
+
     #[test]
     fn the_usual_period_is_a_year_and_begins_with_the_first_tag_of_the_standard() {
         let records = records(&[("crm", 100, &[Tag::PersonalData]), ("prod", 900, SOX)]);
@@ -145,7 +152,7 @@ mod tests {
             (Some(Standard::Sox), Some(500), (136, 500)),
         ] {
             let selection = Selection { standard, until: until.map(Day), ..Selection::default() };
-            let (_, period) = Scope::of(&records, &selection, Day(1_000));
+            let (_, period) = of(&records, &selection, Day(1_000));
             assert_eq!((period.from.0, period.until.0), expected, "{selection:?}");
         }
     }
@@ -165,13 +172,13 @@ mod tests {
         ] {
             let (from, until) = (from.map(Day), Some(Day(until)));
             let selection = Selection { from, until, ..Selection::default() };
-            let (scope, period) = Scope::of(&records, &selection, Day(50));
+            let (scope, period) = of(&records, &selection, Day(50));
             let gaps = scope.gaps(name, SOX, period);
             let times: Vec<&str> =
                 gaps.iter().filter_map(|gap| gap.split("sox:icfr ").nth(1)).collect();
             assert_eq!(times, expected, "{name} {period}");
         }
-        let (scope, _) = Scope::of(&records, &Selection::default(), Day(50));
+        let (scope, _) = of(&records, &Selection::default(), Day(50));
         let during =
             |from, until| scope.tagged_during(SOX, Period { from: Day(from), until: Day(until) });
         assert_eq!(
@@ -187,7 +194,7 @@ mod tests {
         for (day, revision) in [(3, 5), (4, 9), (5, 12)] {
             records.runs.insert(Day(day), DailyRun { revision, ..DailyRun::default() });
         }
-        let (scope, period) = Scope::of(&records, &Selection::default(), Day(50));
+        let (scope, period) = of(&records, &Selection::default(), Day(50));
         assert_eq!(period.from, Day(4));
         assert!(scope.first("prod", SOX).is_some_and(|first| first.author.is_empty()));
     }

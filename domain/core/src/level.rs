@@ -123,6 +123,16 @@ pub const SECRET_OBJECTS: u32 = VERSION_0_2_0;
 /// would compute other digests of documents.
 pub const LAYER_SOURCES: u32 = VERSION_0_2_0;
 
+/// The bills of months that have ended are stored. Older leaders would add late usage to such a month.
+pub const STORED_BILLS: u32 = VERSION_0_2_0;
+
+/// Objectives and their months have the definition that produced their figures. Older members cannot read such months.
+pub const MEASURED_DEFINITIONS: u32 = VERSION_0_2_0;
+
+/// Records of changes name the environments with scope tags that they have reached, and changes of tags are kept. Older members cannot
+/// read either.
+pub const SCOPE_RECORDS: u32 = VERSION_0_2_0;
+
 /// The highest level that this program supports.
 pub const NEWEST: u32 = VERSION_0_2_0;
 

@@ -277,6 +277,7 @@ mod tests {
                 items: items.collect(),
                 owner: "".into(),
                 not_before_ms: 0,
+                reached: None,
             },
         }
     }

@@ -35,6 +35,7 @@ pub mod state;
 pub mod delivery;
 pub mod figures;
 pub mod level;
+pub mod measured;
 pub mod month;
 
 pub mod reading;

@@ -3,7 +3,7 @@
 use crate::burn::{Ratio, percent};
 use crate::calendar::{Month, time_in_words};
 use crate::documents::{Credit, Kind, Objective};
-use crate::level::Measured;
+use crate::measured::Measured;
 
 /// The maximum number of edits of a month that are kept: the first ones and the last one.
 const EDITS_MAX: usize = 16;

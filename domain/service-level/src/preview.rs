@@ -19,7 +19,7 @@ use crate::budget::{self, Hours};
 use crate::burn::{Ratio, percent};
 use crate::calendar::{HOUR_MS, length_in_words};
 use crate::documents::{Objective, Source, parse};
-use crate::level::Measured;
+use crate::measured::Measured;
 use crate::reading::{Interval, STEP_MS};
 
 /// The maximum number of different documents of a plan that are examined.

@@ -29,7 +29,7 @@ use crate::budget::Action;
 use crate::burn::{Ratio, Severity};
 use crate::calendar::Month;
 use crate::documents::{Credit, Definition, Kind, Maintenance, Objective, Source};
-use crate::level::Measured;
+use crate::measured::Measured;
 use crate::month::{MonthResult, Origin};
 use crate::name::ObjectiveName;
 use crate::state::{Announcement, Fit, ObjectiveState, Traffic};

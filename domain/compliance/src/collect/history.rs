@@ -24,7 +24,6 @@ use meridian_core::actor;
 use meridian_core::key::KeyRange;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
-use meridian_secret_value::personal;
 
 use super::{Extent, after};
 use crate::day::{DAY_MS, Day};
@@ -294,7 +293,8 @@ impl Search<'_, '_> {
 
 /// A text of users, unless it contains a card number or other personal data.
 fn shown(text: &str) -> Box<str> {
-    if personal::find("", text).is_some() { "*".into() } else { text.into() }
+    let (masked, _) = super::forms::in_name(text);
+    if super::forms::in_text("", &masked).is_empty() { masked.into() } else { "*".into() }
 }
 
 /// The environment to which a row belongs.

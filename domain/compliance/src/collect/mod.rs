@@ -59,7 +59,8 @@ pub(crate) fn collect(
     let reader = RowReader::of(view);
     let tags = records.tags.get("").map(|tags| tags.0.keys().copied().collect());
     let is_tagged = !records.tags.is_empty();
-    let (scope, mut period) = Scope::of(&records, selection, today);
+    let (scope, mut period) =
+        Scope::of(&records, &selection.settable_tags(), (selection.from, selection.until), today);
     if !matches!(extent, Extent::All) {
         // A protection judges a write at any time. Planning has no clock.
         period = Period { from: Day(0), until: Day(u32::MAX) };

@@ -74,7 +74,7 @@ const FIXTURES: &[(u8, Edit, Edit)] = &[
         34,
         |f| {
             f.access.policy.audited =
-                vec![ReadAuditRule { scope: Scope::Tenant, detail: ReadAuditLevel::Summary }]
+                vec![ReadAuditRule { scope: Scope::Tenant, detail: ReadAuditLevel::Summary }];
         },
         |_| {},
     ),
