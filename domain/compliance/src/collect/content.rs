@@ -269,6 +269,7 @@ impl Search {
             }
             Key::Freeze(_) => self.text(place, &FreezeState::decode(state).ok()?.reason),
             Key::SchemaVersion(..) => self.text(place, &VersionState::decode(state).ok()?.source),
+            Key::Applied { object, .. } => self.applied_file(place, object, state),
             Key::Waiting(_) => self.waiting(place, &WaitingChange::decode(state).ok()?),
             Key::History { .. } => self.record(place, Record::decode(state).ok()?, written)?,
             Key::Exception { .. } => {
@@ -321,6 +322,9 @@ impl Search {
         for text in remarks.chain([&waiting.set.reason, &waiting.set.ticket]) {
             self.text(&format!("{place} (its reason, ticket or comments)"), text);
         }
+        for file in &waiting.set.files {
+            self.applied_file(place, &file.object, &file.digest);
+        }
         for edit in &waiting.set.edits {
             let mut within =
                 |layer: &Layer| format!("{} in {place}", self.name(&Key::Content(layer.clone())));
@@ -346,6 +350,20 @@ impl Search {
                 _ => {}
             }
             self.environment = "".into();
+        }
+    }
+
+    /// Searches the comments of a list or schema that `apply` has stored after a version and its extension. Its values have rows.
+    fn applied_file(&mut self, place: &str, object: &[u8], stored: &[u8]) {
+        let Some(Key::Setting { what, .. }) = Key::decode(object) else { return };
+        let text = String::from_utf8_lossy(stored.get(1..).unwrap_or_default());
+        let (extension, text) = text.split_once('\0').unwrap_or_default();
+        let file = Source::new(&format!(".{extension}"), text.to_owned());
+        let (name, _) = forms::in_name(&what);
+        for (line, comment) in file.iter().flat_map(Source::comments) {
+            for kind in forms::in_text("", &comment) {
+                self.add(kind, format!("{place} (the comment in line {line} of {name})"));
+            }
         }
     }
 
