@@ -1,13 +1,12 @@
-//! Compliance controls as a signal: one alert for all controls of a tenant that fail.
+//! Compliance controls as a signal: one alert for each control that fails, whatever the number of environments.
 //!
-//! The first scope tag shows many failures at once, which are one piece of work. The label `control` names them, so that people are told
-//! again when another one fails.
+//! Routes, silences and acknowledgements select a control by its label. The default route groups all of them into one message.
 
 use meridian_domain::alert::Scope;
 use meridian_domain::alert::alert::ActiveCondition;
 use meridian_domain::alert::documents::CLUSTER_APPLICATION;
 use meridian_domain::compliance::control::Control;
-use meridian_domain::compliance::record::{FailedControls, failed_controls};
+use meridian_domain::compliance::record::failed_controls;
 use meridian_domain::name::TenantId;
 
 use crate::pipeline::Pipeline;
@@ -18,45 +17,28 @@ const NAMES_MAX: usize = 5;
 /// The controls of a tenant that failed at the last evaluation; `None` if they cannot be read.
 pub fn conditions(pipeline: &Pipeline, tenant: TenantId) -> Option<Vec<ActiveCondition>> {
     let failed = failed_controls(&pipeline.store.tenant(tenant)?.view()).ok()?;
-    Some(condition(&failed).into_iter().collect())
+    let failed = failed.0.iter();
+    let each = failed.filter_map(|(number, places)| Some((Control::numbered(*number)?, places)));
+    Some(each.map(|(control, places)| condition(control, places)).collect())
 }
 
-fn condition(failed: &FailedControls) -> Option<ActiveCondition> {
-    let failed =
-        failed.0.iter().filter_map(|(number, places)| Some((Control::numbered(*number)?, places)));
-    let failed: Vec<_> = failed.collect();
-    let ids: Vec<&str> = failed.iter().map(|(control, _)| control.id).collect();
-    let (summary, hint) = match failed.as_slice() {
-        [] => return None,
-        [(control, places)] => (
-            format!("The control {} fails: {}{}", control.id, control.title, named(places)),
-            format!(
-                "`meridian compliance show {}` has the findings. {}.",
-                control.id, control.remediation
-            ),
-        ),
-        _ => (
-            format!("{} controls fail: {}", ids.len(), ids.join(", ")),
-            "`meridian compliance run` has the findings.".into(),
-        ),
-    };
-    let ids = ids.join(",");
-    let labels =
-        [("alertname", "ControlFails"), ("severity", "warning"), ("control", ids.as_str())];
+fn condition(control: &Control, places: &[Box<str>]) -> ActiveCondition {
+    let names = places.iter().filter(|name| !name.is_empty());
+    let named: Vec<&str> = names.clone().map(|name| &**name).take(NAMES_MAX).collect();
+    let more = names.count().saturating_sub(NAMES_MAX);
+    let mut summary = format!("The control {} fails: {}", control.id, control.title);
+    if !named.is_empty() {
+        summary.push_str(&format!(" ({}", named.join(", ")));
+        summary.push_str(&if more > 0 { format!(" and {more} more)") } else { ")".into() });
+    }
+    let hint = format!(
+        "`meridian compliance show {}` has the findings. Next: {}.",
+        control.id, control.remediation
+    );
+    let labels = [("alertname", "ControlFails"), ("severity", "warning"), ("control", control.id)];
     let texts = [("summary", summary.as_str()), ("description", hint.as_str())];
     let scope = Scope { application: CLUSTER_APPLICATION.into(), environment: "".into() };
-    Some(ActiveCondition::of(scope, &labels, &texts))
-}
-
-/// The environments in parentheses, if there are any.
-fn named(places: &[Box<str>]) -> String {
-    let names = places.iter().filter(|name| !name.is_empty());
-    let first: Vec<&str> = names.clone().map(|name| &**name).take(NAMES_MAX).collect();
-    match names.count().saturating_sub(NAMES_MAX) {
-        _ if first.is_empty() => String::new(),
-        0 => format!(" ({})", first.join(", ")),
-        more => format!(" ({} and {more} more)", first.join(", ")),
-    }
+    ActiveCondition::of(scope, &labels, &texts)
 }
 
 #[cfg(test)]
@@ -66,22 +48,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_another_control_changes_the_identity_of_the_alert() {
-        let alert = |controls: &[u8], environments: usize| {
-            let names: Vec<Box<str>> =
-                (0..environments).map(|number| format!("e{number}").into()).collect();
-            condition(&FailedControls(
-                controls.iter().map(|number| (*number, names.clone())).collect(),
-            ))
-        };
-        assert!(alert(&[], 0).is_none());
-        let [first, second, third] =
-            [alert(&[16], 1), alert(&[16], 7), alert(&[14, 16], 1)].map(Option::unwrap);
-        assert!(first.labels == second.labels && first.labels != third.labels);
+    fn the_environments_do_not_change_the_identity_of_the_alert() {
+        let control = Control::named("C16").unwrap();
+        let first = condition(control, &["prod".into()]);
+        let names: Vec<Box<str>> = (0..7).map(|number| format!("e{number}").into()).collect();
+        let second = condition(control, &names);
+        assert_eq!(first.labels, second.labels);
         let summary =
             |condition: &ActiveCondition| condition.annotations.get("summary").unwrap().to_string();
-        assert!(summary(&first).ends_with("(e0)"));
+        assert!(summary(&first).ends_with("(prod)"));
         assert!(summary(&second).ends_with("e4 and 2 more)"));
-        assert_eq!(summary(&third), "2 controls fail: C14, C16");
     }
 }
