@@ -9,7 +9,7 @@
 //!
 //! | change | restricted |
 //! |---|---|
-//! | a revert; a flag that is switched off; more replicas | no: these are the remedies |
+//! | a revert, also by writing the values before the last edit; a flag that is switched off; more replicas | no: these are the remedies |
 //! | a document that Meridian itself reads | no: the repair of an alert must not need the budget |
 //! | an edit that can end the restriction, also as a revert | yes: otherwise anybody could remove the policy first |
 
@@ -25,6 +25,7 @@ use serde_json::Value as Json;
 
 use crate::change::blast::{Blast, Effect};
 use crate::change::diff::Difference;
+use crate::change::undo::undoes_last_edits;
 use crate::key::Key;
 use crate::name::{Application, Document, Environment};
 use crate::reader::Draft;
@@ -121,6 +122,11 @@ pub(super) fn of_change(
             known.insert(place);
             found.push((place.1.cloned(), restriction));
         }
+    }
+    // Switching a flag on again, or removing the added replicas, is no remedy.
+    let is_remedy = |it: &Difference| disables_flag(it) || adds_replicas(it);
+    if !found.is_empty() && undoes_last_edits(draft, is_remedy)? {
+        found.clear();
     }
     found.extend(loosened(draft, blast)?);
     Ok(found)

@@ -88,6 +88,7 @@ pub mod secret;
 pub mod standing;
 pub mod summary;
 pub mod transfer;
+mod undo;
 pub(crate) mod waiting;
 
 use meridian_core::codec::{Encoding, Reader, Writer};

@@ -147,6 +147,28 @@ fn a_used_budget_lets_remedies_pass() {
 }
 
 #[test]
+fn a_used_budget_lets_the_values_before_the_last_edit_pass() {
+    let mut cluster = Cluster::new(QUERIES);
+    for content in [r#"{"a": 1}"#, r#"{"a": 2}"#, r#"{"a": 3, "b": 1}"#] {
+        cluster.store.set("shop", "limits", content).unwrap();
+        cluster.store.set("other", "limits", content).unwrap();
+    }
+    cluster.store.set("shop", "new", r#"{"a": 2}"#).unwrap();
+    cluster.count(50);
+    for (document, content, passes) in [
+        ("limits", r#"{"a": 1}"#, false),
+        ("limits", r#"{"a": 2, "b": 1}"#, false),
+        ("limits", r#"{"a": 2, "c": 1}"#, false),
+        ("new", r#"{"a": 1}"#, false),
+        ("unknown", r#"{"a": 2}"#, false),
+        ("limits", r#"{"a": 2}"#, true),
+    ] {
+        let refusal = cluster.store.set("shop", document, content).err();
+        assert_eq!(refusal.map(|it| it.code()), (!passes).then_some("FROZEN"), "{content}");
+    }
+}
+
+#[test]
 fn only_edits_that_keep_a_freeze_pass_it() {
     let second = r#"{"name": "b", "type": "error-rate", "target": 0.9}, {"name": "pages""#;
     for (old, new, passes) in [
