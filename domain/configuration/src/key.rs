@@ -261,7 +261,7 @@ impl std::fmt::Display for Key {
             Self::Environment(name) => write!(f, "environment {name}"),
             Self::Freeze(name) => write!(f, "freeze {name}"),
             Self::History { change, .. } => write!(f, "history of change {change}"),
-            Self::Applied { owner, .. } => write!(f, "files of {owner}"),
+            Self::Applied { owner, .. } => write!(f, "the directory of the owner {owner:?}"),
             Self::Retention => f.write_str("history retention"),
             Self::RawBinding(keys) => write!(f, "schema of keys {keys}"),
             Self::Label(name) => write!(f, "label {name}"),

@@ -116,7 +116,8 @@ fn a_credential_leaves_the_file_with_the_values() {
         assert_eq!(cleaner.state(&state(wanted)).unwrap(), None);
     }
     let edits = [yaml("# Password: that of the database\na: 1\n# password: Xk3v9-Qw7zLp2\n")];
-    let found = credentials::in_comments(&rows, &edits).unwrap();
+    let set = ChangeSet::new(ChangeId::new("c").unwrap(), edits.into());
+    let found = credentials::in_comments(&rows, &set).unwrap();
     assert_eq!(found.iter().map(|comment| comment.line).collect::<Vec<_>>(), [3]);
 }
 

@@ -115,7 +115,7 @@ impl Changes {
     ) -> Result<(query::ChangePreview, Vec<String>), RequestError> {
         let (mut change, notes) =
             self.pipeline.receive_change(ctx, Some(set), Purpose::Plan).await?;
-        if has_candidates(&change.set.edits) {
+        if has_candidates(&change.set) {
             let tenant = self.pipeline.tenant(ctx).await?;
             change.extract_credentials(&tenant)?;
         }

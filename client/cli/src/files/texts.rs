@@ -2,10 +2,6 @@
 //!
 //! The cluster has only the values of these objects. `apply` stores the texts beside its digests, and `export` starts from them, as it
 //! does from the files of an existing directory.
-//!
-//! ```text
-//!   version 2   extension   0   the file
-//! ```
 
 use std::path::Path;
 
@@ -18,8 +14,6 @@ use super::base::Recorded;
 use super::tree::{FORMATS, Tree, existing_files};
 use crate::failure::Failure;
 
-/// A digest has version 1.
-const VERSION: u8 = 2;
 /// Of a longer file, only the values are stored.
 const BYTES_MAX: usize = 256 << 10;
 
@@ -30,21 +24,18 @@ fn stems(tree: &Tree) -> impl Iterator<Item = String> {
 
 fn encode(file: &Path) -> Option<Bytes> {
     let (extension, text) = (file.extension()?.to_str()?, std::fs::read(file).ok()?);
-    (text.len() <= BYTES_MAX)
-        .then(|| [&[VERSION], extension.as_bytes(), &[0], &text].concat().into())
+    (text.len() <= BYTES_MAX).then(|| AppliedFile::state_of_text(extension, &text))
 }
 
 fn decode(bytes: &[u8]) -> Option<Source> {
-    let mut parts = bytes.strip_prefix(&[VERSION])?.splitn(2, |byte| *byte == 0);
-    let (extension, text) = (parts.next()?, parts.next()?);
-    let extension = FORMATS.into_iter().find(|known| known.as_bytes() == extension)?;
-    Source::new(&format!(".{extension}"), text.to_vec()).filter(|file| file.read().is_ok())
+    AppliedFile::text_in(bytes)
+        .filter(|file| FORMATS.contains(&file.extension()) && file.read().is_ok())
 }
 
 /// The texts in which a directory differs from what it applied last.
 pub(super) fn changed(folder: &Path, files: &Tree, recorded: &Recorded) -> Vec<api::AppliedFile> {
     let mut known = recorded.texts.clone();
-    known.retain(|_, text| text.starts_with(&[VERSION]));
+    known.retain(|_, text| AppliedFile::text_in(text).is_some());
     let mut found = vec![];
     for stem in stems(files) {
         let object = AppliedFile::key_of_text(&stem);

@@ -19,6 +19,7 @@ use meridian_configuration::binding::rows::VersionState;
 use meridian_configuration::change::WaitingChange;
 use meridian_configuration::change::guard::uses::ExceptionUse;
 use meridian_configuration::change::history::Record;
+use meridian_configuration::change::owned::AppliedFile;
 use meridian_configuration::change::set::Edit;
 use meridian_configuration::change::set::schema::SchemaEdit;
 use meridian_configuration::key::{Key, RowKind};
@@ -269,7 +270,10 @@ impl Search {
             }
             Key::Freeze(_) => self.text(place, &FreezeState::decode(state).ok()?.reason),
             Key::SchemaVersion(..) => self.text(place, &VersionState::decode(state).ok()?.source),
-            Key::Applied { object, .. } => self.applied_file(place, object, state),
+            Key::Applied { object, .. } => {
+                let digest = Bytes::copy_from_slice(state);
+                self.applied_file(place, &AppliedFile { object: object.clone(), digest });
+            }
             Key::Waiting(_) => self.waiting(place, &WaitingChange::decode(state).ok()?),
             Key::History { .. } => self.record(place, Record::decode(state).ok()?, written)?,
             Key::Exception { .. } => {
@@ -323,7 +327,7 @@ impl Search {
             self.text(&format!("{place} (its reason, ticket or comments)"), text);
         }
         for file in &waiting.set.files {
-            self.applied_file(place, &file.object, &file.digest);
+            self.applied_file(place, file);
         }
         for edit in &waiting.set.edits {
             let mut within =
@@ -353,16 +357,13 @@ impl Search {
         }
     }
 
-    /// Searches the comments of a list or schema that `apply` has stored after a version and its extension. Its values have rows.
-    fn applied_file(&mut self, place: &str, object: &[u8], stored: &[u8]) {
-        let Some(Key::Setting { what, .. }) = Key::decode(object) else { return };
-        let text = String::from_utf8_lossy(stored.get(1..).unwrap_or_default());
-        let (extension, text) = text.split_once('\0').unwrap_or_default();
-        let file = Source::new(&format!(".{extension}"), text.to_owned());
-        let (name, _) = forms::in_name(&what);
-        for (line, comment) in file.iter().flat_map(Source::comments) {
+    /// Searches the comments of a list or schema that `apply` has stored. Its values have rows of their own.
+    fn applied_file(&mut self, place: &str, file: &AppliedFile) {
+        let Some((name, text)) = file.text() else { return };
+        let (name, _) = forms::in_name(&name);
+        for (line, comment) in text.comments() {
             for kind in forms::in_text("", &comment) {
-                self.add(kind, format!("{place} (the comment in line {line} of {name})"));
+                self.add(kind, format!("{name} in {place} (the comment in line {line})"));
             }
         }
     }

@@ -13,7 +13,8 @@ use meridian_secret_value::detect::{Finding, inspect};
 use meridian_secret_value::personal;
 use sha2::{Digest as _, Sha256};
 
-use crate::change::set::Edit;
+use crate::change::owned::AppliedFile;
+use crate::change::set::{ChangeSet, Edit};
 use crate::format::json;
 use crate::key::Key;
 use crate::layer::{Layer, Place};
@@ -85,17 +86,32 @@ fn suspicious(base: &Pointer, value: &Value) -> Vec<(Pointer, Finding)> {
 }
 
 /// Whether a change could contain credentials, regardless of what is stored.
-pub fn has_candidates(edits: &[Edit]) -> bool {
-    let mut written = edits.iter().filter_map(written);
+pub fn has_candidates(set: &ChangeSet) -> bool {
+    let mut written = set.edits.iter().filter_map(written);
     written.any(|(_, base, value)| !suspicious(&base, value).is_empty())
-        || sources(edits).any(|(_, source)| !suspicious_comments(source).is_empty())
+        || files(set).any(|file| !suspicious_comments(&file.text).is_empty())
 }
 
-fn sources(edits: &[Edit]) -> impl Iterator<Item = (&Layer, &Source)> {
-    edits.iter().filter_map(|edit| match edit {
-        Edit::SetContent { layer, source, .. } => Some((layer, source.as_ref()?)),
-        _ => None,
-    })
+/// A file that a change stores: that of a layer, or a list or schema of a directory.
+struct File {
+    name: String,
+    /// Its setting for credentials applies.
+    place: Place,
+    row: Key,
+    text: Source,
+}
+
+fn files(set: &ChangeSet) -> impl Iterator<Item = File> {
+    let of_layers = set.edits.iter().filter_map(|edit| {
+        let Edit::SetContent { layer, source, .. } = edit else { return None };
+        let (text, row) = (source.clone()?, Key::Content(layer.clone()));
+        Some(File { name: layer.to_string(), place: layer.place.clone(), row, text })
+    });
+    of_layers.chain(set.files.iter().filter_map(|file| {
+        let (name, text) = file.text()?;
+        let row = Key::Applied { owner: set.owner.clone(), object: file.object.clone() };
+        Some(File { name, place: Place::Defaults, row, text })
+    }))
 }
 
 /// The comments that look like a credential or personal data, with their lines. Most are settings that were commented out.
@@ -117,7 +133,9 @@ fn suspicious_comments(source: &Source) -> Vec<(usize, String, Finding)> {
 /// A comment that looks like a credential or personal data. It cannot become a reference to a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommentFound {
-    pub layer: Layer,
+    /// The layer, or the path of a list or schema.
+    pub file: String,
+    pub place: Place,
     pub line: usize,
     pub credential: Finding,
     /// Otherwise the author is warned.
@@ -125,22 +143,25 @@ pub struct CommentFound {
 }
 
 /// Finds the credentials in new comments.
-pub fn in_comments(rows: &dyn Rows, edits: &[Edit]) -> Result<Vec<CommentFound>, Rejection> {
+pub fn in_comments(rows: &dyn Rows, set: &ChangeSet) -> Result<Vec<CommentFound>, Rejection> {
     let mut found = vec![];
-    for (layer, source) in sources(edits) {
-        let suspicious = suspicious_comments(source);
+    for File { name, place, row, text } in files(set) {
+        let suspicious = suspicious_comments(&text);
         if suspicious.is_empty() {
             continue;
         }
-        let mode = mode(rows, &layer.place)?;
-        let stored = rows.get(&Key::Content(layer.clone()))?;
-        let stored = stored.map(|held| held.source()).transpose()?.flatten();
+        let mode = mode(rows, &place)?;
+        let stored = match (rows.get(&row)?, &row) {
+            (Some(held), Key::Content(_)) => held.source()?,
+            (held, _) => held.and_then(|held| AppliedFile::text_in(&held.row.state)),
+        };
         let known: BTreeSet<String> =
             stored.iter().flat_map(Source::comments).map(|(_, comment)| comment).collect();
         for (line, comment, credential) in suspicious {
             if mode != DetectionMode::Off && !known.contains(&comment) {
                 let is_rejected = mode != DetectionMode::Warn && !credential.can_be_intended();
-                found.push(CommentFound { layer: layer.clone(), line, credential, is_rejected });
+                let (file, place) = (name.clone(), place.clone());
+                found.push(CommentFound { file, place, line, credential, is_rejected });
             }
         }
     }
@@ -251,8 +272,8 @@ pub fn value<'e>(edits: &'e [Edit], found: &CredentialFound) -> Option<&'e Value
 
 /// The violations of a change. The member that receives a change seals credentials before it plans the change, so one that is
 /// still there is rejected in the mode `seal` as well.
-pub(crate) fn violations(rows: &dyn Rows, edits: &[Edit]) -> Result<Vec<Violation>, Rejection> {
-    let found = credentials(rows, edits)?.into_iter();
+pub(crate) fn violations(rows: &dyn Rows, set: &ChangeSet) -> Result<Vec<Violation>, Rejection> {
+    let found = credentials(rows, &set.edits)?.into_iter();
     let rejected = found.filter(|found| found.mode != DetectionMode::Warn);
     let rejected = rejected.take(limits::VIOLATIONS_SHOWN_MAX);
     let each = rejected.map(|found| Violation {
@@ -266,12 +287,12 @@ pub(crate) fn violations(rows: &dyn Rows, edits: &[Edit]) -> Result<Vec<Violatio
         ),
         value: String::new(),
     });
-    let comments = in_comments(rows, edits)?.into_iter().filter(|found| found.is_rejected);
+    let comments = in_comments(rows, set)?.into_iter().filter(|found| found.is_rejected);
     let comments = comments.map(|found| Violation {
-        document: found.layer.to_string(),
-        target: found.layer.place.to_string(),
+        document: found.file.clone(),
+        target: found.place.to_string(),
         path: String::new(),
-        layer: found.layer.to_string(),
+        layer: found.file,
         rule: format!(
             "the comment in line {} looks like {}; remove it",
             found.line, found.credential

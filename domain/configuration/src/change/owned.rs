@@ -23,6 +23,7 @@ use crate::paths::any_key;
 use crate::reader::{RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::row::{Row, WriteStamp};
+use crate::source::Source;
 use crate::visibility::Visibility;
 
 /// The state of one object in a directory.
@@ -41,11 +42,32 @@ encoding! {
 
 /// The permission path of the texts of files. A list names many objects, so a grant for some of them does not cover it.
 const TEXTS: &str = "files";
+/// A digest has version 1.
+const TEXT_VERSION: u8 = 2;
 
 impl AppliedFile {
     /// The object for the text of a file. `stem` is its path in the directory, without the extension.
     pub fn key_of_text(stem: &str) -> Bytes {
         Key::Setting { path: TEXTS.into(), what: stem.into() }.encode()
+    }
+
+    /// The row for the text of a file: a version, its extension, a zero, and its bytes.
+    pub fn state_of_text(extension: &str, text: &[u8]) -> Bytes {
+        [&[TEXT_VERSION], extension.as_bytes(), &[0], text].concat().into()
+    }
+
+    /// The opposite of [`Self::state_of_text`]; none for a digest.
+    pub fn text_in(state: &[u8]) -> Option<Source> {
+        let mut parts = state.strip_prefix(&[TEXT_VERSION])?.splitn(2, |byte| *byte == 0);
+        let extension = std::str::from_utf8(parts.next()?).ok()?;
+        Source::new(&format!(".{extension}"), parts.next()?.to_vec())
+    }
+
+    /// The path of the file in its directory and its text, if the row has one.
+    pub fn text(&self) -> Option<(String, Source)> {
+        let Key::Setting { what: stem, .. } = self.key()? else { return None };
+        let file = Self::text_in(&self.digest)?;
+        Some((format!("{stem}.{}", file.extension()), file))
     }
 
     fn key(&self) -> Option<Key> {

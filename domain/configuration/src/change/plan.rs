@@ -266,7 +266,7 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
         inherited::check(&draft, &set.edits)?;
     }
     let mut blast = blast_with_notes(&draft, &|source| may_see(view, principal, source))?;
-    blast.violations.extend(credentials::violations(&reader, &set.edits)?);
+    blast.violations.extend(credentials::violations(&reader, set)?);
     let restrictions = protection::restrictions(&draft, &blast, now_ms)?;
     let (tally, effect_hash) = match &stored {
         Some((held, waiting)) => (
@@ -348,7 +348,7 @@ fn commit(
         inherited::check(&draft, &set.edits)?;
     }
     let mut blast = blast(&draft, by.may_see)?;
-    blast.violations.extend(credentials::violations(reader, &set.edits)?);
+    blast.violations.extend(credentials::violations(reader, set)?);
     if !blast.violations.is_empty() {
         let all = blast.violations;
         return Err(ConfigRejection::Violations { all }.into());
@@ -496,7 +496,7 @@ fn propose(
         inherited::check(&draft, &set.edits)?;
     }
     let mut blast = blast(&draft, may_see)?;
-    blast.violations.extend(credentials::violations(reader, &set.edits)?);
+    blast.violations.extend(credentials::violations(reader, set)?);
     if !blast.violations.is_empty() {
         let all = blast.violations;
         return Err(ConfigRejection::Violations { all }.into());

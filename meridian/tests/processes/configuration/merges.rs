@@ -182,3 +182,23 @@ fn lists_and_schemas_keep_their_comments_in_a_new_directory() {
     let expected = "staging: {}\nprod: {description: hot} # very careful\n";
     assert_eq!(exported("second", "environments.yml"), expected);
 }
+
+#[test]
+fn comments_of_lists_and_schemas_are_checked_for_credentials() {
+    let member = Member::start();
+    let apply = format!("apply -f {}", member.dir.path().join("conf").display());
+    member.conf("environments.yaml", "prod: {}\n");
+    member.run_ok("ci", &apply);
+    member.run_ok("ann", "compliance scope --env prod --add pci:cde");
+    member.run_ok("ann", "secret detection reject");
+    member.conf("schemas/limits.yaml", "type: object\n# password: Xk3v9-Qw7zLp2\n");
+    member.assert_rejected("ci", &apply, "the comment in line 2 looks like");
+    member.run_ok("ann", "secret detection warn");
+    member.run_ok("ci", &apply);
+    let result = member.run_ok("ann", "compliance show C32");
+    assert!(result.contains("schemas/limits.yaml in the directory of"), "{result}");
+    // A comment that is stored already does not prevent other edits.
+    member.run_ok("ann", "secret detection reject");
+    member.conf("schemas/limits.yaml", "type: object # always\n# password: Xk3v9-Qw7zLp2\n");
+    member.run_ok("ci", &apply);
+}

@@ -56,7 +56,7 @@ impl Pipeline {
             |set: &ChangeSet| Intent::feature(ConfigIntent { operation: operation(set.clone()) });
         let tenant = self.tenant(ctx).await?;
         let mut warnings = vec![];
-        if has_candidates(&change.set.edits) {
+        if has_candidates(&change.set) {
             // Only the author of a permitted change learns whether the stored value is the same.
             let permitted = intent(&change.set);
             self.permit(ctx, &tenant, Action::Write(&permitted)).await?;

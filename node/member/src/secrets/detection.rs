@@ -53,10 +53,10 @@ impl ReceivedChange {
             }
         }
         let view = tenant.view();
-        let comments = in_comments(&RowReader::of(&view), &self.set.edits)?;
+        let comments = in_comments(&RowReader::of(&view), &self.set)?;
         let comments = comments.iter().filter(|found| !found.is_rejected).map(|found| {
-            let (line, layer, credential) = (found.line, &found.layer, &found.credential);
-            format!("the comment in line {line} of {layer} looks like {credential}, and is stored")
+            let (line, file, credential) = (found.line, &found.file, &found.credential);
+            format!("the comment in line {line} of {file} looks like {credential}, and is stored")
         });
         warnings.extend(comments.take(WARNINGS_MAX.saturating_sub(warnings.len())));
         Ok(warnings)
