@@ -34,7 +34,16 @@ pub async fn send_request(
     headers: &[&str],
     body: &str,
 ) -> HttpResponse {
-    let mut stream = TcpStream::connect(authority).await.unwrap();
+    send_over(TcpStream::connect(authority).await.unwrap(), request, headers, body).await
+}
+
+/// Like [`send_request`], over a given connection.
+pub async fn send_over(
+    mut stream: TcpStream,
+    request: &str,
+    headers: &[&str],
+    body: &str,
+) -> HttpResponse {
     let mut text = format!("{request} HTTP/1.1\r\nHost: test\r\nConnection: close\r\n");
     for header in headers {
         text.push_str(&format!("{header}\r\n"));

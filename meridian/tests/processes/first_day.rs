@@ -148,10 +148,9 @@ fn blocks(section: &str, language: &str) -> Vec<String> {
 
 /// The variables for a clock that is 25 hours ahead.
 fn second_day() -> String {
-    let folders = fs::read_dir("/usr/lib").unwrap().flatten();
-    let mut libraries = folders.map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"));
-    let library = libraries.find(|library| library.exists()).expect("libfaketime is installed");
-    format!("export LD_PRELOAD={} FAKETIME=+25h FAKETIME_DONT_FAKE_MONOTONIC=1", library.display())
+    let variables =
+        crate::preloaded::faked_clock("25h").map(|(name, value)| format!("{name}={value}"));
+    format!("export {}", variables.join(" "))
 }
 
 const SECRET_IS_READ: &str = "until meridian secret get shop/db | grep s3cret; do sleep 0.2; done";

@@ -13,6 +13,7 @@
 
 mod cluster;
 mod configuration;
+mod controls;
 mod differential;
 mod emergencies;
 mod encryption;

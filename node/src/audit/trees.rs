@@ -1,5 +1,7 @@
 //! The audit trees: one per tenant, and one of the cluster.
 
+use meridian_domain::audit::checkpoint::Checkpoint;
+use meridian_domain::audit::continuation::Continuation;
 use meridian_domain::name::TenantId;
 use meridian_storage::audit::Trail;
 use meridian_storage::store::Store;
@@ -37,4 +39,12 @@ pub fn origin(cluster: u64, tenant: TenantId) -> String {
     } else {
         format!("meridian/{cluster:x}/tenant/{}", tenant.0)
     }
+}
+
+/// The tree that a trail continues, if its last checkpoint is that of another cluster.
+pub fn earlier_tree(cluster: u64, tenant: TenantId, trail: &Trail) -> Option<Continuation> {
+    let note = trail.checkpoint()?.note;
+    let (checkpoint, _) = Checkpoint::parse(std::str::from_utf8(&note).ok()?)?;
+    let Checkpoint { origin: earlier, size, .. } = checkpoint;
+    (earlier != origin(cluster, tenant)).then_some(Continuation { origin: earlier, size })
 }

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! After a restore, the last checkpoint is that of another cluster. Then the leader first records which tree the trail continues
-//! ([`Continuation`]), so that the first checkpoint of the new cluster covers this record.
+//! (`Continuation`), so that the first checkpoint of the new cluster covers this record.
 //!
 //! Signing happens outside apply, on the applied state. Every member stores the checkpoints it sees
 //! ([`crate::audit::checkpoints`]), so that a new leader does not depend on the replicated state alone. Without a key no
@@ -19,7 +19,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meridian_domain::audit::checkpoint::Checkpoint;
-use meridian_domain::audit::continuation::Continuation;
 use meridian_domain::command::AdminCommand;
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
@@ -31,7 +30,7 @@ use tokio::time::Instant;
 use crate::audit::checkpoints::CheckpointStore;
 use crate::audit::key::SigningKey;
 use crate::audit::meter;
-use crate::audit::trees::{self, Tree, origin};
+use crate::audit::trees::{self, Tree, earlier_tree, origin};
 use crate::pipeline::Pipeline;
 
 /// Why a head was not signed.
@@ -115,8 +114,9 @@ impl Signer {
 
     async fn round(&mut self, trees: Vec<Tree>) {
         let cluster = self.pipeline.ids.cluster;
-        let needs_checkpoint =
-            |tree: &Tree| is_unsigned(tree) || earlier_tree(cluster, tree).is_some();
+        let needs_checkpoint = |tree: &Tree| {
+            is_unsigned(tree) || earlier_tree(cluster, tree.tenant, &tree.trail).is_some()
+        };
         let grown: Vec<Tree> = trees.into_iter().filter(needs_checkpoint).collect();
         let unsigned: BTreeSet<TenantId> = grown.iter().map(|tree| tree.tenant).collect();
         self.unsigned_since.retain(|tenant, _| unsigned.contains(tenant));
@@ -142,7 +142,8 @@ impl Signer {
     /// Records which earlier tree this one continues, if its last checkpoint is that of another cluster. Returns whether the next
     /// round signs the tree, which then contains the record.
     async fn record_continuation(&mut self, tree: &Tree) -> bool {
-        let Some(earlier) = earlier_tree(self.pipeline.ids.cluster, tree) else {
+        let Some(earlier) = earlier_tree(self.pipeline.ids.cluster, tree.tenant, &tree.trail)
+        else {
             self.continued.remove(&tree.tenant);
             return false;
         };
@@ -250,14 +251,6 @@ impl Signer {
         }
         outcome.is_ok()
     }
-}
-
-/// The tree that this one continues, if its last checkpoint is that of another cluster.
-fn earlier_tree(cluster: u64, tree: &Tree) -> Option<Continuation> {
-    let note = tree.trail.checkpoint()?.note;
-    let (checkpoint, _) = Checkpoint::parse(std::str::from_utf8(&note).ok()?)?;
-    let Checkpoint { origin: earlier, size, .. } = checkpoint;
-    (earlier != origin(cluster, tree.tenant)).then_some(Continuation { origin: earlier, size })
 }
 
 fn is_unsigned(tree: &Tree) -> bool {

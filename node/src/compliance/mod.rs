@@ -29,6 +29,7 @@ use meridian_domain::view::View as _;
 use meridian_raft::Unavailable;
 use meridian_storage::store::Tenant;
 
+use crate::audit::trees::earlier_tree;
 use crate::backup::Backups;
 use crate::pipeline::Pipeline;
 use crate::status::RequestError;
@@ -83,7 +84,13 @@ impl Collector {
         let root = if size > 0 { records.root_at(size)? } else { None };
         outside::add(self, tenant, &view, &mut facts)?;
         if size > 0 {
-            facts.outside.trail = Some(trail::read(&records, size, &mut facts)?);
+            let mut trail = trail::read(&records, size, &mut facts)?;
+            // The record of a restore is written later, and only by a leader that has its signing key.
+            let earlier = earlier_tree(self.pipeline.ids.cluster, tenant.id(), &records);
+            if earlier.is_some() && facts.period.contains(today) {
+                trail.restores.push(size);
+            }
+            facts.outside.trail = Some(trail);
         }
         versions::search(self.pipeline.store.history(), tenant, &view, &mut facts)?;
         match view.fault() {

@@ -9,7 +9,7 @@ use meridian_domain::compliance::control::CATALOGUE;
 const SCRIPTS: [&str; 8] =
     ["content", "access", "persons", "cluster", "ages", "changes", "evidence", "days"];
 
-/// Controls of which the cluster cannot see a violation. A script shows that they do not pass by themselves.
+/// Controls that no command breaks. A script shows that they do not pass by themselves. The tests of processes break C41.
 const ONLY_STATED: [&str; 11] =
     ["C03", "C22", "C23", "C28", "C41", "C48", "C54", "C55", "C58", "C59", "C63"];
 

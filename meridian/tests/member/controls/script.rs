@@ -12,6 +12,7 @@
 //! | `as NAME`, `as token`, `as jwt SUBJECT GROUP...` | acts as a user, with the token that was issued last, or with a JWT |
 //! | `POST PATH BODY`, `PUT PATH BODY` | an HTTP request; `<<text>>` becomes Base64 |
 //! | `C10,C52 STATUS TEXT` | expects the first result of these controls to have a status, and to contain a text |
+//! | `from N addresses LINE` | repeats an HTTP request from so many addresses of the loopback interface |
 //! | `soon LINE` | repeats a line for a minute, until it succeeds |
 //! | `N times LINE` | repeats a line |
 //! | others | a command; `~` is a blank, ` < TEXT` its input, ` > TEXT` a part of its output, `$ID` the last token |
@@ -24,11 +25,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpSocket;
 use tokio::process::{Child, Command};
 
 use crate::access::jwt::Authority;
 use crate::access::within_timeout;
-use crate::rest::send_request;
+use crate::rest::{send_over, send_request};
 use crate::test_member::TestMember;
 
 /// Values of the scripts that no result may contain.
@@ -44,6 +46,8 @@ struct Runner {
     sessions: BTreeMap<String, String>,
     session: String,
     token: Value,
+    /// The last byte of the address that HTTP requests come from.
+    host: u8,
 }
 
 pub fn read(name: &str) -> String {
@@ -70,6 +74,7 @@ pub async fn run(name: &str) {
         sessions: BTreeMap::new(),
         session: String::new(),
         token: Value::Null,
+        host: 1,
     };
     let mut wrong = vec![];
     for (line, number) in read(name).lines().zip(1..) {
@@ -93,6 +98,14 @@ impl Runner {
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
             return self.step(line).await;
+        }
+        let spread = line.strip_prefix("from ").and_then(|line| line.split_once(" addresses "));
+        if let Some((count, line)) = spread {
+            for host in (1..=count.parse().unwrap()).rev() {
+                self.host = host;
+                self.step(line).await?;
+            }
+            return Ok(());
         }
         let counted =
             line.split_once(" times ").and_then(|(times, line)| Some((times.parse().ok()?, line)));
@@ -265,7 +278,10 @@ impl Runner {
         );
         let mut headers = vec!["Content-Type: application/json", &tenant];
         headers.extend((!session.is_empty()).then_some(&*bearer));
-        let response = send_request(&self.address, request, &headers, body).await;
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, self.host], 0).into()).unwrap();
+        let stream = socket.connect(self.address.parse().unwrap()).await.unwrap();
+        let response = send_over(stream, request, &headers, body).await;
         if response.status >= 300 {
             return Err(format!("{} {}", response.status, response.body));
         }

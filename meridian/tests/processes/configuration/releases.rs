@@ -175,6 +175,9 @@ fn the_data_directory_of_0_1_1_opens() {
     member.kill();
     member.spawn();
     expect(&member, "token ci", "config get storefront/banner --env prod", true, "sale");
+    // Nobody knows which environments the changes of the release have reached.
+    expect(&member, "root", "compliance scope --env prod --add sox:icfr", true, "");
+    expect(&member, "aud", "compliance show C47 --from 2020-01-01", true, "incomplete");
 }
 
 #[test]
@@ -185,6 +188,12 @@ fn the_backup_of_0_1_1_is_restored() {
     let member = restore(member, "0.1.1.snapshot");
     expect(&member, "root", "kv get greeting", true, "good morning");
     expect(&member, "token ci", "change apply approved", true, "");
+    // What happened after the backup is lost, also for an auditor.
+    expect(&member, "root", "compliance scope --env prod --add pci:cde", true, "");
+    for control in ["C35", "C38", "C40"] {
+        let line = format!("compliance show {control}");
+        expect(&member, "aud", &line, true, "the cluster was restored");
+    }
 }
 
 #[test]

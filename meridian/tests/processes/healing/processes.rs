@@ -40,6 +40,8 @@ pub struct Member {
     pub listen_peer_url: Option<String>,
     /// The size of a disk in memory that only its process sees at its data directory, in MiB.
     pub disk_mib: Option<u64>,
+    /// How far its clock is ahead, such as `1h`.
+    pub clock_ahead: Option<&'static str>,
     flags: Vec<String>,
     child: Option<Child>,
 }
@@ -67,6 +69,7 @@ impl Processes {
                 flags: vec![],
                 listen_peer_url: None,
                 disk_mib: None,
+                clock_ahead: None,
                 child: None,
             })
             .collect();
@@ -187,6 +190,7 @@ impl Processes {
             .arg("server")
             .args(flags)
             .envs([crate::SMALL_LOG])
+            .envs(member.clock_ahead.into_iter().flat_map(crate::preloaded::faked_clock))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::from(log))
