@@ -150,11 +150,11 @@ impl Program {
                     flags.live().changed().await;
                 }
             }
-            // A constant flag has no targeting.
+            // A flag that is off has no rules.
             Self::Flagd(messages) => loop {
                 let message = messages.message().await?;
                 let message = message.ok_or_else(|| BenchError::new("a stream has ended"))?;
-                if message.flag_configuration.contains("fractional") == is_on {
+                if message.flag_configuration.contains("enterprise") == is_on {
                     break;
                 }
             },
