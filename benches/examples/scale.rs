@@ -50,16 +50,16 @@ struct Measured {
 /// `docs/scale.md` says how each was measured.
 const MEASURED: Measured = Measured {
     member_bytes: 39e6,
-    key_bytes: 507.0,
-    stream_bytes: 29.7e3,
-    socket_bytes: 3_700.0,
-    delivery_us: 34.0,
-    open_us: 522.0,
-    idle_us: 4.7,
-    commit_us: 4_000.0,
-    agent_delivery_us: 38.0,
-    change_bytes: 1_630.0,
-    idle_bytes: 1_135.0,
+    key_bytes: 501.0,
+    stream_bytes: 31.3e3,
+    socket_bytes: 3_900.0,
+    delivery_us: 46.0,
+    open_us: 359.0,
+    idle_us: 6.6,
+    commit_us: 6_300.0,
+    agent_delivery_us: 30.0,
+    change_bytes: 1_640.0,
+    idle_bytes: 3_210.0,
 };
 
 /// How long an agent waits for its stream, and its random pauses after failures: `client/src/config/group.rs`.

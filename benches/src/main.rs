@@ -1,7 +1,7 @@
 //! Compares Meridian with etcd: the same load from the same client, alternating between the two, in several runs.
 //!
 //! ```text
-//! cargo build --profile dist && cargo run --release -p meridian-benches -- --meridian target/dist/meridian --runs 5
+//! cargo build --profile dist && cargo run --profile dist -p meridian-benches -- --meridian target/dist/meridian --runs 5
 //! ```
 //!
 //! Every row starts new clusters of three members on the loopback interface, on the same disk, with durable writes on
