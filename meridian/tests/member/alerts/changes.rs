@@ -94,10 +94,11 @@ async fn a_message_has_no_secret_and_nothing_that_its_subscriber_may_not_read() 
     test.run(&format!("schema put limits --file {}", file.display())).await;
     test.run("schema bind limits shop/limits").await;
     test.write(&[("limits", json!({"max": 1, "pin": 4711, "key": "${secret:shop/key}"}))]).await;
-    test.until(|outside| {
-        outside.accepted.iter().any(|(_, body)| body.to_string().contains("/pin: added"))
-    })
-    .await;
+    // The message about the binding can be the later one.
+    for text in ["/pin: added", "schema of shop/limits"] {
+        test.until(|outside| outside.accepted.iter().any(|it| it.1.to_string().contains(text)))
+            .await;
+    }
     let all = format!("{:?}", std::mem::take(&mut test.outside.lock().accepted));
     assert!(!all.contains("kq8Zr2vL0pXw") && !all.contains("/pin: 4711"), "{all}");
 
