@@ -1,9 +1,10 @@
 //! The definitions that Meridian's SDKs evaluate with an engine for flagd's logic.
 //!
 //! ```text
-//!   {"flagd":  {"flags": {..}, ..},       the flags for which the engines have the results of a server
-//!    "needs":  {"basket": {..}},          what the rules of each of them read
-//!    "remote": ["beta"]}                  all others: the SDK asks a member
+//!   {"disabled": ["pay"],                   the flags that are killed or disabled, which can look like constants
+//!    "flagd":    {"flags": {..}, ..},       the flags for which the engines have the results of a server
+//!    "needs":    {"basket": {..}},          what the rules of each of them read
+//!    "remote":   ["beta"]}                  all others: the SDK asks a member
 //! ```
 //!
 //! With `needs`, an SDK knows which attributes its engine must get, and when a result can be used again.
@@ -45,7 +46,9 @@ fn convert(definitions: &Definitions) -> Value {
         search.visit(targeting, &mut found);
         needs.insert(name.clone(), json!(found));
     }
-    json!({"flagd": flagd, "needs": needs, "remote": remote})
+    let disabled = definitions.flags.iter().filter(|(_, flag)| !flag.is_on());
+    let disabled: Vec<&String> = disabled.map(|(name, _)| name).collect();
+    json!({"disabled": disabled, "flagd": flagd, "needs": needs, "remote": remote})
 }
 
 /// What an expression reads.
@@ -161,6 +164,29 @@ mod tests {
         assert_eq!(found["remote"], json!(["logic", "older", "some", "time"]));
         let local: Vec<&String> = found["flagd"]["flags"].as_object().unwrap().keys().collect();
         assert_eq!(local, ["killed"]);
+    }
+
+    #[test]
+    fn a_kill_switch_is_decided_by_the_sdk_also_through_prerequisites() {
+        let needing = |required: &str| {
+            let mut flag = flag(&json!({"name": "a", "logic": {"var": "variant"}}));
+            flag["requires"] = json!([{"flag": required, "variants": ["on"]}]);
+            flag
+        };
+        let mut definitions = json!({"flags": {
+            "pay": flag(&json!({"name": "a", "serve": "on"})),
+            "vip": needing("pay"),
+            "gift": needing("vip"),
+        }});
+        definitions["flags"]["gift"]["off"] = json!("off");
+        let found = converted(&definitions);
+        assert_eq!((&found["disabled"], &found["remote"]), (&json!([]), &json!(["gift", "vip"])));
+        definitions["flags"]["pay"]["killed"] = json!(true);
+        let found = converted(&definitions);
+        assert_eq!((&found["disabled"], &found["remote"]), (&json!(["pay"]), &json!([])));
+        let targeting = |name: &str| found["flagd"]["flags"][name]["targeting"].clone();
+        assert_eq!(targeting("vip"), json!({"if": [true, null]}));
+        assert_eq!(targeting("gift"), json!({"if": [true, "off"]}));
     }
 
     #[test]

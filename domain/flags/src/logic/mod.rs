@@ -67,7 +67,7 @@ pub enum LogicError {
     TextTooLong,
     /// [`crate::FlagSet::withheld`] has the missing permission. Programs match all kinds of [`crate::EvaluationError`], so this is
     /// none of its own.
-    #[error("the flag contains a secret that the caller may not read")]
+    #[error("the flag contains a secret or a rule that the caller may not read")]
     Withheld,
 }
 

@@ -62,6 +62,7 @@ fn write_flags(definitions: &Definitions, reader: Reader, is_exact: bool) -> Exp
         is_exact,
         lengths: BTreeSet::new(),
         segments: HashMap::new(),
+        blocked: HashMap::new(),
         open_segments: 0,
         room: 0,
     };
@@ -151,6 +152,8 @@ struct Writer<'d> {
     lengths: BTreeSet<(usize, &'d str)>,
     /// By name.
     segments: HashMap<&'d str, WrittenSegment>,
+    /// By flag: whether no context meets its requirements.
+    blocked: HashMap<&'d str, bool>,
     /// The number of segments whose conditions are being written.
     open_segments: u32,
     /// The bytes that the current flag may still take, roughly.

@@ -17,6 +17,11 @@ impl<'d> Writer<'d> {
         flag: &'d FlagDefinition,
         otherwise: Option<&'d str>,
     ) -> Result<Value, Refusal> {
+        // The rules do not matter then. An SDK must not need a member for them, or it would miss the kill switch in an outage.
+        if self.is_exact && self.is_blocked(name, flag) {
+            let variant = json!(flag.off_variant().or(otherwise));
+            return Ok(if otherwise.is_some() { variant } else { json!({"if": [true, variant]}) });
+        }
         let mut rules = flag.rules.iter().filter(|rule| rule.is_enabled());
         let hashing = flag.hashing.unwrap_or_default();
         if !self.can_hash(hashing) && rules.any(RuleDefinition::hashes_units) {
@@ -62,6 +67,29 @@ impl<'d> Writer<'d> {
         }
         branches.push(last);
         Ok(call("if", branches))
+    }
+
+    /// Whether no context meets a requirement of a flag, because a flag that it requires directly or indirectly is off.
+    fn is_blocked(&mut self, name: &'d str, flag: &'d FlagDefinition) -> bool {
+        if let Some(is_blocked) = self.blocked.get(name) {
+            return *is_blocked;
+        }
+        let definitions = self.definitions;
+        let is_blocked = flag.requires.iter().flatten().any(|requirement| {
+            let Some(required) = definitions.flags.get(&requirement.flag) else {
+                return false;
+            };
+            let variant = if !required.is_on() {
+                required.off_variant()
+            } else if self.is_blocked(&requirement.flag, required) {
+                required.off_variant().or(required.default_variant())
+            } else {
+                return false;
+            };
+            !requirement.variants.iter().any(|accepted| Some(accepted.as_str()) == variant)
+        });
+        self.blocked.insert(name, is_blocked);
+        is_blocked
     }
 
     /// Whether a rule applies: its condition holds, and the unit exists and is included.
