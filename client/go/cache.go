@@ -136,6 +136,15 @@ func (f *cacheFile) read() (*cacheEntry, error) {
 	return entry, nil
 }
 
+// readOf also rejects the file of another cluster than that of the members which answer.
+func (f *cacheFile) readOf(members *members) (*cacheEntry, error) {
+	entry, err := f.read()
+	if _, cluster := members.epoch.current(); err == nil && cluster != 0 && entry.cluster != 0 && cluster != entry.cluster {
+		return nil, f.fail(fmt.Errorf("it belongs to another cluster (%x)", entry.cluster))
+	}
+	return entry, err
+}
+
 func (f *cacheFile) unseal(sealed []byte) ([]byte, error) {
 	key, err := readCacheKey(f.keyPaths())
 	if err != nil {

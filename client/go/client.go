@@ -42,11 +42,12 @@ type Client struct {
 	// defaults has the variables of the environment for targets.
 	defaults Target
 	// turn is full while a callback has its turn.
-	turn     chan struct{}
-	reports  reporter
-	caches   cacheWriter
-	requests atomic.Uint64
-	failures atomic.Uint64
+	turn      chan struct{}
+	reports   reporter
+	caches    cacheWriter
+	registrar registrar
+	requests  atomic.Uint64
+	failures  atomic.Uint64
 
 	// ctx ends with the client.
 	ctx    context.Context
@@ -77,7 +78,7 @@ func NewClient(options Options) (*Client, error) {
 	if _, err := client.members.credentials.current(); err != nil {
 		return nil, err
 	}
-	client.caches.client, client.reports.client = client, client
+	client.caches.client, client.reports.client, client.registrar.client = client, client, client
 	client.reports.wake, client.reports.done = make(chan struct{}, 1), make(chan struct{})
 	client.reports.reported = map[string]bool{}
 	client.ctx, client.cancel = context.WithCancel(context.Background())

@@ -134,11 +134,12 @@ func (c *credentials) read() error {
 
 // explain says which token a member has rejected. The member's own text is that of etcd.
 func (c *credentials) explain(problem *Error) {
+	const rejected = " was rejected; it may have expired, been revoked, or been lost in a restore of the cluster: "
 	switch {
 	case problem.Status != http.StatusUnauthorized:
 	case c.options.TokenFile != "":
-		problem.Message = "the token in " + c.options.TokenFile + " was rejected; it may have expired: " + problem.Message
+		problem.Message = "the token in " + c.options.TokenFile + rejected + problem.Message
 	case c.options.Token != "":
-		problem.Message = "the token was rejected; it may have expired: " + problem.Message
+		problem.Message = "the token" + rejected + problem.Message
 	}
 }

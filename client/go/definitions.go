@@ -1,17 +1,22 @@
 package meridian
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
+
+	"git.example.com/meridian.git/client/go/internal/rules"
 )
 
 // definitions are the flags as a member has compiled them for flagd's evaluators.
 type definitions struct {
 	// flags is nil before the first ones have arrived, and if the member is too old to compile them.
 	flags map[string]*localFlag
+	sum   [sha256.Size]byte
 }
 
 type wireFlag struct {
@@ -47,8 +52,10 @@ func readDefinitions(body []byte, evaluator Evaluator, usage *usage) (*definitio
 			Shared   map[string]any      `json:"$evaluators"`
 			Metadata map[string]any      `json:"metadata"`
 		} `json:"flagd"`
-		Remote  []string `json:"remote"`
-		Invalid *string  `json:"invalid"`
+		Remote []string `json:"remote"`
+		// Disabled has the flags that are killed or disabled. For flagd, those with an `off` variant are constants.
+		Disabled []string `json:"disabled"`
+		Invalid  *string  `json:"invalid"`
 	}
 	if err := json.Unmarshal(body, &found); err != nil {
 		return nil, invalidJSON(err)
@@ -57,7 +64,11 @@ func readDefinitions(body []byte, evaluator Evaluator, usage *usage) (*definitio
 		return nil, &InvalidDocument{Path: *found.Invalid, Reason: "the definitions are invalid; see `meridian flag check`", isPublic: true}
 	}
 	if found.Flagd == nil {
-		return &definitions{}, nil
+		return &definitions{sum: sha256.Sum256(body)}, nil
+	}
+	if evaluator == nil {
+		compiler := &rules.Compiler{Shared: found.Flagd.Shared}
+		evaluator = func(targeting any, _ map[string]any) (Rules, error) { return compiler.Compile(targeting) }
 	}
 	flags := map[string]*localFlag{}
 	for _, name := range found.Remote {
@@ -65,36 +76,21 @@ func readDefinitions(body []byte, evaluator Evaluator, usage *usage) (*definitio
 	}
 	for name, flag := range found.Flagd.Flags {
 		flags[name] = &localFlag{prepare: sync.OnceValue(func() *preparedFlag {
-			rules, isLocal := flag.rules(evaluator, found.Flagd.Shared)
-			if !isLocal {
-				return nil
+			var prepared preparedFlag
+			if flag.Targeting != nil {
+				var err error
+				if prepared.rules, err = evaluator(flag.Targeting, found.Flagd.Shared); err != nil {
+					return nil
+				}
 			}
-			return &preparedFlag{rules, flag.results(name, found.Flagd.Metadata, usage)}
+			prepared.results = flag.results(name, slices.Contains(found.Disabled, name), found.Flagd.Metadata, usage)
+			return &prepared
 		})}
 	}
-	return &definitions{flags}, nil
+	return &definitions{flags, sha256.Sum256(body)}, nil
 }
 
-// rules returns nil for a constant, and false if the program cannot evaluate the flag.
-func (f wireFlag) rules(evaluator Evaluator, shared map[string]any) (Rules, bool) {
-	if f.Targeting == nil {
-		return nil, true
-	}
-	// A rule for everybody, as at the end of a release, needs no evaluator.
-	call, _ := f.Targeting.(map[string]any)
-	if parts, _ := call["if"].([]any); len(parts) == 2 && parts[0] == true {
-		if variant, isConstant := parts[1].(string); isConstant {
-			return func(map[string]any) (string, error) { return variant, nil }, true
-		}
-	}
-	if evaluator == nil {
-		return nil, false
-	}
-	rules, err := evaluator(f.Targeting, shared)
-	return rules, err == nil
-}
-
-func (f wireFlag) results(name string, common map[string]any, usage *usage) map[string]countedResult {
+func (f wireFlag) results(name string, isDisabled bool, common map[string]any, usage *usage) map[string]countedResult {
 	metadata := map[string]any{}
 	maps.Copy(metadata, common)
 	maps.Copy(metadata, f.Metadata)
@@ -105,6 +101,8 @@ func (f wireFlag) results(name string, common map[string]any, usage *usage) map[
 	switch {
 	case f.State == "DISABLED":
 		return map[string]countedResult{"": result("", "DISABLED")}
+	case isDisabled:
+		return map[string]countedResult{"": result(f.Default, "DISABLED")}
 	case f.Targeting == nil && f.Default != "":
 		return map[string]countedResult{"": result(f.Default, "STATIC")}
 	}

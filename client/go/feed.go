@@ -34,6 +34,7 @@ type feed struct {
 	target Target
 	// isSingle says that the feed has one document, on a stream of the older kind.
 	isSingle bool
+	pulse    pulse
 
 	// The lock of the client guards the following fields.
 	documents map[string]*followedDocument
@@ -243,9 +244,10 @@ func (f *feed) stream(ctx context.Context, documents []followedDocument, retry *
 		return err
 	}
 	defer response.close()
-	round := round{feed: f, leave: response.leave, isFirst: true, generation: response.generation}
+	round := round{feed: f, stream: response, isFirst: true, generation: response.generation}
 	if f.isSingle && documents[0].id != "" {
 		// There is no event if the document has not changed.
+		response.feed(&f.pulse)
 		f.connected()
 	}
 	events := eventReader{input: bufio.NewReaderSize(response, 16<<10)}
@@ -296,6 +298,7 @@ func (f *feed) followers(areExisting bool) (followers []*follower) {
 
 func (f *feed) connected() {
 	for _, each := range f.followers(true) {
+		each.stream.Store(&f.pulse)
 		each.connected()
 	}
 }

@@ -9,7 +9,7 @@ import (
 const flagsDocument = "flags"
 
 // Evaluator prepares the rules of a flag, which members have compiled to flagd's JSON logic. shared has the expressions to which they
-// refer. The package openfeature/logic has one.
+// refer. Programs do not need one, because the client has its own.
 type Evaluator func(targeting any, shared map[string]any) (Rules, error)
 
 // Rules return the variant for the attributes of a context; empty for the default variant. After an error, a member is asked.
@@ -25,6 +25,8 @@ type Flag struct {
 	Metadata map[string]any
 	// ErrorCode is that of OpenFeature, such as FLAG_NOT_FOUND; empty if there is no error.
 	ErrorCode, ErrorMessage string
+	// Stale says that the result may be outdated, because the definitions cannot be followed or no member has answered.
+	Stale bool
 }
 
 func failedFlag(code, message string) Flag {
@@ -41,7 +43,7 @@ type Flags struct {
 }
 
 // Flags opens the flags of the application. It waits up to two seconds for a member, and then uses the cache; it fails only if ctx is
-// cancelled or the client is closed. Without an evaluator, members evaluate all flags that have rules.
+// cancelled or the client is closed. Pass nil as the evaluator to use that of the client.
 func (c Config) Flags(ctx context.Context, evaluator Evaluator) (*Flags, error) {
 	counting, cancel := context.WithCancel(c.client.ctx)
 	flags := &Flags{remote: newRemoteFlags(c), usage: newUsage(c), cancel: cancel}
@@ -70,7 +72,31 @@ func (c Config) Flags(ctx context.Context, evaluator Evaluator) (*Flags, error) 
 // Evaluate returns the result of a flag for the attributes of a context, whose user is "targetingKey". It sends a request only if the flag
 // cannot be evaluated exactly in the program, and none while members are away.
 func (f *Flags) Evaluate(ctx context.Context, name string, attributes map[string]any) Flag {
-	all := f.live.Get()
+	// Read first, so that it cannot belong to later definitions than the result.
+	isStale := f.IsStale()
+	result := f.evaluate(ctx, name, attributes)
+	result.Stale = isStale || result.Reason == "STALE"
+	return result
+}
+
+// IsStale reports whether results may be outdated, because the definitions cannot be followed.
+func (f *Flags) IsStale() bool {
+	if f.live.follower.isCurrent() {
+		return false
+	}
+	// If members refuse to send any definitions, they evaluate each flag themselves.
+	status := f.live.Status()
+	if status.State != FromDefault || status.Trouble == nil {
+		return true
+	}
+	problem := asError(status.Trouble)
+	return !problem.isLasting() || problem.Status == http.StatusUnauthorized || problem.Code == "AGENT_CREDENTIAL"
+}
+
+func (f *Flags) evaluate(ctx context.Context, name string, attributes map[string]any) Flag {
+	// The definitions do not describe the flags of members, so their revision changes more often than their value.
+	version := f.live.current.Load()
+	all := version.value
 	if flag, exists := all.flags[name]; exists {
 		if result, isExact := flag.evaluate(attributes); isExact {
 			return result
@@ -84,7 +110,7 @@ func (f *Flags) Evaluate(ctx context.Context, name string, attributes map[string
 			return notFound(name)
 		}
 	}
-	return f.remote.evaluate(ctx, name, attributes)
+	return f.remote.evaluate(ctx, *version, name, attributes)
 }
 
 func notFound(name string) Flag { return failedFlag("FLAG_NOT_FOUND", "there is no flag "+name) }

@@ -1,6 +1,7 @@
 package meridian
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -25,6 +26,9 @@ type follower struct {
 	notify func() error
 	// isReported is false for secrets, and for flags until their definitions have arrived.
 	isReported atomic.Bool
+	// stream is the pulse of the feed while that follows the document, and read that of the last single read.
+	stream atomic.Pointer[pulse]
+	read   pulse
 
 	mu     sync.Mutex
 	status Status
@@ -62,8 +66,14 @@ func (f *follower) currentStatus() Status {
 	if status.Trouble == nil {
 		status.Trouble = f.callbacks.trouble
 	}
+	if !f.isCurrent() {
+		return status.withoutHeartbeat(cmp.Or(f.stream.Load(), &f.read))
+	}
 	return status
 }
+
+// isCurrent reports whether a member has recently confirmed that there is no newer document. It takes no lock.
+func (f *follower) isCurrent() bool { return f.stream.Load().isAlive() || f.read.isAlive() }
 
 // rejection returns an error without values. The complete reason is in the [InvalidDocument] that it wraps.
 func rejection(document Document, err error) *Error {
@@ -81,11 +91,7 @@ func asInvalid(err error) *InvalidDocument {
 
 // useCached uses the cached value, if it is valid and belongs to the same cluster as the members that answer.
 func (f *follower) useCached(isConnected bool) bool {
-	entry, err := f.file.read()
-	_, cluster := f.client.members.epoch.current()
-	if err == nil && cluster != 0 && entry.cluster != 0 && cluster != entry.cluster {
-		err = f.file.fail(fmt.Errorf("it belongs to another cluster (%x)", entry.cluster))
-	}
+	entry, err := f.file.readOf(f.client.members)
 	var replace func(int64)
 	if err == nil {
 		if replace, err = f.parseSafely(entry.content); err != nil {
@@ -248,6 +254,8 @@ func (f *follower) lost(err error, named State) {
 	defer f.mu.Unlock()
 	isNew := f.status.Trouble == nil || asError(f.status.Trouble).Code != asError(err).Code
 	f.status.Trouble = err
+	f.stream.Store(nil)
+	f.read.stop()
 	if named != "" {
 		f.setState(named)
 	} else if f.status.State == Connected {
@@ -258,4 +266,7 @@ func (f *follower) lost(err error, named State) {
 	}
 }
 
-func (f *follower) close() { f.client.unfollow(f) }
+func (f *follower) close() {
+	f.client.unfollow(f)
+	f.stream.Store(nil)
+}

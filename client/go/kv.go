@@ -93,6 +93,21 @@ func (r rangeResponse) first() *Entry {
 	return &entry
 }
 
+type txnResponse struct {
+	Succeeded bool `json:"succeeded"`
+	Responses []struct {
+		Range rangeResponse `json:"response_range"`
+	} `json:"responses"`
+}
+
+// entry returns what the last operation has read, or nil.
+func (r txnResponse) entry() *Entry {
+	if len(r.Responses) == 0 {
+		return nil
+	}
+	return r.Responses[len(r.Responses)-1].Range.first()
+}
+
 type putRequest struct {
 	Key   []byte `json:"key"`
 	Value []byte `json:"value"`
@@ -187,17 +202,9 @@ func (kv KV) CompareAndSwap(ctx context.Context, key string, expected int64, val
 		"success": []any{fields{"request_put": putRequest{Key: []byte(key), Value: value}}, read},
 		"failure": []any{read},
 	}
-	var done struct {
-		Succeeded bool `json:"succeeded"`
-		Responses []struct {
-			Range rangeResponse `json:"response_range"`
-		} `json:"responses"`
-	}
+	var done txnResponse
 	err = kv.write(ctx, "/v3/kv/txn", transaction, &done)
-	for _, response := range done.Responses {
-		current = response.Range.first()
-	}
-	return done.Succeeded, current, err
+	return done.Succeeded, done.entry(), err
 }
 
 // List returns the keys with a prefix in their order. It reads them in pages, all at the revision of the first one; a size of zero means

@@ -10,6 +10,8 @@ import (
 // revokeTimeout is shorter than the time that [Client.Close] waits. A lease that is not revoked expires.
 const revokeTimeout = 1500 * time.Millisecond
 
+const codeLeaseNotFound = "LEASE_NOT_FOUND"
+
 // Lease renews itself until it or the client is closed. Its keys are deleted then, or after its time if the program ends in another way.
 type Lease struct {
 	kv     KV
@@ -18,6 +20,8 @@ type Lease struct {
 	cancel context.CancelFunc
 	// done is closed when it is revoked or lost.
 	lost, done chan struct{}
+	// confirmed lasts until the lease would expire without a further renewal.
+	confirmed pulse
 }
 
 type wireLease struct {
@@ -37,7 +41,8 @@ func (kv KV) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
 		return nil, err
 	}
 	renewing, cancel := context.WithCancel(kv.client.ctx)
-	lease := &Lease{kv, granted.ID, time.Duration(granted.TTL) * time.Second, cancel, make(chan struct{}), make(chan struct{})}
+	lease := &Lease{kv: kv, id: granted.ID, ttl: time.Duration(granted.TTL) * time.Second, cancel: cancel}
+	lease.lost, lease.done = make(chan struct{}), make(chan struct{})
 	if time.Since(began) > lease.ttl/3 {
 		// The search for a member has used too much of the time.
 		began = time.Now()
@@ -46,6 +51,7 @@ func (kv KV) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
 			return nil, err
 		}
 	}
+	lease.confirmed.beat(time.Until(began.Add(lease.ttl)))
 	if !kv.client.start(func() { lease.run(renewing, began) }) {
 		return nil, errClosed
 	}
@@ -69,6 +75,16 @@ func (l *Lease) Close() {
 	<-l.done
 }
 
+// isLost is also true for a closed lease.
+func (l *Lease) isLost() bool {
+	select {
+	case <-l.done:
+		return true
+	default:
+		return false
+	}
+}
+
 // run renews the lease after each third of its time. The time counts from the request, because the answer can be late.
 func (l *Lease) run(ctx context.Context, renewed time.Time) {
 	defer close(l.done)
@@ -77,13 +93,17 @@ func (l *Lease) run(ctx context.Context, renewed time.Time) {
 		var isAlive bool
 		if renewed, isAlive = l.renewUntil(ctx, renewed.Add(l.ttl)); !isAlive && ctx.Err() == nil {
 			l.kv.client.log().Warn("meridian: a lease is lost", "lease", l.id)
+			l.confirmed.stop()
 			close(l.lost)
 			return
+		} else if isAlive {
+			l.confirmed.beat(time.Until(renewed.Add(l.ttl)))
 		}
 	}
+	l.confirmed.stop()
 	ending, cancel := context.WithTimeout(context.Background(), revokeTimeout)
 	defer cancel()
-	if err := l.kv.write(ending, "/v3/lease/revoke", wireLease{ID: l.id}, &struct{}{}); err != nil && asError(err).Code != "LEASE_NOT_FOUND" {
+	if err := l.kv.write(ending, "/v3/lease/revoke", wireLease{ID: l.id}, &struct{}{}); err != nil && asError(err).Code != codeLeaseNotFound {
 		l.kv.client.log().Warn("meridian: a lease is not revoked, and expires by itself", "lease", l.id, "error", err)
 	}
 }

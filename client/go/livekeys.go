@@ -16,6 +16,7 @@ type LiveKeys struct {
 	// name is the key or prefix, for the log.
 	name   string
 	cancel context.CancelFunc
+	pulse  pulse
 
 	mu      sync.RWMutex
 	entries map[string]Entry
@@ -48,6 +49,8 @@ const (
 	ResetCompacted ResetReason = "compacted"
 	// ResetRestored means that the cluster went back to a backup.
 	ResetRestored ResetReason = "restored"
+	// ResetCache means that the map has started from the cache, and a member answers now.
+	ResetCache ResetReason = "cache"
 	// ResetOverflow means that too many events have waited for the callback.
 	ResetOverflow ResetReason = "overflow"
 )
@@ -71,6 +74,9 @@ func (k *LiveKeys) Snapshot() (map[string]Entry, int64) {
 func (k *LiveKeys) Status() Status {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
+	if !k.pulse.isAlive() {
+		return k.status.withoutHeartbeat(&k.pulse)
+	}
 	return k.status
 }
 
@@ -147,6 +153,15 @@ func (k *LiveKeys) setTrouble(trouble error) {
 	if k.status.Trouble = trouble; k.status.State != state {
 		k.status.State, k.status.Since = state, time.Now()
 	}
+}
+
+func (k *LiveKeys) setCacheTrouble(trouble error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if trouble != nil && k.status.CacheTrouble == nil {
+		k.client.log().Warn("meridian: the cache of keys cannot be used", "keys", k.name, "error", trouble)
+	}
+	k.status.CacheTrouble = trouble
 }
 
 // differences returns the events that lead from one map to another, ordered by key.

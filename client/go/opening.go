@@ -87,6 +87,7 @@ func (f *follower) refresh(ctx context.Context) error {
 	restores := f.restores
 	f.mu.Unlock()
 	f.accept(found, restores)
+	f.read.beat(missedHeartbeats * heartbeat)
 	f.connected()
 	// Also if the stream has accepted the same document, and not shown it yet.
 	f.client.show([]*follower{f})

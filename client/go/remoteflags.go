@@ -19,7 +19,8 @@ const (
 	resultsMax    = 10_000
 )
 
-// remoteFlags asks members for the flags that the program cannot evaluate, and remembers the results for an outage.
+// remoteFlags asks members for the flags that the program cannot evaluate, and remembers the results for an outage. A result is used
+// only with the definitions that it came from.
 type remoteFlags struct {
 	config Config
 
@@ -34,9 +35,20 @@ type remoteFlags struct {
 
 // resultKey has no context for a result that is the same for all.
 type resultKey struct {
+	source  resultSource
 	flag    string
 	context [sha256.Size]byte
 }
+
+// resultSource identifies definitions. It does not keep them in memory, and revisions of different clusters cannot be compared.
+type resultSource struct {
+	content    [sha256.Size]byte
+	revision   int64
+	generation uint64
+}
+
+// forAll returns the key of a result that all contexts have.
+func (k resultKey) forAll() resultKey { return resultKey{source: k.source, flag: k.flag} }
 
 type rememberedResult struct {
 	key  resultKey
@@ -47,7 +59,7 @@ func newRemoteFlags(config Config) *remoteFlags {
 	return &remoteFlags{config: config, results: map[resultKey]*list.Element{}}
 }
 
-func (r *remoteFlags) evaluate(ctx context.Context, name string, attributes map[string]any) Flag {
+func (r *remoteFlags) evaluate(ctx context.Context, version revised[definitions], name string, attributes map[string]any) Flag {
 	if attributes == nil {
 		attributes = map[string]any{}
 	}
@@ -55,7 +67,8 @@ func (r *remoteFlags) evaluate(ctx context.Context, name string, attributes map[
 	if err != nil {
 		return failedFlag("INVALID_CONTEXT", "an attribute of the context cannot be written as JSON")
 	}
-	key := resultKey{name, sha256.Sum256(body)}
+	generation, _ := r.config.client.members.epoch.current()
+	key := resultKey{resultSource{version.value.sum, version.revision, generation}, name, sha256.Sum256(body)}
 	last, hasLast := r.last(key)
 	answered := make(chan Flag, 1)
 	ask := func() { r.ask(key, body, answered) }
@@ -146,7 +159,7 @@ func (r *remoteFlags) ask(key resultKey, body []byte, answered chan<- Flag) {
 func (r *remoteFlags) last(key resultKey) (Flag, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, key := range []resultKey{{flag: key.flag}, key} {
+	for _, key := range []resultKey{key.forAll(), key} {
 		if found := r.results[key]; found != nil {
 			r.recent.MoveToFront(found)
 			return found.Value.(rememberedResult).flag, true
@@ -161,12 +174,12 @@ func (r *remoteFlags) remember(key resultKey, flag Flag) {
 	defer r.mu.Unlock()
 	r.trouble = nil
 	r.forget(key)
-	r.forget(resultKey{flag: key.flag})
+	r.forget(key.forAll())
 	if flag.ErrorCode != "" {
 		return
 	}
 	if flag.Reason == "STATIC" || flag.Reason == "DISABLED" {
-		key = resultKey{flag: key.flag}
+		key = key.forAll()
 	}
 	r.results[key] = r.recent.PushFront(rememberedResult{key, flag})
 	if r.recent.Len() > resultsMax {

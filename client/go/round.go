@@ -11,9 +11,8 @@ import (
 
 // round collects the documents of one revision.
 type round struct {
-	feed *feed
-	// leave lets the next stream go to another member.
-	leave   func()
+	feed    *feed
+	stream  *stream
 	changes []documentEvent
 	// isFirst is true until the first round of the stream is complete.
 	isFirst bool
@@ -76,7 +75,7 @@ func (r *round) add(ctx context.Context, event sentEvent) error {
 		if found := why.error(); why.Retry == nil || !*why.Retry {
 			return found
 		}
-		r.leave()
+		r.stream.leave()
 		return errEnded
 	}
 	return nil
@@ -111,13 +110,18 @@ func (r *round) complete(ctx context.Context, readRevision int64) error {
 	r.changes, r.isFirst = nil, false
 	feed.generation, feed.isKnown = r.generation, true
 	if isOlder := readRevision < feed.readRevision; isOlder && !isFirst {
-		r.leave()
+		r.stream.leave()
 		return &Error{Code: CodeUnavailable, Message: "the member is behind an earlier answer"}
 	} else if isOlder || isRestored {
 		feed.restored(r.generation)
 	}
 	feed.readRevision = readRevision
-	if !sleep(ctx, timeUntilSwitch(changes)) {
+	wait := timeUntilSwitch(changes)
+	if wait > 0 {
+		// Heartbeats are not read meanwhile.
+		feed.pulse.beat(wait + r.stream.silence)
+	}
+	if !sleep(ctx, wait) {
 		return context.Cause(ctx)
 	}
 	var changed []*follower
@@ -130,6 +134,9 @@ func (r *round) complete(ctx context.Context, readRevision int64) error {
 	}
 	r.source.show(feed)
 	feed.client.show(changed)
+	if isFirst {
+		r.stream.feed(&feed.pulse)
+	}
 	for each, outcome := range outcomes {
 		each.hear(outcome)
 	}
@@ -183,6 +190,7 @@ func (f *feed) apply(change *documentEvent, readRevision int64, outcomes map[*fo
 		for _, each := range followers {
 			outcomes[each] = problem
 			if problem.Status == http.StatusNotFound {
+				each.stream.Store(&f.pulse)
 				each.missing(problem, readRevision, restores)
 			} else {
 				each.lost(problem, "")

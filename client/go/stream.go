@@ -18,6 +18,8 @@ const (
 	missedHeartbeats = 3
 	// lateData is the last part of that time. After a pause of the program, timers end before the data that has waited is read.
 	lateData = 250 * time.Millisecond
+	// backlogTime is for reading what has arrived during such a pause. Those heartbeats are old, and changes may wait behind them.
+	backlogTime = 500 * time.Millisecond
 	// headersWait is the time until the answer of a member must begin. It grows with each round of all members.
 	headersWait, headersWaitMax = 2 * time.Second, 10 * time.Second
 	// lastingStream is how long a stream must work until the next pause is short again.
@@ -35,6 +37,9 @@ type stream struct {
 	isLate  atomic.Bool
 	// hasHeartbeats says that the member sends them as often as requested.
 	hasHeartbeats bool
+	// pulse gets a beat for all data from backlogEnd on. It is nil until the values have caught up with the stream.
+	pulse                *pulse
+	lastData, backlogEnd time.Time
 }
 
 // openStream asks the preferred member once, after so many attempts have failed. The caller closes the stream.
@@ -84,11 +89,24 @@ func (s *stream) Read(buffer []byte) (int, error) {
 	s.timer.Stop()
 	if count > 0 {
 		s.members.answered()
+		now := time.Now()
+		if !s.lastData.IsZero() && now.Sub(s.lastData) > s.silence {
+			s.backlogEnd = now.Add(backlogTime)
+		}
+		s.lastData = now
+		s.feed(s.pulse)
 	}
 	if err != nil && !isCancelled(s.ctx) {
 		s.leave()
 	}
 	return count, err
+}
+
+// feed lets the data of the stream keep a pulse alive, beginning with the last one.
+func (s *stream) feed(p *pulse) {
+	if s.pulse = p; p != nil && !s.lastData.Before(s.backlogEnd) {
+		p.beat(s.silence)
+	}
 }
 
 func (s *stream) close() {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -27,7 +28,11 @@ type WatchOption func(*watch)
 // KeysMax sets how many keys a live map may have, instead of 100,000. Beyond that, it is [Stale].
 func KeysMax(count int) WatchOption { return func(w *watch) { w.keysMax = count } }
 
-// Watch follows one key until the client or the map is closed. It fails if the key cannot be read now.
+// KeysCache sets a folder for the keys of a live map, in place of that of MERIDIAN_CACHE. If no member answers within two seconds, the
+// map starts [Stale] with the stored keys, or with none. An empty name means no cache.
+func KeysCache(folder string) WatchOption { return func(w *watch) { w.folder = folder } }
+
+// Watch follows one key until the client or the map is closed. Without a cache, it fails if the key cannot be read now.
 func (kv KV) Watch(ctx context.Context, key string, options ...WatchOption) (*LiveKeys, error) {
 	return kv.watch(ctx, key, keyRange{Key: []byte(key)}, options)
 }
@@ -46,6 +51,9 @@ type watch struct {
 	keys    *LiveKeys
 	watched keyRange
 	keysMax int
+	folder  string
+	// cache is nil without a folder.
+	cache *keyCache
 	// first gets the outcome of the first stream.
 	first chan error
 
@@ -60,15 +68,20 @@ type watch struct {
 func (kv KV) watch(ctx context.Context, name string, watched keyRange, options []WatchOption) (*LiveKeys, error) {
 	following, cancel := context.WithCancel(kv.client.ctx)
 	keys := &LiveKeys{client: kv.client, name: name, cancel: cancel, queues: map[*batchQueue]bool{}, status: Status{State: Stale, Since: time.Now()}}
-	w := &watch{kv: kv, keys: keys, watched: watched, keysMax: keysMaxDefault, first: make(chan error, 1)}
+	w := &watch{kv: kv, keys: keys, watched: watched, keysMax: keysMaxDefault, folder: kv.client.defaults.Cache, first: make(chan error, 1)}
 	for _, option := range options {
 		option(w)
 	}
-	err := w.list(ctx)
+	if w.folder != "" {
+		w.cache = newKeyCache(keys, watched, w.folder)
+		kv.client.start(func() { w.cache.run(following) })
+	}
+	err := w.open(ctx)
+	isListed := w.reset == ""
 	if err == nil && !kv.client.start(func() { w.run(following) }) {
 		err = errClosed
 	}
-	if err == nil {
+	if err == nil && isListed {
 		// A missing permission to watch is an error. If only the stream fails, the map is stale.
 		select {
 		case err = <-w.first:
@@ -81,6 +94,27 @@ func (kv KV) watch(ctx context.Context, name string, watched keyRange, options [
 		return nil, err
 	}
 	return keys, nil
+}
+
+// open gives the map its first keys: those of a member, or else those of the cache.
+func (w *watch) open(ctx context.Context) error {
+	if w.cache == nil {
+		return w.list(ctx)
+	}
+	// Only the first answer has to be quick: a large map needs longer.
+	brief, cancel := context.WithTimeout(ctx, startPatience-w.kv.client.members.silence())
+	defer cancel()
+	_, err := w.kv.read(brief, rangeRequest{keyRange: w.watched, Limit: 1})
+	if err == nil {
+		err = w.list(ctx)
+	}
+	if err == nil || asError(err).isLasting() || asError(err).isOwn() || errors.Is(ctx.Err(), context.Canceled) {
+		return err
+	}
+	w.cache.load()
+	w.keys.setTrouble(err)
+	w.reset = ResetCache
+	return nil
 }
 
 func (w *watch) tellFirst(outcome error) {
@@ -108,10 +142,12 @@ func (w *watch) list(ctx context.Context) error {
 	if len(entries) > w.keysMax {
 		return w.tooMany()
 	}
-	if w.reset != "" {
+	if w.reset != "" && w.reset != ResetCache {
 		w.kv.client.log().Warn("meridian: keys were read again, so single changes are missing", "keys", w.keys.name, "reason", w.reset)
 	}
 	w.keys.replace(entries, header.Revision, w.reset)
+	w.keys.pulse.beat(missedHeartbeats * heartbeat)
+	w.cache.update()
 	w.generation, _ = w.kv.client.members.epoch.current()
 	w.cluster, w.reset = header.Cluster, ""
 	return nil
@@ -157,6 +193,7 @@ func (w *watch) request() request {
 type watchLine struct {
 	Result struct {
 		Header    wireHeader `json:"header"`
+		ID        int64      `json:"watch_id,string"`
 		Created   bool       `json:"created"`
 		Canceled  bool       `json:"canceled"`
 		Compacted int64      `json:"compact_revision,string"`
@@ -190,8 +227,8 @@ func (w *watch) stream(ctx context.Context, retry *reconnection) error {
 		if err != nil {
 			return err
 		}
+		var line watchLine
 		if len(text) > 0 {
-			var line watchLine
 			if err := json.Unmarshal(text, &line); err != nil {
 				return unreadable(err)
 			}
@@ -203,6 +240,10 @@ func (w *watch) stream(ctx context.Context, retry *reconnection) error {
 			}
 		} else if members.isReplaced(response.opened) {
 			return errRestart
+		}
+		// The first line precedes the events that the map has missed.
+		if !line.Result.Created || line.Result.Header.Revision <= w.keys.Status().Revision {
+			response.feed(&w.keys.pulse)
 		}
 		retry.works()
 	}
@@ -237,6 +278,9 @@ func (w *watch) handle(ctx context.Context, line *watchLine) error {
 	if w.keys.apply(events, revision) > w.keysMax {
 		w.reset = ResetOverflow
 		return w.tooMany()
+	}
+	if len(events) > 0 {
+		w.cache.update()
 	}
 	return nil
 }

@@ -2,20 +2,15 @@ module git.example.com/meridian.git/client/go/benchmark
 
 go 1.25.0
 
-replace (
-	git.example.com/meridian.git/client/go => ../
-	git.example.com/meridian.git/client/go/openfeature => ../openfeature
-)
+replace git.example.com/meridian.git/client/go => ../
 
 require (
 	git.example.com/meridian.git/client/go v0.1.1
-	git.example.com/meridian.git/client/go/openfeature v0.0.0-00010101000000-000000000000
 	github.com/launchdarkly/go-sdk-common/v3 v3.6.0
 	github.com/launchdarkly/go-server-sdk/v7 v7.15.4
 )
 
 require (
-	github.com/diegoholiveira/jsonlogic/v3 v3.11.3 // indirect
 	github.com/google/uuid v1.1.1 // indirect
 	github.com/gregjones/httpcache v0.0.0-20171119193500-2bcd89a1743f // indirect
 	github.com/josharian/intern v1.0.0 // indirect
@@ -27,8 +22,7 @@ require (
 	github.com/launchdarkly/go-server-sdk-evaluation/v3 v3.0.1 // indirect
 	github.com/mailru/easyjson v0.7.7 // indirect
 	github.com/patrickmn/go-cache v2.1.0+incompatible // indirect
-	github.com/twmb/murmur3 v1.1.8 // indirect
-	golang.org/x/mod v0.30.0 // indirect
+	github.com/stretchr/testify v1.11.1 // indirect
 	golang.org/x/sync v0.8.0 // indirect
 	gopkg.in/ghodss/yaml.v1 v1.0.0 // indirect
 	gopkg.in/yaml.v2 v2.3.0 // indirect

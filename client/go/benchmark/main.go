@@ -25,7 +25,6 @@ import (
 	"github.com/launchdarkly/go-server-sdk/v7/ldfiledata"
 
 	meridian "git.example.com/meridian.git/client/go"
-	"git.example.com/meridian.git/client/go/openfeature/logic"
 )
 
 const runs, evaluations = 9, 20_000
@@ -100,7 +99,7 @@ func main() {
 	defer client.Close()
 	put(client, "/v1/applications/benchmark", "{}")
 	put(client, "/v1/config/benchmark/flags/content", ours)
-	flags, other := must(client.Config("benchmark", meridian.Target{}).Flags(ctx, logic.Evaluator)), launchDarkly()
+	flags, other := must(client.Config("benchmark", meridian.Target{}).Flags(ctx, nil)), launchDarkly()
 	var times [2][]time.Duration
 	for range runs {
 		times[0] = append(times[0], measure(func(user string) bool {

@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"os"
+	"strings"
 	"time"
 
 	"github.com/open-feature/go-sdk/openfeature"
@@ -17,11 +17,7 @@ func (a *adapter) provider(c *command) (*openfeature.Client, error) {
 	if known := a.providers[c.domain()]; known != nil {
 		return known, nil
 	}
-	var options []meridianflags.Option
-	if os.Getenv("CONFORMANCE_EVALUATOR") == "none" {
-		options = append(options, meridianflags.WithEvaluator(nil))
-	}
-	err := openfeature.SetNamedProviderAndWait(c.domain(), meridianflags.New(a.client.Config(c.Application, c.target()), options...))
+	err := openfeature.SetNamedProviderAndWait(c.domain(), meridianflags.New(a.client.Config(c.Application, c.target())))
 	a.providers[c.domain()] = openfeature.NewClient(c.domain())
 	return a.providers[c.domain()], err
 }
@@ -31,7 +27,11 @@ func (a *adapter) flag(c *command) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return evaluateCase(flags, c)
+	answer, err := evaluateCase(flags, c)
+	if err == nil {
+		answer["provider"] = strings.ToLower(string(flags.State()))
+	}
+	return answer, err
 }
 
 func (a *adapter) flags(c *command) (fields, error) {

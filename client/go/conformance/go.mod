@@ -9,12 +9,9 @@ require (
 )
 
 require (
-	github.com/diegoholiveira/jsonlogic/v3 v3.11.3 // indirect
 	github.com/go-logr/logr v1.4.3 // indirect
 	github.com/open-feature/go-sdk-contrib/providers/ofrep v0.1.7 // indirect
-	github.com/twmb/murmur3 v1.1.8 // indirect
 	go.uber.org/mock v0.6.0 // indirect
-	golang.org/x/mod v0.30.0 // indirect
 )
 
 replace (

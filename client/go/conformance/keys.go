@@ -55,9 +55,12 @@ func (a *adapter) keys(ctx context.Context, c *command) (fields, error) {
 	case "register":
 		registration, err := kv.Register(ctx, c.Key, value, seconds(c.TTL))
 		if err == nil {
+			a.registrations[c.ID] = registration
 			a.keep(c.ID, openValue{close: registration.Close})
 		}
 		return nil, err
+	case "registration":
+		return fields{"state": a.registrations[c.ID].State()}, nil
 	}
 	return fields{"unsupported": true}, nil
 }
@@ -67,7 +70,11 @@ func (a *adapter) watch(ctx context.Context, c *command) (fields, error) {
 	if c.Prefix {
 		watch = a.client.KV().WatchPrefix
 	}
-	keys, err := watch(ctx, c.Key)
+	var options []meridian.WatchOption
+	if c.Cache != "" {
+		options = append(options, meridian.KeysCache(c.Cache))
+	}
+	keys, err := watch(ctx, c.Key, options...)
 	if err != nil {
 		return nil, err
 	}

@@ -117,9 +117,10 @@ type adapter struct {
 	mu     sync.Mutex
 	values map[string]openValue
 	// behaviour is that of callbacks, by the id of their value; the empty one is for all others.
-	behaviour map[string]*command
-	maps      map[string]*meridian.LiveKeys
-	leases    map[string]*meridian.Lease
+	behaviour     map[string]*command
+	maps          map[string]*meridian.LiveKeys
+	leases        map[string]*meridian.Lease
+	registrations map[string]*meridian.Registration
 	// providers has the client of OpenFeature for each application, environment and cache.
 	providers map[string]*openfeature.Client
 }
@@ -134,6 +135,7 @@ func main() {
 	defer client.Close()
 	a := &adapter{client: client, values: map[string]openValue{}, behaviour: map[string]*command{"": {}}}
 	a.maps, a.leases, a.providers = map[string]*meridian.LiveKeys{}, map[string]*meridian.Lease{}, map[string]*openfeature.Client{}
+	a.registrations = map[string]*meridian.Registration{}
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {

@@ -4,11 +4,8 @@ go 1.25.0
 
 require (
 	git.example.com/meridian.git/client/go v0.1.1
-	github.com/diegoholiveira/jsonlogic/v3 v3.11.3
 	github.com/open-feature/go-sdk v1.17.0
 	github.com/open-feature/go-sdk-contrib/providers/ofrep v0.1.7
-	github.com/twmb/murmur3 v1.1.8
-	golang.org/x/mod v0.30.0
 )
 
 require (

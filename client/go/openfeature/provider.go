@@ -8,36 +8,43 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/open-feature/go-sdk/openfeature"
 
 	meridian "git.example.com/meridian.git/client/go"
-	"git.example.com/meridian.git/client/go/openfeature/logic"
 )
 
-const providerName = "Meridian"
+const (
+	providerName = "Meridian"
+	// staleInterval is how often the provider looks whether the definitions are stale, which no event announces.
+	staleInterval = 100 * time.Millisecond
+)
 
 // Provider evaluates the flags of an application.
 type Provider struct {
 	config    meridian.Config
 	evaluator meridian.Evaluator
 	events    chan openfeature.Event
+	changed   chan struct{}
 
 	opening sync.Mutex
 	flags   atomic.Pointer[meridian.Flags]
+	// stopEvents is nil unless OpenFeature has initialised the provider.
+	stopEvents context.CancelFunc
 }
 
 // Option changes a provider.
 type Option func(*Provider)
 
-// WithEvaluator replaces [logic.Evaluator]. With nil, members evaluate all flags that have rules.
+// WithEvaluator replaces the evaluator of the client.
 func WithEvaluator(evaluator meridian.Evaluator) Option {
 	return func(p *Provider) { p.evaluator = evaluator }
 }
 
 // New returns a provider for the flags of an application. It opens them when OpenFeature initialises it, or at the first evaluation.
 func New(config meridian.Config, options ...Option) *Provider {
-	provider := &Provider{config: config, evaluator: logic.Evaluator, events: make(chan openfeature.Event, 1)}
+	provider := &Provider{config: config, events: make(chan openfeature.Event, 1), changed: make(chan struct{}, 1)}
 	for _, option := range options {
 		option(provider)
 	}
@@ -50,19 +57,61 @@ func (p *Provider) Metadata() openfeature.Metadata { return openfeature.Metadata
 // Hooks returns none.
 func (p *Provider) Hooks() []openfeature.Hook { return nil }
 
-// EventChannel has an event after changes of the definitions.
+// EventChannel has an event after changes of the definitions, when they become stale, and when they are followed again.
 func (p *Provider) EventChannel() <-chan openfeature.Event { return p.events }
 
-// Init opens the flags. It succeeds without members.
+// Init opens the flags. Without members it succeeds, and the provider becomes stale.
 func (p *Provider) Init(openfeature.EvaluationContext) error {
-	_, err := p.open()
+	flags, err := p.open()
+	p.opening.Lock()
+	defer p.opening.Unlock()
+	if err == nil && p.stopEvents == nil {
+		var ctx context.Context
+		ctx, p.stopEvents = context.WithCancel(context.Background())
+		go p.announce(ctx, flags)
+	}
 	return err
+}
+
+// announce sends all events, so that they keep their order. It returns when ctx ends.
+func (p *Provider) announce(ctx context.Context, flags *meridian.Flags) {
+	ticks := time.NewTicker(staleInterval)
+	defer ticks.Stop()
+	send := func(kind openfeature.EventType) {
+		select {
+		case p.events <- openfeature.Event{ProviderName: providerName, EventType: kind}:
+		case <-ctx.Done():
+		}
+	}
+	for wasStale := false; ; {
+		hasChanged := false
+		select {
+		case <-p.changed:
+			hasChanged = true
+			send(openfeature.ProviderConfigChange)
+		case <-ticks.C:
+		case <-ctx.Done():
+			return
+		}
+		// OpenFeature takes a change as a sign that the provider is ready.
+		isStale := flags.IsStale()
+		if isStale && (!wasStale || hasChanged) {
+			send(openfeature.ProviderStale)
+		} else if wasStale && !isStale {
+			send(openfeature.ProviderReady)
+		}
+		wasStale = isStale
+	}
 }
 
 // Shutdown stops following the definitions.
 func (p *Provider) Shutdown() {
 	p.opening.Lock()
 	defer p.opening.Unlock()
+	if p.stopEvents != nil {
+		p.stopEvents()
+		p.stopEvents = nil
+	}
 	if flags := p.flags.Swap(nil); flags != nil {
 		flags.Close()
 	}
@@ -83,7 +132,7 @@ func (p *Provider) open() (*meridian.Flags, error) {
 	}
 	flags.OnChange(func() {
 		select {
-		case p.events <- openfeature.Event{ProviderName: providerName, EventType: openfeature.ProviderConfigChange}:
+		case p.changed <- struct{}{}:
 		default:
 			// The waiting event says the same.
 		}

@@ -1,7 +1,9 @@
 package meridianflags_test
 
 import (
+	"net/http"
 	"testing"
+	"time"
 
 	"github.com/open-feature/go-sdk/openfeature"
 
@@ -25,4 +27,26 @@ func TestProviderEvaluatesTheFlagsOfTheTestServer(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestProviderIsStaleWhileTheTokenIsRejected(t *testing.T) {
+	server := meridiantest.NewServer(t)
+	provider := meridianflags.New(server.Client(t).Config("checkout", meridian.Target{}))
+	if err := openfeature.SetNamedProviderAndWait(t.Name(), provider); err != nil {
+		t.Fatal(err)
+	}
+	defer provider.Shutdown()
+	await := func(state openfeature.State) {
+		t.Helper()
+		for end := time.Now().Add(30 * time.Second); openfeature.NewClient(t.Name()).State() != state; time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("the provider is not %s", state)
+			}
+		}
+	}
+	await(openfeature.ReadyState)
+	server.Fail(http.StatusUnauthorized, "INVALID_AUTH_TOKEN")
+	await(openfeature.StaleState)
+	server.Fail(0, "")
+	await(openfeature.ReadyState)
 }
