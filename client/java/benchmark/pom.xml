@@ -17,11 +17,6 @@
       <version>0.1.1</version>
     </dependency>
     <dependency>
-      <groupId>io.meridian</groupId>
-      <artifactId>meridian-config-evaluator</artifactId>
-      <version>0.1.1</version>
-    </dependency>
-    <dependency>
       <groupId>com.launchdarkly</groupId>
       <artifactId>launchdarkly-java-server-sdk</artifactId>
       <version>7.13.0</version>

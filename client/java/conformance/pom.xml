@@ -16,6 +16,7 @@
       <artifactId>meridian-config-openfeature</artifactId>
       <version>0.1.1</version>
     </dependency>
+    <!-- Not needed. It shows that builds which name this artifact still work. -->
     <dependency>
       <groupId>io.meridian</groupId>
       <artifactId>meridian-config-evaluator</artifactId>

@@ -1,4 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
+<!-- meridian-config evaluates flags itself. This artifact exists for programs that still name it or its class. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.meridian</groupId>
@@ -22,36 +23,12 @@
       <artifactId>meridian-config</artifactId>
       <version>0.1.1</version>
     </dependency>
-    <dependency>
-      <groupId>io.github.jamsesso</groupId>
-      <artifactId>json-logic-java</artifactId>
-      <version>1.1.0</version>
-    </dependency>
-    <!-- json-logic-java names a version with known vulnerabilities. -->
-    <dependency>
-      <groupId>com.google.code.gson</groupId>
-      <artifactId>gson</artifactId>
-      <version>2.13.1</version>
-      <scope>runtime</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.junit.jupiter</groupId>
-      <artifactId>junit-jupiter</artifactId>
-      <version>5.13.4</version>
-      <scope>test</scope>
-    </dependency>
   </dependencies>
   <build>
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
         <version>3.14.1</version>
-        <configuration>
-          <compilerArgs>
-            <arg>-Xlint:all,-classfile</arg>
-            <arg>-Werror</arg>
-          </compilerArgs>
-        </configuration>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>

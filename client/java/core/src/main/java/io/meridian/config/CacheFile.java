@@ -95,6 +95,15 @@ final class CacheFile {
     return Files.exists(path(), LinkOption.NOFOLLOW_LINKS) || Files.exists(named.resolve(name), LinkOption.NOFOLLOW_LINKS);
   }
 
+  /** Like {@link #read}, and rejects the file of another cluster. Zero stands for an unknown one. */
+  Entry readOf(long cluster) throws IOException {
+    Entry entry = read();
+    if (cluster != 0 && entry.cluster() != 0 && cluster != entry.cluster()) {
+      throw error("it belongs to another cluster");
+    }
+    return entry;
+  }
+
   /** Reads the file. Exceptions say why it must not be used. */
   Entry read() throws IOException {
     CacheFolder folder = CacheFolder.of(named);

@@ -5,10 +5,11 @@ import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /** Writes accepted documents to the cache in the background. Of each document, only the last one waits. */
 final class CacheWriter {
-  private record Job(CacheFile file, Content content, Consumer<String> written) {}
+  private record Job(CacheFile file, Supplier<Content> content, Consumer<String> written) {}
 
   private final Members members;
   private final Worker worker = new Worker("meridian-cache", 1);
@@ -19,7 +20,7 @@ final class CacheWriter {
   }
 
   /** {@code written} gets the problem, or null after a success. */
-  void write(CacheFile file, Content content, Consumer<String> written) {
+  void write(CacheFile file, Supplier<Content> content, Consumer<String> written) {
     Path path = file.path();
     synchronized (waiting) {
       if (waiting.put(path, new Job(file, content, written)) != null) {
@@ -35,7 +36,7 @@ final class CacheWriter {
       job = waiting.remove(path);
     }
     try {
-      job.file().write(new CacheFile.Entry(members.epoch.cluster(), job.content()));
+      job.file().write(new CacheFile.Entry(members.epoch.cluster(), job.content().get()));
       job.written().accept(null);
     } catch (IOException | RuntimeException error) {
       job.written().accept(error.toString());

@@ -11,7 +11,7 @@ final class Condition {
   /** Is told about changes of the connection, with the follower's lock held. */
   interface Observer {
     /** {@code problem} is why the document does not arrive, or null. */
-    void changed(State state, MeridianException problem);
+    void changed(MeridianException problem);
   }
 
   private final Document document;
@@ -144,7 +144,7 @@ final class Condition {
   private void publish(Status next) {
     MeridianException trouble = problem != null ? problem : agentProblem != null ? agentProblem : hasContent ? callbackProblem : rejection;
     status = next.withState(hasContent ? connection : State.FROM_DEFAULT).withTrouble(trouble);
-    observer.changed(status.state(), problem);
+    observer.changed(problem);
   }
 
   private void log(Level level, String text) {

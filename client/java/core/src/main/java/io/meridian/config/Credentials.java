@@ -75,7 +75,8 @@ final class Credentials {
       return error;
     }
     String token = settings.tokenFile() == null ? "the token" : "the token in " + settings.tokenFile();
-    return new MeridianException(error.code(), token + " was rejected; it may have expired", error.hint(), 401, error);
+    String problem = token + " was rejected; it may have expired, been revoked, or been lost in a restore of the cluster";
+    return new MeridianException(error.code(), problem, error.hint(), 401, error);
   }
 
   private static String stamp(Path file) {

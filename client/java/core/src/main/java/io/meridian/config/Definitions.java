@@ -1,5 +1,6 @@
 package io.meridian.config;
 
+import io.meridian.config.rules.Interpreter;
 import java.nio.charset.StandardCharsets;
 import java.util.Collections;
 import java.util.HashMap;
@@ -18,6 +19,7 @@ import java.util.stream.Collectors;
  * <pre>
  *   {"flagd":  {"flags": {..}, "$evaluators": {..}, "metadata": {..}},    flagd's definitions
  *    "needs":  {"basket": {"attributes": ["plan"]}},                      what the rules of each flag read
+ *    "disabled": ["pay"],                                                 flags that are killed or disabled
  *    "remote": ["beta"]}                                                  flags that only members evaluate exactly
  * </pre>
  */
@@ -29,7 +31,7 @@ final class Definitions {
    * @param rules null for a constant
    * @param attributes those that the result depends on; null if unknown
    */
-  record Prepared(Outcome otherwise, FlagEvaluator.Rules rules, Map<String, Outcome> variants, Set<String> attributes) {
+  record Prepared(Outcome otherwise, Interpreter rules, Map<String, Outcome> variants, Set<String> attributes) {
     static final Prepared REMOTE = new Prepared(null, null, Map.of(), null);
 
     /** Returns null if a member has to be asked. */
@@ -50,41 +52,43 @@ final class Definitions {
   record Outcome(Flag flag, FlagUsage.Counter counter) {}
 
   /** The default of the live value. */
-  static final Definitions NONE = new Definitions(Map.of(), null, null);
+  static final Definitions NONE = new Definitions(Map.of(), null);
 
   private final Map<String, String> flagd;
   private final Map<String, String> flags;
   private final Map<String, String> needs;
   private final Set<String> remote;
 
+  /** For flagd, those with an {@code off} variant are constants. */
+  private final Set<String> disabled;
+
   /** {@link FakeMember} answers every evaluation, so that a test sees its changes at once. */
   private final boolean areAllRemote;
 
   private final FlagUsage usage;
 
-  /** Null without the optional evaluator. */
-  private final Function<Object, FlagEvaluator.Rules> compiler;
+  private final Function<Object, Interpreter> compiler;
 
   private final Map<String, Prepared> prepared = new ConcurrentHashMap<>();
 
-  private Definitions(Map<String, String> fields, FlagEvaluator evaluator, FlagUsage usage) {
+  private Definitions(Map<String, String> fields, FlagUsage usage) {
     this.usage = usage;
     flagd = Json.membersOrNone(fields.get("flagd"));
     flags = Json.membersOrNone(flagd.get("flags"));
     needs = Json.membersOrNone(fields.get("needs"));
     areAllRemote = "true".equals(fields.get("remote"));
     remote = areAllRemote ? Set.of() : texts(fields.get("remote"));
+    disabled = texts(fields.get("disabled"));
     Map<String, String> shared = Json.membersOrNone(flagd.get("$evaluators"));
-    compiler = evaluator == null ? null : evaluator.compiler(name -> Json.tree(shared.get(name)));
+    compiler = Interpreter.compiler(name -> Json.tree(shared.get(name)));
   }
 
-  /** The evaluator may be null. */
-  static Definitions parse(byte[] json, FlagEvaluator evaluator, FlagUsage usage) throws InvalidDocumentException {
+  static Definitions parse(byte[] json, FlagUsage usage) throws InvalidDocumentException {
     Map<String, String> fields = Json.members(new String(json, StandardCharsets.UTF_8));
     if (!fields.getOrDefault("flagd", "").startsWith("{")) {
       throw new InvalidDocumentException(Json.text(fields.get("invalid")), "the definitions of the flags are invalid");
     }
-    return new Definitions(fields, evaluator, usage);
+    return new Definitions(fields, usage);
   }
 
   private static Set<String> texts(String list) {
@@ -109,9 +113,6 @@ final class Definitions {
     String listed = Json.membersOrNone(needs.get(name)).get("attributes");
     Set<String> attributes = listed == null ? null : texts(listed);
     boolean hasRules = !Json.membersOrNone(flag.get("targeting")).isEmpty();
-    if (hasRules && compiler == null) {
-      return new Prepared(null, null, Map.of(), attributes);
-    }
     try {
       Map<String, Object> metadata = metadata(flag);
       Map<String, String> values = Json.membersOrNone(flag.get("variants"));
@@ -119,7 +120,8 @@ final class Definitions {
       if (Json.text(flag.get("state")).equals("DISABLED")) {
         return new Prepared(outcome(name, null, "", "DISABLED", metadata), null, Map.of(), attributes);
       }
-      Outcome otherwise = outcome(name, values.get(chosen), chosen, hasRules || chosen.isEmpty() ? "DEFAULT" : "STATIC", metadata);
+      String reason = disabled.contains(name) ? "DISABLED" : hasRules || chosen.isEmpty() ? "DEFAULT" : "STATIC";
+      Outcome otherwise = outcome(name, values.get(chosen), chosen, reason, metadata);
       if (!hasRules) {
         return new Prepared(otherwise, null, Map.of(), attributes);
       }
@@ -149,7 +151,7 @@ final class Definitions {
     boolean isAnyShared = List.of("$evaluators", "metadata").stream().anyMatch(name -> !same(flagd, before.flagd, name));
     Set<String> changed = new TreeSet<>(flags.keySet());
     changed.addAll(before.flags.keySet());
-    changed.removeIf(name -> !isAnyShared && same(flags, before.flags, name));
+    changed.removeIf(name -> !isAnyShared && same(flags, before.flags, name) && disabled.contains(name) == before.disabled.contains(name));
     changed.addAll(remote);
     changed.addAll(before.remote);
     return changed;

@@ -33,7 +33,7 @@ final class FakeKeys {
     long lease = Json.number(request.getOrDefault("ID", request.get("lease")));
     if (call.equals("lease/grant")) {
       leaseSeconds.put(lease, Json.number(request.get("TTL")));
-    } else if (lease != 0 && !leaseSeconds.containsKey(lease)) {
+    } else if (lacksLease(request) || lease != 0 && !leaseSeconds.containsKey(lease)) {
       return null;
     }
     Map<String, Object> fields =
@@ -41,12 +41,20 @@ final class FakeKeys {
           case "kv/range" -> range(request);
           case "kv/put" -> put(request);
           case "kv/deleterange" -> Map.of("deleted", delete(find(request, revision)));
-          case "kv/txn" -> compareAndSwap(request);
+          case "kv/txn" -> transaction(request);
           case "lease/revoke" -> revoke(lease);
           case "lease/keepalive" -> Map.of("result", Map.of("TTL", leaseSeconds.get(lease)));
           default -> Map.of();
         };
     return withHeader(fields);
+  }
+
+  /** Whether a transaction could write a key with an unknown lease. */
+  private boolean lacksLease(Map<String, String> transaction) {
+    return Json.items(transaction.get("success")).stream().map(Json::members).anyMatch(operation -> {
+      long lease = Json.number(Json.membersOrNone(operation.get("request_put")).get("lease"));
+      return lease != 0 && !leaseSeconds.containsKey(lease) || lacksLease(Json.membersOrNone(operation.get("request_txn")));
+    });
   }
 
   private Map<String, Object> withHeader(Map<String, Object> fields) {
@@ -95,13 +103,29 @@ final class FakeKeys {
     return found.size();
   }
 
-  private Map<String, Object> compareAndSwap(Map<String, String> request) {
-    Map<String, String> comparison = Json.members(Json.items(request.get("compare")).get(0));
-    if (find(comparison, revision).stream().mapToLong(Version::revision).sum() != Json.number(comparison.get("mod_revision"))) {
-      return Map.of();
-    }
-    put(Json.members(Json.members(Json.items(request.get("success")).get(0)).get("request_put")));
-    return Map.of("succeeded", true, "responses", List.of(Map.of(), Map.of("response_range", range(comparison))));
+  private Map<String, Object> transaction(Map<String, String> request) {
+    boolean holds = Json.items(request.get("compare")).stream().map(Json::members).allMatch(this::holds);
+    List<String> operations = Json.items(request.get(holds ? "success" : "failure"));
+    return Map.of("succeeded", holds, "responses", operations.stream().map(Json::members).map(this::operation).toList());
+  }
+
+  private boolean holds(Map<String, String> comparison) {
+    boolean isOfLease = comparison.containsKey("lease");
+    long found = find(comparison, revision).stream().mapToLong(isOfLease ? Version::lease : Version::revision).sum();
+    return found == Json.number(comparison.get(isOfLease ? "lease" : "mod_revision"));
+  }
+
+  private Map<String, Object> operation(Map<String, String> operation) {
+    String kind = operation.keySet().iterator().next();
+    Map<String, String> request = Json.members(operation.get(kind));
+    Map<String, Object> response =
+        switch (kind) {
+          case "request_put" -> put(request);
+          case "request_delete_range" -> Map.of("deleted", delete(find(request, revision)));
+          case "request_txn" -> transaction(request);
+          default -> range(request);
+        };
+    return Map.of(kind.replace("request", "response"), response);
   }
 
   private Map<String, Object> revoke(long lease) {
@@ -124,7 +148,7 @@ final class FakeKeys {
 
   /** The first line of a watch. */
   String created(long start) {
-    return line(start <= compacted ? Map.of("canceled", true, "compact_revision", compacted) : Map.of("created", true));
+    return line(start != 0 && start <= compacted ? Map.of("canceled", true, "compact_revision", compacted) : Map.of("created", true));
   }
 
   /** The line with all events of a range from a revision on; empty if there are none. */
@@ -134,7 +158,7 @@ final class FakeKeys {
             .filter(version -> version.revision() >= start && contains(range, version.key()))
             .map(version -> Map.of("type", version.value() == null ? "DELETE" : "PUT", "kv", version.json()))
             .toList();
-    return events.isEmpty() ? "" : line(Map.of("events", events));
+    return events.isEmpty() ? "" : line(Map.of("events", events, "watch_id", Json.number(range.get("watch_id"))));
   }
 
   private String line(Map<String, Object> fields) {

@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 
 /**
  * A member for unit tests, with documents, secrets, flags, keys and errors. It listens on a free port of this host, and has no environments
@@ -124,7 +125,7 @@ public final class FakeMember implements AutoCloseable {
     flags.put(name, Json.write(Map.of("key", name, "value", value, "reason", "STATIC")));
   }
 
-  /** Ends all leases, as if their time had passed. Clients notice it at their next renewal. */
+  /** Ends all leases, as if their time had passed. Registrations notice it at once, and other leases at their next renewal. */
   public synchronized void expireLeases() {
     keys.expireLeases();
     notifyAll();
@@ -169,7 +170,7 @@ public final class FakeMember implements AutoCloseable {
       return;
     }
     if (request.path().equals("/v3/watch")) {
-      streamKeys(Json.members(Json.members(request.body()).get("create_request")), output);
+      streamKeys(request.body().lines().map(line -> Json.members(Json.members(line).get("create_request"))).toList(), output);
       return;
     }
     FakeServer.send(output, 200, "Content-Type: text/event-stream\r\n" + HEARTBEAT, "");
@@ -178,14 +179,22 @@ public final class FakeMember implements AutoCloseable {
     stream(output, () -> nextRound(wanted, sent, request.asksForFlags()), ":\n\n");
   }
 
-  private void streamKeys(Map<String, String> watch, OutputStream output) throws IOException {
-    AtomicLong start = new AtomicLong(Json.number(watch.get("start_revision")));
+  /** All watches of a stream start at the revision of the first one. */
+  private void streamKeys(List<Map<String, String>> watches, OutputStream output) throws IOException {
+    long asked = Json.number(watches.get(0).get("start_revision"));
+    AtomicLong next = new AtomicLong();
     String created;
     synchronized (this) {
-      created = keys.created(start.get());
+      next.set(asked == 0 ? keys.revision() + 1 : asked);
+      created = keys.created(asked).repeat(watches.size());
     }
     FakeServer.send(output, 200, HEARTBEAT, created);
-    stream(output, () -> keys.events(watch, start.getAndSet(keys.revision() + 1)), "\n");
+    Supplier<String> events =
+        () -> {
+          long start = next.getAndSet(keys.revision() + 1);
+          return watches.stream().map(watch -> keys.events(watch, start)).collect(Collectors.joining());
+        };
+    stream(output, events, "\n");
   }
 
   /** Writes changes until the member fails. {@code changes} is called with the lock, and returns an empty text if there are none. */

@@ -44,6 +44,7 @@ final class Feed extends StreamLoop {
   private final Target target;
   private final boolean hasSecrets;
   private final boolean isSingle;
+  private final Pulse pulse = new Pulse();
 
   /** Guarded by this object. */
   private final Map<String, Entry> entries = new LinkedHashMap<>();
@@ -140,12 +141,14 @@ final class Feed extends StreamLoop {
   }
 
   private void readEvents(Members.Stream stream, boolean isResumed) throws IOException {
+    Heartbeats body = stream.bodyFor(pulse);
     if (isResumed) {
+      body.count();
       // A stream with one document has no event if that has not changed.
       connected(Source.MEMBER);
     }
-    Round round = new Round(this, stream);
-    Events events = new Events(stream.body);
+    Round round = new Round(this, stream, body);
+    Events events = new Events(body);
     while (true) {
       Events.Event event = events.next();
       if (!event.name().isEmpty()) {
@@ -236,7 +239,7 @@ final class Feed extends StreamLoop {
   }
 
   void connected(Source source) {
-    followers(true).forEach(follower -> follower.connected(source));
+    followers(true).forEach(follower -> follower.connected(source, pulse));
   }
 
   @Override
@@ -281,6 +284,9 @@ final class Feed extends StreamLoop {
       clearProblems(changes);
     }
     client.show(changed);
+    if (round.isFirst()) {
+      round.body.count();
+    }
     connected(round.source());
     changed.forEach(Follower::notifyCallbacks);
   }
@@ -302,7 +308,7 @@ final class Feed extends StreamLoop {
     }
     for (Follower<?> follower : followers) {
       if (change.problem() != null && change.problem().status() == 404) {
-        follower.missing(change.problem(), readRevision, restores);
+        follower.missing(change.problem(), readRevision, restores, pulse);
       } else if (change.problem() != null) {
         follower.lost(change.problem());
       } else if (change.isPrepared()) {

@@ -3,12 +3,14 @@ package io.meridian.config;
 import java.util.function.Function;
 
 /**
- * Evaluates the rules of flags, which members convert to flagd's JSON logic. The artifact {@code meridian-config-evaluator} provides it
- * as a service; programs do not call it.
+ * Evaluates the rules of flags, which members convert to flagd's JSON logic.
  *
  * <p>JSON values are Map, List, String, Number, Boolean or null. A method throws a {@link RuntimeException} if its result could differ
  * from that of a member, which is then asked.
+ *
+ * @deprecated the client evaluates rules itself, and loads no such service
  */
+@Deprecated
 public interface FlagEvaluator {
   /** The rules of one flag. Safe for use by several threads. */
   interface Rules {

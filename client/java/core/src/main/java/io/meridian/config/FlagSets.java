@@ -1,31 +1,13 @@
 package io.meridian.config;
 
-import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.ServiceConfigurationError;
-import java.util.ServiceLoader;
 
 /** The flags that a client has opened, and the threads for their requests in the background. */
 final class FlagSets {
   private record Key(String application, Target target, Path cache) {}
-
-  /** Initialised when the first flags are opened. */
-  private static final class Installed {
-    /** Null if the optional artifact is missing. */
-    static final FlagEvaluator EVALUATOR = load();
-
-    private static FlagEvaluator load() {
-      try {
-        return ServiceLoader.load(FlagEvaluator.class, FlagEvaluator.class.getClassLoader()).findFirst().orElse(null);
-      } catch (ServiceConfigurationError | LinkageError broken) {
-        Log.write(Level.WARNING, "flags with rules are asked from a member, because meridian-config-evaluator cannot be loaded: " + broken);
-        return null;
-      }
-    }
-  }
 
   private static final int SETS_MAX = 1_024;
 
@@ -46,7 +28,7 @@ final class FlagSets {
       }
       flags = sets.computeIfAbsent(key, absent -> new Flags(client, application, target, cache));
     }
-    flags.open(Installed.EVALUATOR);
+    flags.open();
     return flags;
   }
 

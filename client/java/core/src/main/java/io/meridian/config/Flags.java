@@ -11,11 +11,14 @@ import java.util.function.Consumer;
 /**
  * The feature flags of an application. Their definitions are followed like a document, with the same stream and cache.
  *
- * <p>Flags without rules are evaluated in the program. So are those with rules if {@code meridian-config-evaluator} is on the class path.
- * All others are asked from a member; during an outage, their last result has the reason {@code STALE}. Safe for use by several threads.
+ * <p>Flags are evaluated in the program. A few, such as those with stored keys, are asked from a member; during an outage, their last result
+ * with the same definitions has the reason {@code STALE}. Safe for use by several threads.
  */
 public final class Flags {
   private static final String NOT_FOUND = "FLAG_NOT_FOUND";
+
+  /** How often to look for missing heartbeats, which no event announces. */
+  private static final long STALE_MILLIS = 250;
 
   private final MeridianClient client;
   private final Document document;
@@ -31,10 +34,8 @@ public final class Flags {
   /** Why no definitions arrive; otherwise null. */
   private volatile MeridianException problem;
 
-  private volatile boolean isStale;
-
-  /** What the listeners know. Used by the lane only. */
-  private boolean wasStale;
+  /** What the listeners know. Only the lane changes it. */
+  private volatile boolean wasStale;
 
   Flags(MeridianClient client, String application, Target target, Path cache) {
     this.client = client;
@@ -47,11 +48,12 @@ public final class Flags {
     staleLane = client.callbacks().lane(this::tellStaleListeners);
   }
 
-  /** Starts to follow the definitions, unless that was done before. The evaluator may be null. */
-  synchronized void open(FlagEvaluator evaluator) {
+  /** Starts to follow the definitions, unless that was done before. */
+  synchronized void open() {
     if (definitions == null) {
-      definitions = Live.open(document, json -> Definitions.parse(json, evaluator, usage), Definitions.NONE, this::observe);
+      definitions = Live.open(document, json -> Definitions.parse(json, usage), Definitions.NONE, this::observe);
       usage.start();
+      client.timers().every(STALE_MILLIS, this::noticeStale);
     }
   }
 
@@ -63,14 +65,21 @@ public final class Flags {
    * @throws MeridianException with the code of OpenFeature, such as {@code FLAG_NOT_FOUND}, or if there is no result during an outage
    */
   public Flag evaluate(String name, Map<String, ?> context) {
-    Definitions known = definitions.get();
+    // Read first, so that it cannot belong to later definitions than the result.
+    boolean isStale = isStale();
+    Flag flag = evaluate(definitions.current(), name, context);
+    return isStale ? flag.asStale() : flag;
+  }
+
+  private Flag evaluate(Live.Current<Definitions> version, String name, Map<String, ?> context) {
+    Definitions known = version.value();
     MeridianException why = problem;
     if (known == Definitions.NONE) {
-      return evaluateWithoutDefinitions(name, context, why);
+      return evaluateWithoutDefinitions(version, name, context, why);
     } else if (isRefusal(why) && why.status() == 403) {
       // The known definitions come from a newer member than this one, or the caller has lost its permission.
       try {
-        return remote.evaluate(name, context, null);
+        return remote.evaluate(version, name, context, null);
       } catch (MeridianException error) {
         if (error.code().equals(NOT_FOUND)) {
           throw error;
@@ -83,20 +92,20 @@ public final class Flags {
     }
     Definitions.Outcome outcome = flag.evaluate(context);
     if (outcome == null) {
-      return remote.evaluate(name, context, flag.attributes());
+      return remote.evaluate(version, name, context, flag.attributes());
     }
     outcome.counter().increment();
     return outcome.flag().forCaller();
   }
 
-  private Flag evaluateWithoutDefinitions(String name, Map<String, ?> context, MeridianException why) {
+  private Flag evaluateWithoutDefinitions(Live.Current<?> version, String name, Map<String, ?> context, MeridianException why) {
     String code = why == null ? "" : why.code();
     if (code.equals("CONFIG_NOT_FOUND")) {
       throw notFound(name, ": " + why.problem());
     } else if (code.equals("NOT_SERVED")) {
       throw why.again();
     }
-    return remote.evaluate(name, context, null);
+    return remote.evaluate(version, name, context, null);
   }
 
   private MeridianException notFound(String name, String reason) {
@@ -110,7 +119,8 @@ public final class Flags {
 
   /** Whether results may be outdated, because the definitions cannot be followed. */
   public boolean isStale() {
-    return isStale;
+    // If members refuse to send any definitions, they evaluate each flag themselves.
+    return !definitions.isCurrent() && !(definitions.get() == Definitions.NONE && isRefusal(problem));
   }
 
   /**
@@ -161,20 +171,21 @@ public final class Flags {
     return problem != null && problem.isLasting() && problem.status() != 401 && !problem.code().equals("AGENT_CREDENTIAL");
   }
 
-  private void observe(State state, MeridianException why) {
+  private void observe(MeridianException why) {
     problem = why;
     boolean isCutOff = why != null && !isRefusal(why);
     // An agent without members still evaluates flags, so only the stream's own problems count here.
     remote.setStreamProblem(isCutOff ? why : null);
-    boolean isStaleNow = why == null ? state == State.STALE || state == State.FROM_CACHE : isCutOff;
-    if (isStaleNow != isStale) {
-      isStale = isStaleNow;
+  }
+
+  private void noticeStale() {
+    if (isStale() != wasStale) {
       staleLane.request();
     }
   }
 
   private void tellStaleListeners() {
-    boolean now = isStale;
+    boolean now = isStale();
     if (now != wasStale) {
       wasStale = now;
       staleListeners.forEach(listener -> client.callbacks().call(document, () -> listener.accept(now)));

@@ -18,6 +18,12 @@ final class Follower<T> {
   /** Null without a cache. */
   private final CacheFile file;
 
+  /** That of the last single read. */
+  private final Pulse read = new Pulse();
+
+  /** That of the feed while it follows the document; otherwise {@link #read}. */
+  private volatile Pulse stream = read;
+
   /** Guarded by this object, like all that follows. */
   private final Condition condition;
 
@@ -54,7 +60,18 @@ final class Follower<T> {
   }
 
   Status status() {
-    return condition.status();
+    Status status = condition.status();
+    return isCurrent() ? status : stream.withoutHeartbeat(status);
+  }
+
+  /** Takes no lock. */
+  boolean isCurrent() {
+    return stream.isAlive() || read.isAlive();
+  }
+
+  private void stopPulse() {
+    stream = read;
+    read.beat(0);
   }
 
   /** Null if members must not get a report: for secrets, and for definitions of flags unless the member sends them. */
@@ -91,7 +108,8 @@ final class Follower<T> {
     }
     // Also if the stream has accepted the same document, and not shown it yet.
     client.show(List.of(this));
-    connected(found.source());
+    read.beat(Pulse.READ_MILLIS);
+    connected(found.source(), null);
     notifyCallbacks();
     if (rejection != null) {
       throw rejection.again();
@@ -130,11 +148,7 @@ final class Follower<T> {
   /** Uses the cached value, if it is valid and belongs to the same cluster as the members that answer. */
   boolean useCached() {
     try {
-      CacheFile.Entry entry = file.read();
-      long cluster = client.members().epoch.cluster();
-      if (cluster != 0 && entry.cluster() != 0 && cluster != entry.cluster()) {
-        throw new IOException(file.path() + ": it belongs to another cluster");
-      }
+      CacheFile.Entry entry = file.readOf(client.members().epoch.cluster());
       showCached(parse(entry.content()), entry.content());
       return true;
     } catch (IOException error) {
@@ -208,7 +222,7 @@ final class Follower<T> {
     reportIfChanged();
     // A program that starts without a member must not use the values of an aborted rollout.
     if (file != null && found.rollout().isEmpty() && !found.isMasked() && (!isSame || isFirst || wasRollout || !file.exists())) {
-      client.cache().write(file, found, this::setCacheProblem);
+      client.cache().write(file, () -> found, this::setCacheProblem);
     }
     return !isSame;
   }
@@ -231,18 +245,24 @@ final class Follower<T> {
     }
   }
 
-  /** Records that there is no document. */
-  synchronized void missing(MeridianException why, long foundReadRevision, long foundRestores) {
+  /** Records that there is no document. The pulse is null after a single read. */
+  synchronized void missing(MeridianException why, long foundReadRevision, long foundRestores, Pulse pulse) {
+    stream = pulse == null ? stream : pulse;
     restores = foundRestores;
     readRevision = foundReadRevision;
     condition.missing(why, foundReadRevision);
     answered();
   }
 
-  /** Records that the value follows its document. */
-  synchronized void connected(Source source) {
+  /** Records that the value follows its document. The pulse is null after a single read. */
+  synchronized void connected(Source source, Pulse pulse) {
     // Otherwise the document, or the reason why there is none, is still to come.
     if (hasReceived) {
+      if (source.trouble() != null) {
+        stopPulse();
+      } else if (pulse != null) {
+        stream = pulse;
+      }
       if (condition.connected(source) && report() != null) {
         // A member that was restarted has no reports.
         client.reports().changed();
@@ -253,6 +273,7 @@ final class Follower<T> {
 
   /** Records why the document cannot be followed. */
   synchronized void lost(MeridianException why) {
+    stopPulse();
     condition.lost(why);
     if (why.isLasting()) {
       answered();
@@ -302,6 +323,7 @@ final class Follower<T> {
 
   void close() {
     client.feeds().unfollow(this);
+    stopPulse();
     if (report() != null) {
       client.reports().changed();
     }

@@ -37,6 +37,13 @@ public final class KeyEntry {
         Json.number(fields.get("lease")));
   }
 
+  /** The reverse of {@link #of}. */
+  Map<String, String> json() {
+    return Map.of(
+        "key", KeyRange.encoded(rawKey), "value", KeyRange.encoded(value), "mod_revision", Long.toString(revision),
+        "create_revision", Long.toString(createRevision), "version", Long.toString(version), "lease", Long.toString(lease));
+  }
+
   /** The key as UTF-8. */
   public String key() {
     return new String(rawKey, StandardCharsets.UTF_8);

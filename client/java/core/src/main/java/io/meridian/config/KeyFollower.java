@@ -2,6 +2,7 @@ package io.meridian.config;
 
 import java.io.IOException;
 import java.lang.System.Logger.Level;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -26,6 +27,11 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
   final KeyContent content;
   private final KeyTasks tasks;
   private final int keysMax;
+  private final Pulse pulse = new Pulse();
+
+  /** Null without a cache. */
+  private final KeyCache cache;
+
   private volatile Status status = Status.local(0).withState(State.CONNECTED);
   private volatile boolean isStopped;
 
@@ -40,31 +46,58 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
 
   private boolean hasHeartbeats = true;
 
-  private KeyFollower(MeridianClient client, KeyRange range, int keysMax) {
+  /** Whether the last line was the first of a stream, and events that the map has missed may follow it. */
+  private boolean isBehind;
+
+  private KeyFollower(MeridianClient client, KeyRange range, int keysMax, Path folder) {
     super(client.members());
     this.range = range;
     this.keysMax = keysMax;
     tasks = client.keyTasks();
     content = new KeyContent(range.name(), client.callbacks());
+    cache = folder == null ? null : new KeyCache(client, range, folder, content::snapshot);
   }
 
-  /** The callback may be null. */
-  static LiveKeys open(MeridianClient client, KeyRange range, int keysMax, Consumer<KeyBatch> callback) {
-    KeyFollower follower = new KeyFollower(client, range, keysMax);
+  /** The folder of the cache and the callback may be null. */
+  static LiveKeys open(MeridianClient client, KeyRange range, int keysMax, Path folder, Consumer<KeyBatch> callback) {
+    KeyFollower follower = new KeyFollower(client, range, keysMax, folder);
     if (callback != null) {
       follower.content.subscribe(callback);
     }
-    follower.list();
+    follower.start();
     follower.tasks.start("meridian-watch", follower);
     return new LiveKeys(follower);
   }
 
   Status status() {
-    return status.withRevision(content.snapshot().revision());
+    // Read first, so that it cannot belong to a later revision.
+    Status found = pulse.isAlive() ? status : pulse.withoutHeartbeat(status);
+    return found.withRevision(content.snapshot().revision()).withCacheTrouble(cache == null ? null : cache.problem());
   }
 
-  private void list() {
-    KeyPage page = KeyPage.read(members, range, Map.of("limit", KeyValues.PAGE_SIZE));
+  /** Gets the first keys: those of a member, or else those of the cache. */
+  private void start() {
+    try {
+      list(cache == null ? Members.REQUEST_MILLIS : Math.max(1, Opening.START_MILLIS - members.rotation.silentMillis()));
+    } catch (MeridianException error) {
+      if (cache == null || error.isLasting() || error.isOwn()) {
+        throw error;
+      }
+      content.reset(cache.load(), resetReason);
+      resetReason = "cache";
+      lost(error);
+    }
+  }
+
+  private void store() {
+    if (cache != null) {
+      cache.update();
+    }
+  }
+
+  /** The time limit is that of the first page. */
+  private void list(long millis) {
+    KeyPage page = KeyPage.read(members, range, Map.of("limit", KeyValues.PAGE_SIZE), millis);
     MeridianException outdated = page.source().trouble();
     if (outdated != null && origin != null) {
       // What the agent remembers can be older than the content.
@@ -90,6 +123,8 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
     }
     origin = page.origin();
     content.reset(new KeySnapshot(tree, page.revision()), resetReason);
+    pulse.beat(Pulse.READ_MILLIS);
+    store();
     resetReason = null;
     isWatched = false;
   }
@@ -116,7 +151,7 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
   @Override
   void follow() throws IOException {
     if (resetReason != null) {
-      list();
+      list(Members.REQUEST_MILLIS);
     }
     Map<String, Object> watch =
         range.json(Map.of("start_revision", Long.toString(content.snapshot().revision() + 1), "progress_notify", true));
@@ -130,10 +165,15 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
     if (hasExpected && !hasHeartbeats) {
       throw new Restart();
     }
-    Events lines = new Events(stream.body);
+    Heartbeats body = stream.bodyFor(pulse);
+    Events lines = new Events(body);
     while (true) {
       String line = lines.line();
       boolean hasEvents = !line.isBlank() && process(Json.members(line), stream);
+      if (!isBehind) {
+        body.count();
+      }
+      isBehind = false;
       if (!hasEvents && stream.isReplaced()) {
         throw new Restart();
       }
@@ -154,6 +194,7 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
     if ("true".equals(result.get("created"))) {
       checkHistory(KeyPage.Origin.of(stream.generation, header), revision);
       isWatched = true;
+      isBehind = revision > content.snapshot().revision();
       connected();
       works();
       return false;
@@ -180,6 +221,11 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
     if (Json.number(result.get("compact_revision")) != 0 || reason.contains("compacted")) {
       return listAgain("compaction");
     }
+    return refusal(members, reason);
+  }
+
+  /** Converts the reason for which a member has ended a watch. etcd's API has only a text for it. */
+  static MeridianException refusal(Members members, String reason) {
     String problem = "the member has ended the watch: " + reason;
     if (reason.contains("PermissionDenied") || reason.contains("permission denied")) {
       return new MeridianException("PERMISSION_DENIED", problem, "", 403, null);
@@ -203,6 +249,7 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
       KeySnapshot after = before.after(events, events.get(events.size() - 1).revision());
       checkSize(after.size());
       content.apply(after, Collections.unmodifiableList(events));
+      store();
     }
   }
 
@@ -226,6 +273,9 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
     isStopped = true;
     restart();
     content.close();
+    if (cache != null) {
+      cache.flush();
+    }
     tasks.remove(this);
   }
 

@@ -18,7 +18,11 @@ record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMor
   }
 
   static KeyPage read(Members members, KeyRange range, Map<String, ?> options) {
-    Members.Answer answer = members.send(Request.json("POST", "/v3/kv/range", range.json(options)), Members.REQUEST_MILLIS);
+    return read(members, range, options, Members.REQUEST_MILLIS);
+  }
+
+  static KeyPage read(Members members, KeyRange range, Map<String, ?> options, long millis) {
+    Members.Answer answer = members.send(Request.json("POST", "/v3/kv/range", range.json(options)), millis);
     Map<String, String> fields = answer.fields();
     Map<String, String> header = Json.membersOrNone(fields.get("header"));
     return new KeyPage(

@@ -1,6 +1,7 @@
 package io.meridian.config;
 
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.Map;
@@ -23,7 +24,11 @@ public final class KeyValues {
   private final KeyWrites writes;
   private final int keysMax;
 
-  KeyValues(MeridianClient client, int keysMax) {
+  /** Null without a cache. */
+  private final Path cache;
+
+  KeyValues(MeridianClient client, int keysMax, Path cache) {
+    this.cache = cache;
     this.client = client;
     this.keysMax = keysMax;
     writes = new KeyWrites(client.members());
@@ -133,7 +138,17 @@ public final class KeyValues {
   /** Returns an object whose watches allow another number of keys than 100,000. */
   public KeyValues keysMax(int limit) {
     require(limit > 0, "a watch allows at least one key");
-    return new KeyValues(client, limit);
+    return new KeyValues(client, limit, cache);
+  }
+
+  /**
+   * Returns an object whose watches store their keys, in place of the folder of {@code MERIDIAN_CACHE}. If no member answers within two
+   * seconds, such a watch starts stale with the stored keys, or with none.
+   *
+   * @param folder null for no cache
+   */
+  public KeyValues cache(Path folder) {
+    return new KeyValues(client, keysMax, folder);
   }
 
   /** Reads a key, which need not exist, and follows it. */
@@ -152,7 +167,7 @@ public final class KeyValues {
 
   /** Like {@link #watch(String, Consumer)}. */
   public LiveKeys watch(byte[] key, Consumer<KeyBatch> callback) {
-    return KeyFollower.open(client, KeyRange.of(key), keysMax, callback);
+    return KeyFollower.open(client, KeyRange.of(key), keysMax, cache, callback);
   }
 
   /** Reads all keys with a prefix, and follows them. */
@@ -171,7 +186,7 @@ public final class KeyValues {
 
   /** Like {@link #watchPrefix(String, Consumer)}. */
   public LiveKeys watchPrefix(byte[] prefix, Consumer<KeyBatch> callback) {
-    return KeyFollower.open(client, KeyRange.ofPrefix(prefix), keysMax, callback);
+    return KeyFollower.open(client, KeyRange.ofPrefix(prefix), keysMax, cache, callback);
   }
 
   /**
@@ -184,7 +199,9 @@ public final class KeyValues {
   }
 
   /**
-   * Keeps a key present while this program runs, for example the address of a service.
+   * Keeps a key present while this program runs, for example the address of a service. It returns after the first attempt, or after three
+   * seconds without a member, and fails only for a permanent error such as a missing permission. Registering a key again in the same
+   * client replaces the earlier registration.
    *
    * @param ttl how long the key outlives this program; rounded up to seconds
    */
@@ -194,7 +211,7 @@ public final class KeyValues {
 
   /** Like {@link #register(String, String, Duration)}. */
   public Registration register(byte[] key, byte[] value, Duration ttl) {
-    return Registration.open(client, KeyRange.of(key), value.clone(), seconds(ttl));
+    return client.registrar().add(KeyRange.of(key), value.clone(), seconds(ttl));
   }
 
   private static long seconds(Duration ttl) {

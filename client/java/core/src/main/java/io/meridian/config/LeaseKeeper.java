@@ -8,7 +8,7 @@ import java.util.concurrent.CompletableFuture;
 /** Renews a lease until it is closed or lost. Its time counts from the start of a request, so it ends here no later than at the members. */
 final class LeaseKeeper implements KeyTasks.Task {
   private static final SecureRandom RANDOM = new SecureRandom();
-  private static final String NOT_FOUND = "LEASE_NOT_FOUND";
+  static final String NOT_FOUND = "LEASE_NOT_FOUND";
 
   /** Chosen here, so that a repeated request cannot take a second lease. */
   final long id = RANDOM.nextLong(1, Long.MAX_VALUE);
@@ -81,6 +81,11 @@ final class LeaseKeeper implements KeyTasks.Task {
     return isLost;
   }
 
+  /** Whether the lease is lost or closed. */
+  synchronized boolean hasEnded() {
+    return isClosed || isLost();
+  }
+
   @Override
   public void run() {
     if (keep()) {
@@ -90,7 +95,7 @@ final class LeaseKeeper implements KeyTasks.Task {
   }
 
   /** Renews the lease. Returns true when it is lost, and false when it is closed. */
-  boolean keep() {
+  private boolean keep() {
     String reason = "its time has passed without a renewal";
     while (awaitRenewal()) {
       try {

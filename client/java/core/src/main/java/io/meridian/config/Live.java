@@ -68,7 +68,7 @@ public final class Live<T> implements AutoCloseable {
   }
 
   static <T> Live<T> open(Document document, Parser<T> parser, T fallback) {
-    return open(document, parser, fallback, (state, problem) -> {});
+    return open(document, parser, fallback, problem -> {});
   }
 
   static <T> Live<T> open(Document document, Parser<T> parser, T fallback, Condition.Observer observer) {
@@ -141,6 +141,11 @@ public final class Live<T> implements AutoCloseable {
     if (follower != null) {
       follower.close();
     }
+  }
+
+  /** Whether a member has recently confirmed that there is no newer document. */
+  boolean isCurrent() {
+    return follower.isCurrent();
   }
 
   Current<T> current() {

@@ -69,6 +69,7 @@ final class Members implements AutoCloseable {
 
     private final Connection connection;
     private final int member;
+    private long silenceMillis;
 
     private Stream(Connection connection, Connection.Head head, InputStream body, long generation, int member) {
       this.connection = connection;
@@ -83,9 +84,15 @@ final class Members implements AutoCloseable {
       return Math.max(0, Math.min(Json.number(headers.get(HEARTBEAT)), 15_000));
     }
 
+    /** Lets the body keep a pulse alive. It needs {@link #expectHeartbeats} first. */
+    Heartbeats bodyFor(Pulse pulse) {
+      return new Heartbeats(body, pulse, silenceMillis);
+    }
+
     /** Lets reads fail after three missing heartbeats, or after the given silence of an older member. */
     void expectHeartbeats(long otherwiseMillis) {
-      connection.limitSilence(heartbeatMillis() > 0 ? 3 * heartbeatMillis() : otherwiseMillis);
+      silenceMillis = heartbeatMillis() > 0 ? 3 * heartbeatMillis() : otherwiseMillis;
+      connection.limitSilence(silenceMillis);
       if (heartbeatMillis() == 0 && count() > 1) {
         withoutHeartbeats.add(this);
       }

@@ -33,6 +33,7 @@ public final class MeridianClient implements AutoCloseable {
   private final Members members;
   private final CacheWriter cache;
   private final KeyTasks keyTasks;
+  private final Registrar registrar;
   private final Threads threads = new Threads();
   private final Timers timers = new Timers(threads);
   private final Callbacks callbacks = new Callbacks(timers);
@@ -54,6 +55,7 @@ public final class MeridianClient implements AutoCloseable {
     members = new Members(settings, credentials);
     cache = new CacheWriter(members);
     keyTasks = new KeyTasks(members, threads);
+    registrar = new Registrar(this);
   }
 
   /**
@@ -85,7 +87,7 @@ public final class MeridianClient implements AutoCloseable {
 
   /** The keys of the tenant, with watches and leases. */
   public KeyValues kv() {
-    return new KeyValues(this, KeyValues.KEYS_MAX);
+    return new KeyValues(this, KeyValues.KEYS_MAX, settings.cache());
   }
 
   /**
@@ -125,7 +127,8 @@ public final class MeridianClient implements AutoCloseable {
     for (Follower<?> follower : feeds.followers()) {
       Status status = follower.status();
       // An application without flags, or with older members, has no problem.
-      if (follower.document().kind() != Document.Kind.FLAGS || !Flags.isRefusal(status.trouble().orElse(null))) {
+      boolean hasNoFlags = follower.document().kind() == Document.Kind.FLAGS && Flags.isRefusal(status.trouble().orElse(null));
+      if (!hasNoFlags || status.state() == State.STALE) {
         found.merge(follower.document().toString(), status, Status::worse);
       }
     }
@@ -189,6 +192,10 @@ public final class MeridianClient implements AutoCloseable {
 
   KeyTasks keyTasks() {
     return keyTasks;
+  }
+
+  Registrar registrar() {
+    return registrar;
   }
 
   Threads threads() {

@@ -3,7 +3,7 @@ package io.meridian.config;
 /** Gets the first value of a follower: from a member, else from the cache, else the default. */
 final class Opening {
   /** How long opening waits for a member if there is a cached value or a default. */
-  private static final long START_MILLIS = 2_000;
+  static final long START_MILLIS = 2_000;
 
   private final MeridianClient client;
   private final Follower<?> follower;
@@ -42,7 +42,7 @@ final class Opening {
   private void substitute(MeridianException error) {
     boolean isInvalid = error.code().equals(MeridianException.INVALID_DOCUMENT);
     if (error.status() == 404 && hasDefault) {
-      follower.missing(error, 0, 0);
+      follower.missing(error, 0, 0, null);
     } else if (error.isOwn() || error.isLasting()) {
       throw error;
     } else if (hasCached && follower.useCached() || hasDefault) {

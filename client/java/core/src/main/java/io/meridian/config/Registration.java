@@ -1,123 +1,63 @@
 package io.meridian.config;
 
-import java.lang.System.Logger.Level;
-
-/** Keeps a key present with a lease. After the loss of the lease, it takes a new one and writes the key again. */
+/**
+ * Keeps a key present: the client writes it with a lease, watches it, and writes it again whenever it is absent or has no lease. A key of
+ * another process is left alone until it disappears. Safe for use by several threads.
+ */
 public final class Registration implements AutoCloseable {
-  private final class Task implements KeyTasks.Task {
-    @Override
-    public void run() {
-      while (lease().keep() && registerAgain()) {
-        Log.write(Level.INFO, key.name() + " is registered again");
-      }
-    }
-
-    @Override
-    public void close(Deadline deadline) {
-      LeaseKeeper last;
-      synchronized (Registration.this) {
-        isClosed = true;
-        last = lease;
-        Registration.this.notifyAll();
-      }
-      client.keyTasks().remove(this);
-      last.close(deadline);
-    }
+  /** Whether the key is that of this program. */
+  public enum State {
+    /** The key was written, and its lease was renewed within its time to live. */
+    REGISTERED,
+    /** Another process has registered the key. The client writes it as soon as it disappears. */
+    TAKEN,
+    /** No member answers, or the key is not written yet. Also the state after {@link Registration#close}. */
+    WAITING
   }
 
-  private static final long CLOSE_MILLIS = 5_000;
-  private static final long PAUSE_AFTER_PERMANENT_ERROR = 5_000;
+  final byte[] value;
+  final long seconds;
+  final Claim claim;
+  private final Registrar registrar;
 
-  private final MeridianClient client;
-  private final KeyRange key;
-  private final byte[] value;
-  private final long seconds;
-  private final Task task = new Task();
+  /** Guarded by the registrar, like the next two. Whether the program has the outcome of the first attempt, or does not wait for it. */
+  boolean isTold;
 
-  /** The lease with which the key was written last. Guarded by this object, like the next one. */
-  private LeaseKeeper lease;
+  /** The permanent error of the first attempt, or null. */
+  MeridianException refusal;
 
-  private boolean isClosed;
+  boolean isClosed;
 
-  private Registration(MeridianClient client, KeyRange key, byte[] value, long seconds) {
-    this.client = client;
-    this.key = key;
+  Registration(Registrar registrar, Claim claim, byte[] value, long seconds) {
+    this.registrar = registrar;
+    this.claim = claim;
     this.value = value;
     this.seconds = seconds;
   }
 
-  static Registration open(MeridianClient client, KeyRange key, byte[] value, long seconds) {
-    Registration registration = new Registration(client, key, value, seconds);
-    registration.register();
-    client.keyTasks().start("meridian-registration", registration.task);
-    return registration;
-  }
-
-  private void register() {
-    LeaseKeeper taken = LeaseKeeper.grant(client, seconds);
-    boolean isUsed = false;
-    try {
-      if (!isClosed()) {
-        new KeyWrites(client.members()).put(key, value, taken.id);
-        isUsed = use(taken);
-      }
-    } finally {
-      if (!isUsed) {
-        taken.close(Deadline.after(Members.ATTEMPT_MILLIS));
-      }
+  /** The state at this moment. It sends no request. */
+  public State state() {
+    synchronized (registrar) {
+      return isClosed ? State.WAITING : claim.state();
     }
   }
 
-  private synchronized boolean use(LeaseKeeper taken) {
-    lease = isClosed ? lease : taken;
-    return !isClosed;
-  }
-
-  /** Returns false when the registration is closed. */
-  private boolean registerAgain() {
-    boolean isLogged = false;
-    for (int failures = 0; !isClosed(); failures++) {
-      try {
-        register();
-        break;
-      } catch (MeridianException error) {
-        if (!isLogged && !isClosed()) {
-          isLogged = true;
-          Log.write(Level.WARNING, key.name() + " cannot be registered again yet: " + error.getMessage());
-        }
-        pause(
-            error.isLasting() ? PAUSE_AFTER_PERMANENT_ERROR : Members.pauseMillis(failures) + client.members().rotation.requestedPauseMillis());
-      }
-    }
-    return !isClosed();
-  }
-
-  private synchronized void pause(long millis) {
-    Thread.interrupted();
-    Deadline.after(millis).await(this, () -> isClosed);
-  }
-
-  private synchronized LeaseKeeper lease() {
-    return lease;
-  }
-
-  private synchronized boolean isClosed() {
-    return isClosed;
-  }
-
-  /** Whether the key was written with a lease that is neither lost nor closed. */
+  /** Whether the state is {@link State#REGISTERED}. */
   public boolean isRegistered() {
-    return !isClosed() && !lease().isLost();
+    return state() == State.REGISTERED;
   }
 
-  /** Removes the key. If no member answers, it disappears after its time to live. */
+  /**
+   * Removes the key, unless it belongs to another process or the client has registered it again. If no member answers, the client does so
+   * later.
+   */
   @Override
   public void close() {
-    task.close(Deadline.after(CLOSE_MILLIS));
+    registrar.remove(this);
   }
 
   @Override
   public String toString() {
-    return "registration of the " + key.name();
+    return "registration of the " + claim.key.name();
   }
 }

@@ -9,7 +9,8 @@ import java.util.Set;
 import java.util.TreeMap;
 
 /**
- * Asks a member for the results of flags (OFREP), and remembers them for an outage.
+ * Asks a member for the results of flags (OFREP), and remembers them for an outage. A result is used only with the definitions that it
+ * came from.
  *
  * <p>During an outage no evaluation waits: it gets the last result or an error. One request per second in the background finds its end.
  */
@@ -19,7 +20,18 @@ final class RemoteFlags {
    *
    * @param context a hash, so that its size is limited; empty for a result that all contexts have
    */
-  private record Key(String flag, String context) {}
+  private record Key(Version version, String flag, String context) {
+    Key forAll() {
+      return new Key(version, flag, "");
+    }
+  }
+
+  /**
+   * Identifies definitions. They do not describe the flags of members, so their revision changes more often than their value.
+   *
+   * @param generation that of the cluster, because revisions of different ones cannot be compared
+   */
+  private record Version(long number, long revision, long generation) {}
 
   private static final int RESULTS_MAX = 10_000;
   private static final long REQUEST_MILLIS = 2_000;
@@ -54,16 +66,17 @@ final class RemoteFlags {
   }
 
   /** {@code needed} are the attributes that the result depends on; null if that is unknown. */
-  Flag evaluate(String name, Map<String, ?> context, Set<String> needed) {
+  Flag evaluate(Live.Current<?> definitions, String name, Map<String, ?> context, Set<String> needed) {
     Map<String, Object> attributes = Contexts.attributes(context);
-    Key key = new Key(name, hash(attributes, needed));
+    Version version = new Version(definitions.number(), definitions.revision(), client.members().epoch.generation());
+    Key key = new Key(version, name, hash(attributes, needed));
     Request request =
         Request.json("POST", path + Document.encoded(name), Map.of("context", attributes))
             .expecting("key").repeated(Request.Repetition.IMMEDIATE);
     Flag last;
     MeridianException why;
     synchronized (this) {
-      last = results.get(new Key(name, ""));
+      last = results.get(key.forAll());
       last = last == null ? results.get(key) : last;
       why = outage;
     }
@@ -119,14 +132,14 @@ final class RemoteFlags {
 
   private synchronized void forget(Key key) {
     results.remove(key);
-    results.remove(new Key(key.flag(), ""));
+    results.remove(key.forAll());
   }
 
   private synchronized void remember(Key key, Flag flag) {
     forget(key);
     isLogged &= outage != null || quietUntil.leftMillis() > 0;
     boolean isForAll = flag.reason().equals("STATIC") || flag.reason().equals("DISABLED");
-    results.put(isForAll ? new Key(key.flag(), "") : key, flag);
+    results.put(isForAll ? key.forAll() : key, flag);
     if (results.size() > RESULTS_MAX) {
       results.remove(results.keySet().iterator().next());
     }

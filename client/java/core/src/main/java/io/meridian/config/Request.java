@@ -2,8 +2,10 @@ package io.meridian.config;
 
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.stream.Collectors;
 
 /**
  * A request that can be sent again to another member.
@@ -29,7 +31,16 @@ record Request(String method, String path, Map<String, String> headers, byte[] b
   }
 
   static Request json(String method, String path, Object body) {
-    byte[] text = Json.write(body).getBytes(StandardCharsets.UTF_8);
+    return withText(method, path, Json.write(body));
+  }
+
+  /** The messages of a stream of etcd's gateway. */
+  static Request lines(String path, List<?> messages) {
+    return withText("POST", path, messages.stream().map(Json::write).collect(Collectors.joining("\n")));
+  }
+
+  private static Request withText(String method, String path, String json) {
+    byte[] text = json.getBytes(StandardCharsets.UTF_8);
     return new Request(method, path, Map.of("Content-Type", "application/json"), text, null, Repetition.PATIENT);
   }
 

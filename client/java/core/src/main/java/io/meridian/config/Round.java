@@ -10,14 +10,16 @@ final class Round {
   private static final long SWITCH_MILLIS_MAX = 10_000;
 
   final Members.Stream stream;
+  final Heartbeats body;
   private final Feed feed;
   private List<Map<String, String>> documents = new ArrayList<>();
   private boolean isFirst = true;
   private Source source = Source.MEMBER;
 
-  Round(Feed feed, Members.Stream stream) {
+  Round(Feed feed, Members.Stream stream, Heartbeats body) {
     this.feed = feed;
     this.stream = stream;
+    this.body = body;
   }
 
   boolean isFirst() {
@@ -76,7 +78,10 @@ final class Round {
       wait = Math.max(wait, change.fromMillis() - System.currentTimeMillis());
     }
     // All instances switch at the same time. Members announce it seconds before.
-    feed.pause(Math.min(wait, SWITCH_MILLIS_MAX));
+    if (wait > 0) {
+      body.suspend(Math.min(wait, SWITCH_MILLIS_MAX));
+      feed.pause(Math.min(wait, SWITCH_MILLIS_MAX));
+    }
     feed.complete(this, changes, revision);
     isFirst = false;
   }

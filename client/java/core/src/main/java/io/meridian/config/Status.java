@@ -38,7 +38,11 @@ public record Status(
   }
 
   Status withState(State other) {
-    return state == other ? this : new Status(other, Instant.now(), revision, rejected, trouble, cacheTrouble, rollout);
+    return state == other ? this : withState(other, Instant.now());
+  }
+
+  Status withState(State other, Instant time) {
+    return new Status(other, time, revision, rejected, trouble, cacheTrouble, rollout);
   }
 
   Status withTrouble(MeridianException other) {

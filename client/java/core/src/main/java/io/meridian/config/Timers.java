@@ -21,6 +21,11 @@ final class Timers {
     return executor.schedule(task, millis, TimeUnit.MILLISECONDS);
   }
 
+  /** Repeats a task until it is cancelled. */
+  Future<?> every(long millis, Runnable task) {
+    return executor.scheduleWithFixedDelay(task, millis, millis, TimeUnit.MILLISECONDS);
+  }
+
   void close() {
     executor.shutdownNow();
   }

@@ -31,6 +31,29 @@ class FlagsTest extends FakeMemberTest {
   }
 
   @Test
+  void aLastResultEndsWithItsDefinitions() throws Exception {
+    member.setDocument("shop/flags.flagd", DEFINITIONS);
+    member.setFlag("beta", true);
+    Flags flags = client.config("shop").flags();
+    assertEquals(true, flags.evaluate("beta", Map.of()).value());
+    // The text of the definitions says nothing about a change of this flag.
+    member.setDocument("shop/flags.flagd", DEFINITIONS);
+    eventually("the definitions arrive", () -> flags.status().revision() == 2);
+    member.fail(503, "NO_LEADER");
+    assertThrows(MeridianException.class, () -> flags.evaluate("beta", Map.of()));
+  }
+
+  @Test
+  void aResultSaysThatItIsKilledOrStale() throws Exception {
+    member.setDocument("shop/flags.flagd", DEFINITIONS.replace("\"remote\"", "\"disabled\": [\"page\"], \"remote\""));
+    Flags flags = client.config("shop").flags();
+    eventually("the result is current", () -> !flags.evaluate("page", Map.of()).isStale());
+    member.fail(403, "PERMISSION_DENIED");
+    eventually("the result is stale", () -> flags.evaluate("page", Map.of()).isStale());
+    assertEquals("DISABLED", flags.evaluate("page", Map.of()).reason());
+  }
+
+  @Test
   void aCallerCannotChangeTheValueForOthers() {
     member.setDocument("shop/flags.flagd", DEFINITIONS);
     ((Map<?, ?>) client.config("shop").evaluate("page", Map.of()).value()).clear();

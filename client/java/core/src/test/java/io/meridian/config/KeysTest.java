@@ -6,7 +6,9 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.io.ByteArrayInputStream;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -19,6 +21,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 class KeysTest extends FakeMemberTest {
   private final KeyValues kv = client.kv();
@@ -127,5 +130,71 @@ class KeysTest extends FakeMemberTest {
     client.close();
     client = member.client();
     eventually("the key is gone", () -> client.kv().get("registered").isEmpty());
+  }
+
+  @Test
+  void aSecondOwnerWaitsForTheFirstOne() throws Exception {
+    Duration ttl = Duration.ofMinutes(5);
+    Registration first = kv.register("service", "first", ttl);
+    kv.delete("service");
+    eventually("the key is back", () -> kv.get("service").isPresent() && first.isRegistered());
+    try (MeridianClient other = member.client()) {
+      other.kv().register("service", "short", ttl).close();
+      Registration second = other.kv().register("service", "second", ttl);
+      eventually("the second owner is told", () -> second.state() == Registration.State.TAKEN);
+      assertEquals("first", kv.get("service").orElseThrow().text());
+      first.close();
+      eventually("the second owner follows", second::isRegistered);
+      assertEquals("second", kv.get("service").orElseThrow().text());
+    }
+  }
+
+  @Test
+  void registrationsShareALeaseAndReplaceEachOther() throws Exception {
+    Duration ttl = Duration.ofMinutes(5);
+    Registration earlier = kv.register("a", "earlier", ttl);
+    kv.register("a", "later", ttl);
+    earlier.close();
+    assertFalse(earlier.isRegistered());
+    Registration other = kv.register("b", "", ttl);
+    eventually("both are written", () -> other.isRegistered() && kv.get("a").orElseThrow().text().equals("later"));
+    assertEquals(kv.get("a").orElseThrow().lease(), kv.get("b").orElseThrow().lease());
+    other.close();
+    eventually("the closed key is gone", () -> kv.get("b").isEmpty());
+    assertTrue(kv.get("a").isPresent());
+  }
+
+  @Test
+  void aProgramWithKeysStartsInAnOutage(@TempDir Path folder) throws Exception {
+    Path cache = folder.resolve("cache");
+    kv.put("a/1", "1");
+    try (MeridianClient earlier = member.client()) {
+      LiveKeys stored = earlier.kv().cache(cache).watchPrefix("a/");
+      eventually("the key arrives", () -> stored.snapshot().size() == 1);
+    }
+    kv.put("a/2", "2");
+    member.fail(503, "NO_LEADER");
+    LiveKeys live = kv.cache(cache).watchPrefix("a/", batches::add);
+    Registration own = kv.register("b", "", Duration.ofSeconds(10));
+    assertEquals(List.of(State.STALE, Registration.State.WAITING), List.of(live.status().state(), own.state()));
+    assertEquals(List.of("PUT a/1"), events(next(batches)));
+    member.recover();
+    KeyBatch reset = next(batches);
+    assertEquals(List.of("cache", List.of("PUT a/2")), List.of(reset.reason(), events(reset)));
+    eventually("both catch up", () -> own.isRegistered() && live.status().state() == State.CONNECTED);
+    client.close();
+  }
+
+  @Test
+  void heartbeatsThatWaitedDuringAPauseDoNotCount() throws Exception {
+    Pulse pulse = new Pulse();
+    // Without any allowed silence, all data counts as having waited.
+    Heartbeats body = new Heartbeats(new ByteArrayInputStream(new byte[1]), pulse, 0);
+    body.count();
+    Status connected = Status.local(1).withState(State.CONNECTED);
+    assertEquals(State.STALE, pulse.withoutHeartbeat(connected).state());
+    pulse.beat(60_000);
+    assertEquals(1, body.read(new byte[1], 0, 1));
+    assertTrue(pulse.isAlive(), "old data does not touch the pulse");
   }
 }

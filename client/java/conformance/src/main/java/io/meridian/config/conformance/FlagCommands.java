@@ -16,6 +16,7 @@ import io.meridian.config.openfeature.MeridianFlags;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 
 /** The commands for flags, through OpenFeature. */
@@ -53,7 +54,10 @@ final class FlagCommands {
   }
 
   Map<String, Object> one(JsonNode command) {
-    return evaluate(provider(command), command);
+    Client flags = provider(command);
+    Map<String, Object> answer = evaluate(flags, command);
+    answer.put("provider", flags.getProviderState().name().toLowerCase(Locale.ROOT));
+    return answer;
   }
 
   Map<String, Object> many(JsonNode command) {

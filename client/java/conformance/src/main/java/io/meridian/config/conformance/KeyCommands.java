@@ -10,11 +10,14 @@ import io.meridian.config.KeySnapshot;
 import io.meridian.config.KeyValues;
 import io.meridian.config.Lease;
 import io.meridian.config.LiveKeys;
+import io.meridian.config.Registration;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.function.Consumer;
 
@@ -54,7 +57,8 @@ final class KeyCommands {
       case "kv_swap" -> Map.of("swapped", keys.compareAndSwap(key, command.path("expected").asLong(), value).swapped());
       case "watch" -> {
         Consumer<KeyBatch> callback = batch -> write(id, batch);
-        LiveKeys live = isPrefix ? keys.watchPrefix(key, callback) : keys.watch(key, callback);
+        KeyValues source = command.hasNonNull("cache") ? keys.cache(Path.of(text(command, "cache"))) : keys;
+        LiveKeys live = isPrefix ? source.watchPrefix(key, callback) : source.watch(key, callback);
         opened.put(id, live);
         yield Map.of("revision", live.snapshot().revision());
       }
@@ -69,6 +73,7 @@ final class KeyCommands {
         opened.put(id, keys.register(key, value, ttl));
         yield Map.of();
       }
+      case "registration" -> Map.of("state", ((Registration) opened.get(id)).state().name().toLowerCase(Locale.ROOT));
       default -> Map.of("unsupported", true);
     };
   }

@@ -4,6 +4,7 @@ import dev.openfeature.sdk.Client;
 import dev.openfeature.sdk.FeatureProvider;
 import dev.openfeature.sdk.OpenFeatureAPI;
 import io.meridian.config.ConfigScope;
+import io.meridian.config.KeyValues;
 import io.meridian.config.MeridianClient;
 import io.meridian.config.openfeature.MeridianFlags;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -34,6 +35,13 @@ public class MeridianAutoConfiguration {
   @ConditionalOnMissingBean
   ConfigScope meridianConfigScope(MeridianClient client, MeridianProperties properties, Environment environment) {
     return properties.scope(client, environment.getProperty("spring.application.name"));
+  }
+
+  /** Its watches use the cache of the properties. */
+  @Bean
+  @ConditionalOnMissingBean
+  KeyValues meridianKeyValues(MeridianClient client, MeridianProperties properties) {
+    return properties.keys(client);
   }
 
   @Bean

@@ -1,6 +1,7 @@
 package io.meridian.config.spring;
 
 import io.meridian.config.ConfigScope;
+import io.meridian.config.KeyValues;
 import io.meridian.config.MeridianClient;
 import java.nio.file.Path;
 import java.util.List;
@@ -68,6 +69,10 @@ public record MeridianProperties(
       scope = scope.label(label.getKey(), label.getValue());
     }
     return scope;
+  }
+
+  KeyValues keys(MeridianClient client) {
+    return StringUtils.hasText(cache) ? client.kv().cache(path(cache)) : client.kv();
   }
 
   private static void ifSet(String value, Consumer<String> option) {

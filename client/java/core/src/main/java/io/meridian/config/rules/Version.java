@@ -1,4 +1,4 @@
-package io.meridian.config.evaluator;
+package io.meridian.config.rules;
 
 import java.util.Arrays;
 import java.util.List;

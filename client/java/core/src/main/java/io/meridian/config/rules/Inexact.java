@@ -1,4 +1,4 @@
-package io.meridian.config.evaluator;
+package io.meridian.config.rules;
 
 /** The result could differ from that of a member, so the client asks one. */
 final class Inexact extends RuntimeException {

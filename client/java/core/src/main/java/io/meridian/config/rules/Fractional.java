@@ -1,6 +1,6 @@
-package io.meridian.config.evaluator;
+package io.meridian.config.rules;
 
-import io.meridian.config.evaluator.Interpreter.Call;
+import io.meridian.config.rules.Interpreter.Call;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.function.Function;

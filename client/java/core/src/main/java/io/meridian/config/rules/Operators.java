@@ -1,16 +1,46 @@
-package io.meridian.config.evaluator;
+package io.meridian.config.rules;
 
-import io.github.jamsesso.jsonlogic.JsonLogic;
-import io.meridian.config.evaluator.Interpreter.Call;
+import io.meridian.config.rules.Interpreter.Call;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.function.Function;
 
-/** flagd's operators for texts, and replacements for those of the library that are inexact or slow. */
+/** The operators. As in the conditions of members, a test of a value of another type is false. */
 final class Operators {
+  /** An operator for two numbers. */
+  interface Numeric {
+    Object apply(double left, double right);
+  }
+
   private Operators() {}
+
+  static Interpreter.Operator ofNumbers(Numeric operator) {
+    return (arguments, attributes) ->
+        arguments[0].run(attributes) instanceof Double left && arguments[1].run(attributes) instanceof Double right
+            ? operator.apply(left, right)
+            : false;
+  }
+
+  static boolean areEqual(Call[] arguments, Function<String, Object> attributes) {
+    return Objects.equals(arguments[0].run(attributes), arguments[1].run(attributes));
+  }
+
+  static boolean isTruthy(Object value) {
+    if (value instanceof Boolean holds) {
+      return holds;
+    }
+    return value != null && !value.equals("") && !value.equals(0.0) && !(value instanceof List<?> items && items.isEmpty());
+  }
+
+  /** Searches a text or a list for a text. */
+  static Object contains(Call[] arguments, Function<String, Object> attributes) {
+    String part = (String) arguments[0].run(attributes);
+    Object within = arguments[1].run(attributes);
+    return within instanceof String text ? text.contains(part) : within instanceof List<?> items && items.contains(part);
+  }
 
   static Object startsWith(Call[] arguments, Function<String, Object> attributes) {
     return arguments[0].run(attributes) instanceof String text && text.startsWith((String) arguments[1].run(attributes));
@@ -20,7 +50,6 @@ final class Operators {
     return arguments[0].run(attributes) instanceof String text && text.endsWith((String) arguments[1].run(attributes));
   }
 
-  /** The library writes the unit 10000000 as {@code 1.0E7}. */
   static Object concatenate(Call[] arguments, Function<String, Object> attributes) {
     StringBuilder text = new StringBuilder(64);
     for (int at = 0; at < arguments.length; at++) {
@@ -36,7 +65,7 @@ final class Operators {
     return text.toString();
   }
 
-  /** The library copies and searches the list for each evaluation, and segments have thousands of keys. */
+  /** Uses a set, because segments have thousands of keys. */
   static Interpreter.Operator isOneOf(List<?> values) {
     Set<Object> set = new HashSet<>();
     for (Object value : values) {
@@ -48,11 +77,11 @@ final class Operators {
     return (arguments, attributes) -> set.contains(arguments[0].run(attributes));
   }
 
-  /** Like the next two, the library's {@code if} formats a path for each argument. */
+  /** Has conditions and results in turn, and optionally a last result. */
   static Object choose(Call[] arguments, Function<String, Object> attributes) {
     int at = 0;
     for (; at + 1 < arguments.length; at += 2) {
-      if (JsonLogic.truthy(arguments[at].run(attributes))) {
+      if (isTruthy(arguments[at].run(attributes))) {
         return arguments[at + 1].run(attributes);
       }
     }
@@ -71,7 +100,7 @@ final class Operators {
     Object value = null;
     for (int at = 0; at < arguments.length; at++) {
       value = arguments[at].run(attributes);
-      if (JsonLogic.truthy(value) == wanted) {
+      if (isTruthy(value) == wanted) {
         break;
       }
     }

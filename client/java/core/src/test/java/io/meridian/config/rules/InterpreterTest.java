@@ -1,4 +1,4 @@
-package io.meridian.config.evaluator;
+package io.meridian.config.rules;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -16,7 +16,7 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-class JsonLogicFlagsTest {
+class InterpreterTest {
   private static Object evaluate(String logic, Map<String, Object> context) throws Exception {
     Object tree = Parser.tree().parse(logic.replace('\'', '"').getBytes(StandardCharsets.UTF_8));
     return new Compiler(name -> Map.of("var", name)).compile(tree).run(context::get);
@@ -41,6 +41,15 @@ class JsonLogicFlagsTest {
   }
 
   @Test
+  void typesAreNotConverted() throws Exception {
+    Map<String, Object> context = Map.of("text", "17", "yes", true, "number", -4);
+    assertEquals(false, evaluate("{'<': [{'var': 'text'}, 18]}", context));
+    assertEquals(false, evaluate("{'===': [{'var': 'yes'}, 1]}", context));
+    assertEquals(false, evaluate("{'<=': [-9, {'var': 'number'}, -5]}", context));
+    assertEquals(true, evaluate("{'===': [{'%': [{'var': 'number'}, 1]}, 0]}", context));
+  }
+
+  @Test
   void whatCouldDifferIsLeftToMembers() {
     assertThrows(Inexact.class, () -> evaluate("{'var': 'targetingKey'}", Map.of("targetingKey", 42)));
     assertThrows(Inexact.class, () -> evaluate("{'var': 'tags.0'}", Map.of("tags", Arrays.asList(null, "a"))));
@@ -59,7 +68,7 @@ class JsonLogicFlagsTest {
   }
 
   @Test
-  void theClientFindsTheEvaluator() {
+  void theClientEvaluatesRulesWithoutAMember() {
     try (FakeMember member = new FakeMember(); MeridianClient client = member.client()) {
       member.setDocument(
           "shop/flags.flagd",

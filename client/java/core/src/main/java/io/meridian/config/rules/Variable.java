@@ -1,6 +1,6 @@
-package io.meridian.config.evaluator;
+package io.meridian.config.rules;
 
-import io.meridian.config.evaluator.Interpreter.Call;
+import io.meridian.config.rules.Interpreter.Call;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
@@ -31,7 +31,7 @@ final class Variable implements Interpreter.Operator {
     return new Variable(path);
   }
 
-  /** The library compares numbers as objects of the class Double, for which -0.0 is not 0.0. */
+  /** Numbers are compared as objects of the class Double, for which -0.0 is not 0.0. */
   static Object normalised(Object value) {
     return value instanceof Number number ? (Object) (number.doubleValue() + 0.0) : value;
   }
