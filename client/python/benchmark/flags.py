@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the processor time of a flag with five rules with that in LaunchDarkly's SDK.
 
-    pip install openfeature-flagd-core launchdarkly-server-sdk
+    pip install openfeature-sdk launchdarkly-server-sdk
     benchmark/flags.py target/release/meridian 25900
 
 It starts a member on this port and the next. LaunchDarkly's SDK reads the same rules from a file and sends no events. Each evaluation has
@@ -129,7 +129,6 @@ def main(program: str, port: int, folder: Path) -> None:
         finally:
             member.kill()
         compare("without members", shop, theirs)
-        # The last one, because rules stop remembering results once their attributes have had many values.
         compare("without members, and no number or version repeats", shop, theirs, is_unique=True)
 
 

@@ -14,10 +14,6 @@ sys.path.insert(0, str(Path(__file__).parents[1] / "src"))
 
 import meridian_config as meridian
 
-if os.environ.get("CONFORMANCE_EVALUATOR") == "none":
-    # Importing it now fails.
-    sys.modules["json_logic"] = None  # type: ignore[assignment]
-
 
 @dataclass(frozen=True)
 class Limits:
@@ -174,7 +170,8 @@ class Adapter:
         return found | {"error": details.error_code, "seconds": seconds}
 
     def flag(self, order: Order) -> Order:
-        return self.evaluate(self.provider(order), order)
+        flags = self.provider(order)
+        return self.evaluate(flags, order) | {"provider": flags.get_provider_status().value.lower()}
 
     def flags(self, order: Order) -> Order:
         return {"results": [self.evaluate(self.provider(order), case) for case in order["cases"]]}
@@ -207,7 +204,7 @@ class Adapter:
             self.behave(order["id"], events)
 
         watch = self.client.kv.watch_prefix if order.get("prefix") else self.client.kv.watch
-        self.maps[order["id"]] = keys = watch(order["key"], on_change=changed)
+        self.maps[order["id"]] = keys = watch(order["key"], on_change=changed, cache=order.get("cache"))
         return {"revision": keys.status().revision}
 
     def keys(self, order: Order) -> Order:
@@ -223,6 +220,9 @@ class Adapter:
     def register(self, order: Order) -> Order:
         self.registrations[order["id"]] = self.client.kv.register(order["key"], order["value"], order["ttl"])
         return {}
+
+    def registration(self, order: Order) -> Order:
+        return {"state": self.registrations[order["id"]].state}
 
     def callbacks(self, order: Order) -> Order:
         if "id" not in order:

@@ -1,5 +1,6 @@
 """Streams that break or end."""
 
+import ctypes
 import os
 import signal
 import tempfile
@@ -90,6 +91,25 @@ class Streams(WithMember):
             threading.Timer(0.05, proceed.set).start()
             client.close()
             self.assertEqual(len(list(folder.glob("*.last"))), 1)
+
+    def test_a_fork_without_hooks_follows_changes(self) -> None:
+        def stream(number: int, _: str, write: Write) -> None:
+            write(document(number + 1) + revision(number + 1))
+            time.sleep(60)
+
+        _, client = self.client(stream)
+        live = client.config("checkout").document("limits").live()
+        eventually(lambda: live.get() == 2)
+        # All threads wait now, as those of a server's main process do.
+        time.sleep(0.2)
+        if (child := ctypes.PyDLL(None).fork()) == 0:
+            signal.alarm(20)
+            try:
+                eventually(lambda: live.get() > 2)
+                os._exit(0)
+            finally:
+                os._exit(1)
+        self.assertEqual(os.waitpid(child, 0)[1], 0)
 
     def test_a_forked_process_switches_with_all_instances(self) -> None:
         def stream(number: int, _: str, write: Write) -> None:

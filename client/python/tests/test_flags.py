@@ -38,6 +38,8 @@ _FLAGS = {
     "adult": switch({">=": [{"var": "value"}, 18]}),
     "group": switch({"in": ["qa", {"var": "value"}]}),
     "key": switch({"===": [{"var": "targetingKey"}, "42"]}),
+    "newer": switch({"matches": [{"var": "value"}, "a+"]}),
+    "killed": {"variants": {"off": False}, "defaultVariant": "off"},
     "page": {"variants": {"a": {"rows": [1]}}, "defaultVariant": "a", "metadata": {"owner": "ann"}},
 }
 _DEFINITIONS = {
@@ -47,6 +49,7 @@ _DEFINITIONS = {
     },
     "needs": {name: {"attributes": ["value"]} for name in _FLAGS},
     "remote": ["stored"],
+    "disabled": ["killed"],
 }
 
 
@@ -75,6 +78,18 @@ class Flags(WithMember):
                     self.assertIs(self.checkout.flag(name, not expected, {"value": value}), expected)
         self.assertTrue(self.checkout.flag("key", False, {"targetingKey": 42}))
         self.assertFalse([path for path in self.server.paths if "ofrep" in path])
+
+    def test_an_unknown_operator_is_left_to_a_member(self) -> None:
+        self.server.replies[f"{_OFREP}/evaluate/flags/newer"] = lambda _: Reply(200, {"value": True, "reason": "SPLIT"})
+        self.assertTrue(self.checkout.flag("newer", False, {"value": "a"}))
+
+    def test_a_result_names_the_kill_switch_and_stale_definitions(self) -> None:
+        self.assertEqual(self.checkout.evaluate_flag("killed", {})["reason"], "DISABLED")
+        client = meridian.FakeClient(flags={"basket": True})
+        checkout = client.config("checkout")
+        self.assertNotIn("stale", checkout.evaluate_flag("basket", {}))
+        client.fail_with(meridian.Unavailable("away", code="UNAVAILABLE"))
+        self.assertTrue(checkout.evaluate_flag("basket", {})["stale"])
 
     def test_a_caller_cannot_change_a_variant(self) -> None:
         self.checkout.evaluate_flag("page", {})["value"]["rows"].append(2)

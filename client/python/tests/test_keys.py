@@ -58,6 +58,19 @@ class LiveMaps(unittest.TestCase):
         found = [(batch.reset, event.type) for batch in batches for event in batch.events]
         self.assertEqual(found, [(True, "put"), (False, "delete")])
 
+    def test_a_registration_waits_for_another_owner_and_survives_its_replacement(self) -> None:
+        keys = self.client.kv
+        with keys.lease(5) as other:
+            keys.put("a/1", "other", other)
+            first = keys.register("a/1", "first")
+            self.assertEqual(first.state, "taken")
+        self.assertEqual(first.state, "registered")
+        with keys.register("a/1", "second"):
+            first.close()
+            keys.delete("a/1")
+            self.assertEqual([entry.text() for entry in keys.list("a/1")], ["second"])
+        self.assertIsNone(keys.get("a/1"))
+
     def test_the_size_is_limited(self) -> None:
         with self.assertRaisesRegex(meridian.MeridianError, "max_keys"):
             self.client.kv.watch_prefix("", max_keys=1)

@@ -17,8 +17,9 @@ from .errors import (
     Unavailable,
 )
 from .keys.entry import Batch, Entry, KeyEvent, Snapshot, Swap
-from .keys.lease import Lease, Registration
+from .keys.lease import Lease
 from .keys.live import LiveKeys
+from .keys.registration import Registration, RegistrationState
 from .keys.store import Keys
 from .live import Live, Rejected, State, Status
 from .secret import Secret
@@ -43,6 +44,7 @@ __all__ = [
     "OutcomeUnknown",
     "PermissionDenied",
     "Registration",
+    "RegistrationState",
     "Rejected",
     "Secret",
     "Snapshot",

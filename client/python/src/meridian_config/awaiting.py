@@ -19,15 +19,10 @@ T = TypeVar("T")
 _THREADS_MAX = 64
 
 
-def _reset() -> None:
-    global _worker
-    _worker = Worker("meridian-await", _THREADS_MAX)
-
-
-_worker: Worker
-_reset()
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_reset)
+@functools.lru_cache(1)
+def _worker(pid: int) -> Worker:
+    """The threads of a process. A forked one has none of its parent's."""
+    return Worker("meridian-await", _THREADS_MAX)
 
 
 async def in_thread(run: Callable[[], T], *, closes: bool = False) -> T:
@@ -43,9 +38,9 @@ async def in_thread(run: Callable[[], T], *, closes: bool = False) -> T:
 
     def discard(_: object) -> None:
         if not future.cancelled() and future.exception() is None:
-            _worker.submit(future, future.result().close)
+            _worker(os.getpid()).submit(future, future.result().close)
 
-    _worker.submit(future, complete)
+    _worker(os.getpid()).submit(future, complete)
     try:
         result: T = await asyncio.wrap_future(future)
     except asyncio.CancelledError:

@@ -7,6 +7,7 @@
 
 import dataclasses
 import logging
+import math
 import threading
 import time
 from collections.abc import Callable
@@ -18,6 +19,7 @@ from .address import Address, Content, Kind
 from .cache import CacheFile
 from .callback import Callback
 from .errors import InvalidDocument, MeridianError, Unavailable
+from .pulse import ANSWER_SECONDS, Pulse, checked
 from .status import DIRECT, Origin, Rejected, State, Status
 
 if TYPE_CHECKING:
@@ -82,6 +84,9 @@ class Binding(Generic[T]):
         # Whether a member has sent the document, or has said why it does not.
         self.has_answer = False
         self.is_closed = False
+        # The signs of life of the feed, and until when the answer that has opened the value counts.
+        self.pulse: Pulse | None = None
+        self._answered_until = 0.0
         self._was_offered = False
         self._callbacks: tuple[Callback, ...] = ()
         self._listeners: tuple[Callable[[], None], ...] = ()
@@ -124,6 +129,8 @@ class Binding(Generic[T]):
         with self._changed:
             if self.newest.content is None:
                 self.held = self.used = self.newest = self._called = Held(value, content)
+                if state is State.CONNECTED:
+                    self._answered_until = time.monotonic() + ANSWER_SECONDS
                 self.set_status(state=state, revision=content.revision, read_revision=content.read_revision)
 
     def start_without(self, error: MeridianError) -> None:
@@ -149,6 +156,15 @@ class Binding(Generic[T]):
         """What the program uses, whether its callbacks have failed on it, and what it has rejected since."""
         with self._changed:
             return self.used, self.failure, self.status.rejected
+
+    def connected_until(self) -> float:
+        """When the last sign of life ends, on the monotonic clock."""
+        if self.pulse is None:
+            return math.inf
+        return 0.0 if self.is_closed else max(self.pulse.until, self._answered_until)
+
+    def present_status(self) -> Status:
+        return checked(self.status, self.connected_until())
 
     def set_status(self, **changes: Any) -> None:
         with self._changed:

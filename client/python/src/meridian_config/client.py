@@ -5,6 +5,7 @@ import warnings
 from collections.abc import Mapping, Sequence
 from typing import Any, Self, cast
 
+from . import fork
 from .address import SECRETS, Address, Content, Kind, Target
 from .awaiting import awaitable, in_thread
 from .binding import Binding
@@ -16,11 +17,9 @@ from .opening import Opening, source_of
 from .request import Request
 from .secret import Secret, parse_secret
 from .session import Session
-from .settings import Settings, known_options
+from .settings import Folder, Settings, known_options
 
 __all__ = ["Client", "Configuration", "Document"]
-
-Folder = str | os.PathLike[str] | None
 
 
 class Client:
@@ -87,7 +86,7 @@ class Client:
             tuple(sorted((labels or {}).items())),
             committed_only,
         )
-        return Configuration(self._session, application, target, self._cache(cache))
+        return Configuration(self._session, application, target, settings.cache_folder(cache))
 
     def secret_get(self, name: str) -> Secret:
         """Reads a secret, such as ``checkout/db@prod``."""
@@ -102,8 +101,9 @@ class Client:
     def secret_live(self, name: str, *, cache: Folder = None, timeout: float | None = None) -> Live[Secret]:
         """Opens a value that follows a secret. With a ``cache``, the program can start while no member is reachable."""
         address = Address(SECRETS, name, Target(), Kind.SECRET)
+        folder = self._session.settings.cache_folder(cache)
         # The opening fails unless it replaces this placeholder.
-        binding = Binding(cast(Secret, None), source_of(self._session, address, parse_secret, self._cache(cache)))
+        binding = Binding(cast(Secret, None), source_of(self._session, address, parse_secret, folder))
         Opening(binding, has_default=False, timeout=timeout).by_stream()
         return Live._of(binding)
 
@@ -120,6 +120,7 @@ class Client:
 
     def count_request(self, has_failed: bool = False) -> None:
         """Counts a request of the program. A rollout is aborted if instances with new values have more failures."""
+        fork.notice()
         self._session.reports.count(has_failed)
 
     def close(self) -> None:
@@ -142,9 +143,6 @@ class Client:
 
     def __repr__(self) -> str:
         return f"<Client {self._session.members.addresses()}>"
-
-    def _cache(self, given: Folder) -> str:
-        return self._session.settings.cache if given is None else os.fspath(given)
 
     def forget(self, live: Live[Any]) -> None:
         """Deprecated: use `Live.close`."""

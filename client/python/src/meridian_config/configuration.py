@@ -43,12 +43,15 @@ class Configuration:
         return await self._flags().value_async(name, default, with_text_key(context))
 
     def evaluate_flag(self, name: str, context: Mapping[str, Any]) -> dict[str, Any]:
-        """Evaluates a flag. The answer has the fields of OFREP. Raises `MeridianError` if it needs a member that does not answer."""
-        return self._flags().evaluate(name, context).answer(name)
+        """Evaluates a flag. The answer has the fields of OFREP, and ``stale`` while the definitions are not followed.
+
+        Raises `MeridianError` if it needs a member that does not answer.
+        """
+        return self._flags().answer(name, self._flags().evaluate(name, context))
 
     async def evaluate_flag_async(self, name: str, context: Mapping[str, Any]) -> dict[str, Any]:
         """The awaitable form of `evaluate_flag`."""
-        return (await self._flags().evaluate_async(name, context)).answer(name)
+        return self._flags().answer(name, await self._flags().evaluate_async(name, context))
 
     def expose(self, flag: str, context: Mapping[str, Any]) -> None:
         """Tells experiments that a user has seen the variant of a flag. Events are sent in the background."""

@@ -106,6 +106,7 @@ class Feed(Follower):
             followed = self._followed.setdefault(names, _Followed(address))
             if binding not in followed.bindings:
                 followed.bindings = (*followed.bindings, binding)
+            binding.pulse = self.pulse
             is_known = followed.content is not None
             if not is_known:
                 self._renew()

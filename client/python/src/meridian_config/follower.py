@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from .errors import MeridianError, Unavailable
 from .members import Members, Pauses, requested_pause
+from .pulse import Pulse
 from .request import Request
 from .stream import Stream
 from .worker import join, stack_of
@@ -26,6 +27,7 @@ class Follower(ABC):
     def __init__(self, members: Members, thread_name: str) -> None:
         self._members = members
         self._thread_name = thread_name
+        self.pulse = Pulse()
         self._is_closed = False
         # Counts the calls of `_renew`. An earlier stream has not failed when it ends.
         self._generation = 0
@@ -76,7 +78,7 @@ class Follower(ABC):
             self._stream.close()
 
     def _open(self, request: Request, generation: int) -> Stream:
-        stream = Stream(self._members, request, self._failures)
+        stream = Stream(self._members, request, self._failures, self.pulse)
         with self._condition:
             self._stream = stream
             if self._generation != generation or self._is_closed:

@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator, Callable
 from typing import Generic, TypeVar
 
+from . import fork
 from .address import Address
 from .awaiting import Signal, in_thread
 from .binding import Binding, Held
@@ -17,7 +18,8 @@ T = TypeVar("T")
 class Live(Generic[T]):
     """A document or a secret as a value that follows its changes. All methods can be called from any thread.
 
-    `get` takes no lock, sends no request and never waits. If a new document does not fit the program's type, the last valid value stays.
+    `get` takes no lock and sends no request. Only the first call after a fork without hooks waits, for up to two seconds. If a new document
+    does not fit the program's type, the last valid value stays.
     """
 
     def __init__(self, value: T, *, status: Status | None = None) -> None:
@@ -50,11 +52,13 @@ class Live(Generic[T]):
 
     def get(self) -> T:
         """The current value."""
+        fork.notice()
         return self._binding.held.value
 
     def status(self) -> Status:
         """Where the value comes from, and what was rejected."""
-        return self._binding.status
+        fork.notice()
+        return self._binding.present_status()
 
     def on_change(self, callback: Callable[[T], object]) -> Callable[[], None]:
         """Calls a function with each new value, and returns a function that ends this.
@@ -64,10 +68,12 @@ class Live(Generic[T]):
 
         The instance is reported as failed if a callback raises an error or runs for more than ten seconds.
         """
+        fork.notice()
         return self._binding.subscribe(Callback.here(callback))
 
     def changes(self) -> AsyncIterator[T]:
         """The new values, for ``async for``, until the value or its client is closed. Values in quick succession are combined."""
+        fork.notice()
         return self._changes(self._binding.held)
 
     async def _changes(self, seen: Held[T]) -> AsyncIterator[T]:
@@ -97,6 +103,7 @@ class Live(Generic[T]):
 
     def close(self) -> None:
         """Stops following the document. The value stays."""
+        fork.notice()
         if (source := self._binding.source) is not None:
             source.session.forget(self._binding)
         self._binding.close()

@@ -6,7 +6,6 @@ not Meridian's count as failures, and so do members of an earlier epoch, which a
 
 import copy
 import http.client
-import json
 import logging
 import random
 import threading
@@ -166,9 +165,8 @@ class Members:
         return Unavailable(message, code="UNAVAILABLE")
 
     def _attempt(self, endpoint: Endpoint, request: Request, seconds: float) -> Answer:
-        content = None if request.body is None else json.dumps(request.body).encode()
         try:
-            answer = self._send(endpoint, request, content, seconds)
+            answer = self._send(endpoint, request, request.content(), seconds)
         except BROKEN as broken:
             self.leave(endpoint)
             self._move_streams(endpoint)
@@ -207,7 +205,10 @@ class Members:
         file = self._settings.token_file
         if error.status == 401 and error.code != "AGENT_CREDENTIAL" and (file or self._settings.token):
             token = f"the token in {file}" if file else "the token"
-            error.args = (f"{token} was rejected; it may have expired ({error})",)
+            causes = "it may have expired, or be unknown after a restore of the cluster"
+            if error.code == "USER_NAME_EMPTY":
+                causes = "it is empty"
+            error.args = (f"{token} was rejected; {causes} ({error})",)
         return error
 
     def _send(self, endpoint: Endpoint, request: Request, content: bytes | None, seconds: float) -> Answer:

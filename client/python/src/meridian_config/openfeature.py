@@ -13,7 +13,7 @@ from openfeature.flag_evaluation import FlagResolutionDetails, FlagValueType, Re
 from openfeature.provider import AbstractProvider, Metadata
 
 from .awaiting import in_thread
-from .errors import MeridianError, NotFound, PermissionDenied
+from .errors import MeridianError
 from .flags.context import TARGETING_KEY, Context, to_json
 from .flags.evaluation import Flags, failed
 from .flags.result import NO_VALUE, Result
@@ -29,6 +29,8 @@ _METADATA = Metadata(name="meridian")
 _REASONS: dict[str, str] = {reason.value: reason for reason in Reason}
 # OpenFeature announces that a provider is ready after its initialization, which must not overwrite that it is stale.
 _FIRST_EVENT_SECONDS = 0.1
+# No event says that heartbeats are missing.
+_CHECK_SECONDS = 0.5
 
 
 class MeridianProvider(AbstractProvider):
@@ -64,9 +66,11 @@ class MeridianProvider(AbstractProvider):
 
     def _announce(self) -> None:
         assert self._flags is not None
-        definitions, trouble = self._flags.definitions.held.value, self._flags.definitions.trouble
-        # Without a document or the permission to follow it, the answers are still current.
-        is_stale = trouble is not None and not isinstance(trouble, NotFound | PermissionDenied)
+        if self._stop is None:
+            return
+        self._flags.session.callbacks.submit(self, self._announce, _CHECK_SECONDS)
+        definitions, trouble = self._flags.definitions.held.value, self._flags.definitions.staleness()
+        is_stale = trouble is not None
         if is_stale != self._is_stale:
             self._is_stale = is_stale
             emit = self.emit_provider_stale if is_stale else self.emit_provider_ready

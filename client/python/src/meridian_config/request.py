@@ -29,6 +29,10 @@ class Request:
     is_urgent: bool = False
     """It is sent although the members have asked for a pause."""
 
+    def content(self) -> bytes | None:
+        """The body as JSON, unless it is encoded already."""
+        return self.body if self.body is None or isinstance(self.body, bytes) else json.dumps(self.body).encode()
+
 
 @dataclass(frozen=True)
 class Answer:

@@ -1,20 +1,21 @@
 """What a client consists of: its members, threads, feeds, watches, leases and reports, and what happens to them at a fork."""
 
+import contextlib
 import logging
-import os
 import random
 import threading
 import time
-import weakref
-from collections.abc import Hashable
+from collections.abc import Hashable, Set
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from . import fork
 from .address import Address, Content, Kind
 from .binding import Binding
 from .cache import CacheError, Entry
 from .errors import MeridianError, closed
 from .feed import Feed
+from .keys.registrar import Registrar
 from .members import Members
 from .reports import Reports
 from .request import Answer, Request
@@ -23,7 +24,7 @@ from .worker import Worker
 
 if TYPE_CHECKING:
     from .flags.evaluation import Flags
-    from .keys.lease import Lease, Registration
+    from .keys.lease import Lease
     from .keys.watch import Watch
 
 log = logging.getLogger("meridian")
@@ -39,6 +40,8 @@ class Session:
     """The shared state behind a `Client`. No thread starts before it is needed."""
 
     def __init__(self, settings: Settings) -> None:
+        # Otherwise the first use would take this client for one of the parent.
+        fork.notice()
         self.settings = settings
         self.members = Members(settings)
         self.reports = Reports(self)
@@ -49,7 +52,7 @@ class Session:
         self._feed_of: dict[Binding[Any], Feed] = {}
         self._has_shared_streams = True
         self._begin_process()
-        _sessions.add(self)
+        fork.heirs.add(self)
 
     def _begin_process(self) -> None:
         """Creates everything that belongs to one process."""
@@ -58,7 +61,8 @@ class Session:
         # Held while the values of one revision are replaced, so that a callback does not begin with a part of them.
         self.showing = threading.Lock()
         # A forked process neither renews nor revokes the leases of its parent.
-        self.leases: set[Lease | Registration] = set()
+        self.leases: set[Lease] = set()
+        self.registrar = Registrar(self)
         # Each kind of work has its own threads, so that slow callbacks or flags delay no renewal of a lease.
         self.callbacks = Worker("meridian-callbacks", _CALLBACK_THREADS_MAX)
         self.background = Worker("meridian-background", _REQUEST_THREADS_MAX)
@@ -67,6 +71,7 @@ class Session:
         self.disk = Worker("meridian-cache", 1)
 
     def ensure_open(self) -> None:
+        fork.notice()
         if self.is_closed:
             raise closed()
 
@@ -92,6 +97,7 @@ class Session:
     def follow(self, binding: Binding[Any], *, is_alone: bool = False) -> None:
         """Adds a live value to the feed of its target."""
         assert binding.source is not None
+        fork.notice()
         address = binding.source.address
         # One stream cannot have both forms of the document `flags`.
         is_plain_flags = address.kind is Kind.DOCUMENT and address.document == "flags"
@@ -133,6 +139,10 @@ class Session:
             self.watches.add(watch)
             watch.start()
 
+    def watch_claims(self, keys: Set[bytes]) -> None:
+        """Follows the registered keys."""
+        self.registrar.watch.follow(keys)
+
     def refresh(self, timeout: float | None, binding: Binding[Any] | None = None) -> None:
         """Waits until a live value, or all of them, have all changes up to now."""
         self.ensure_open()
@@ -171,18 +181,20 @@ class Session:
         binding.set_status(cache_trouble=trouble)
 
     def close(self) -> None:
+        fork.notice()
         with self.lock:
             if self.is_closed:
                 return
             self.is_closed = True
             bindings, self._feed_of = list(self._feed_of), {}
             feeds, watches = self.feeds(), list(self.watches)
-        _sessions.discard(self)
+        fork.heirs.discard(self)
         workers = [self.callbacks, self.background, self.evaluations, self.renewals]
         for worker in workers:
             worker.close()
         for watch in watches:
             watch.close()
+        self.registrar.close()
         self._say_farewell()
         for feed in feeds:
             feed.close()
@@ -190,7 +202,7 @@ class Session:
             binding.close()
         self.members.close()
         deadline = time.monotonic() + _CLOSE_SECONDS
-        for follower in (*feeds, *watches):
+        for follower in (*feeds, *watches, self.registrar.watch):
             follower.join(deadline)
         unwritten = self.disk.close()
         self.disk.join(deadline)
@@ -212,7 +224,7 @@ class Session:
         self.reports.end(_FAREWELL_SECONDS)
 
     def after_fork(self, number: int) -> None:
-        """Continues in a forked process, as another process of the same instance. ``number`` counts the forks."""
+        """Continues in a forked process, as another process of the same instance. ``number`` distinguishes it from its siblings."""
         self.members.reset()
         self._begin_process()
         self.reports.after_fork(number)
@@ -231,20 +243,10 @@ class Session:
         for flags in list(self.flags.values()):
             flags.resume()
 
-
-_sessions: "weakref.WeakSet[Session]" = weakref.WeakSet()
-_forks = 0
-
-
-def _before_fork() -> None:
-    global _forks
-    _forks += 1
-
-
-def _after_fork_in_child() -> None:
-    for session in list(_sessions):
-        session.after_fork(_forks)
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_before_fork, after_in_child=_after_fork_in_child)
+    def catch_up(self, deadline: float) -> None:
+        """Waits until the values have the changes since the fork, unless no member answers."""
+        for feed in self.feeds():
+            with contextlib.suppress(MeridianError):
+                feed.wait_for(feed.reconnect(), deadline)
+        for watch in list(self.watches):
+            watch.catch_up(deadline)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, TypeVar, cast
 from urllib.parse import urlsplit
 
+Folder = str | os.PathLike[str] | None
 F = TypeVar("F", bound=Callable[..., Any])
 
 _DEFAULT_ENDPOINT = "http://127.0.0.1:2379"
@@ -111,6 +112,10 @@ class Settings:
             region=os.environ.get("MERIDIAN_REGION", ""),
             cache=os.environ.get("MERIDIAN_CACHE", ""),
         )
+
+    def cache_folder(self, given: Folder) -> str:
+        """The folder for an argument ``cache``; empty for none."""
+        return self.cache if given is None else os.fspath(given)
 
     def current_token(self) -> str | None:
         """The token. Its file is read each time, because it may have been replaced."""

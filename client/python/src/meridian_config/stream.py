@@ -2,19 +2,22 @@
 
 import contextlib
 import http.client
-import json
+import time
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from .connection import BROKEN, Connection
 from .errors import Unavailable
 from .members import CONNECT_SECONDS, Members, headers_of
+from .pulse import Pulse
 from .request import Answer, Request
 
 _HEARTBEAT_MS = 1_000
 _MISSED_HEARTBEATS = 3
 # The interval of members that do not confirm another one.
 _OLD_HEARTBEAT_SECONDS = 15.0
+# After a pause of the process, old heartbeats wait in the socket. They are all read within this time.
+_BACKLOG_SECONDS = 0.5
 _BLOCK_BYTES_MAX = 256 << 20
 _EVENTS = "text/event-stream"
 
@@ -31,12 +34,13 @@ class Event:
 class Stream:
     """One stream at the current member. Reading raises the member's error, and `Unavailable` when the stream breaks or ends."""
 
-    def __init__(self, members: Members, request: Request, failures: int) -> None:
+    def __init__(self, members: Members, request: Request, failures: int, pulse: Pulse) -> None:
         self.endpoint = members.choose()
         # The headers of the response, once it has begun.
         self.headers: dict[str, str] = {}
         self._members = members
         self._request = request
+        self._pulse = pulse
         self._answer_seconds = members.answer_seconds(failures)
         self._connection: Connection | None = None
         self._is_closed = False
@@ -68,9 +72,10 @@ class Stream:
                     interval = max(int(self.headers["meridian-heartbeat-ms"]), _HEARTBEAT_MS) / 1_000
                 else:
                     self._members.end_on_failure(self._connection)
+                    self._pulse.beat(_MISSED_HEARTBEATS * interval)
                 # A timeout of the socket does not occur while data is waiting, however long the program has paused.
                 self._connection.set_timeout(_MISSED_HEARTBEATS * interval)
-                yield from self._split(response, separator)
+                yield from self._split(response, separator, _MISSED_HEARTBEATS * interval)
         except BROKEN as error:
             problem = str(error) or "the connection was closed"
         if not self._is_closed:
@@ -82,9 +87,8 @@ class Stream:
             raise OSError("the stream was closed")
         own = {"Accept": media_type, "Meridian-Heartbeat-Ms": str(_HEARTBEAT_MS), "Grpc-Metadata-Hasleader": "true"}
         request = replace(self._request, headers={**own, **self._request.headers})
-        content = None if request.body is None else json.dumps(request.body).encode()
         connection.set_timeout(self._answer_seconds)
-        response = connection.send(request.method, request.path, content, self._members.headers(request))
+        response = connection.send(request.method, request.path, request.content(), self._members.headers(request))
         self.headers = headers_of(response)
         try:
             answer = Answer(response.status, self.headers, b"" if response.status == 200 else response.read())
@@ -95,14 +99,20 @@ class Stream:
             raise
         return response
 
-    def _split(self, response: http.client.HTTPResponse, separator: bytes) -> Iterator[bytes]:
+    def _split(self, response: http.client.HTTPResponse, separator: bytes, silence_max: float) -> Iterator[bytes]:
         cluster = self._members.cluster()
+        heard, backlog_until = time.monotonic(), 0.0
         yield b""
         buffer = bytearray()
         while part := response.read1(1 << 16):
             if self._members.cluster() != cluster:
                 # Members of the earlier cluster can still run, and send heartbeats.
                 raise OSError("the client uses another cluster now")
+            before, heard = heard, time.monotonic()
+            if heard - before > silence_max:
+                backlog_until = heard + _BACKLOG_SECONDS
+            elif heard >= backlog_until:
+                self._pulse.beat(silence_max)
             start = max(0, len(buffer) - 1)
             buffer += part
             while (end := buffer.find(separator, start)) >= 0:

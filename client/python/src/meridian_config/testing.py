@@ -10,7 +10,7 @@ returns. Documents are the same in all environments, and flags in all applicatio
 import base64
 import dataclasses
 import json
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Hashable, Mapping, Set
 from typing import Any
 from urllib.parse import unquote
 
@@ -18,6 +18,7 @@ from .address import SECRETS, Content, Kind
 from .binding import Binding
 from .client import Client
 from .errors import MeridianError, NotFound
+from .keys.claim_watch import changes_of
 from .keys.entry import Text, to_bytes
 from .keys.memory import MemoryKeys
 from .keys.watch import Watch
@@ -116,6 +117,7 @@ class _FakeSession(Session):
             watch.map.set_state(State.CONNECTED if error is None else State.STALE, error)
         if error is None:
             self._offer(self._opened)
+            self.registrar.changed([(claim.keys.key, None) for claim in self.registrar.claims()])
         else:
             for binding in self._opened:
                 binding.lost(error)
@@ -146,6 +148,9 @@ class _FakeSession(Session):
     def watch(self, watch: Watch) -> None:
         self.watches.add(watch)
         watch.map.deliver()
+
+    def watch_claims(self, keys: Set[bytes]) -> None:
+        """`_answer_keys` passes the events on."""
 
     def close(self) -> None:
         super().close()
@@ -180,6 +185,7 @@ class _FakeSession(Session):
                     events, self._keys.events = self._keys.events, []
                     for watch in list(self.watches):
                         watch.apply({"created": True, "events": [event for key, event in events if key in watch.keys]})
+                    self.registrar.changed(changes_of([event for _, event in events]))
             finally:
                 self._is_delivering = False
         return answer

@@ -1,14 +1,13 @@
 """The definitions of the flags of an application, as a member has compiled them for flagd."""
 
-import functools
 import json
 import logging
 from collections.abc import Callable
-from types import ModuleType
 from typing import Any
 
 from ..errors import InvalidDocument, MeridianError
 from .context import Context
+from .logic import Rules
 from .result import NO_VALUE, Result
 from .usage import Usage
 
@@ -16,17 +15,6 @@ log = logging.getLogger("meridian")
 
 # Returns None if only a member can evaluate the flag for this context.
 Evaluate = Callable[[Context], Result | None]
-
-
-@functools.cache
-def evaluator() -> ModuleType | None:
-    """The optional module that evaluates rules."""
-    try:
-        from . import logic
-    except ImportError:
-        log.info("flags with rules are evaluated by a member; install meridian-config[flags] to avoid the requests")
-        return None
-    return logic
 
 
 def _ask_member(_: Context) -> None:
@@ -50,6 +38,8 @@ class Definitions:
         self._metadata = fields["flagd"].get("metadata", {})
         self._needs: dict[str, Any] = fields.get("needs", {})
         self._remote = frozenset(fields.get("remote", ()))
+        # For flagd, a disabled flag with an `off` variant is a constant.
+        self._disabled = frozenset(fields.get("disabled", ()))
         self._usage = usage
         self._prepared: dict[str, Evaluate] = {}
 
@@ -71,7 +61,7 @@ class Definitions:
         names = self._flags.keys() | before._flags.keys()
         if (self._evaluators, self._metadata) == (before._evaluators, before._metadata):
             names = {name for name in names if self._flags.get(name) != before._flags.get(name)}
-        return sorted(names | self._remote | before._remote)
+        return sorted(names | self._remote | before._remote | (self._disabled ^ before._disabled))
 
     def _prepare(self, name: str) -> Evaluate:
         if name in self._remote:
@@ -80,6 +70,8 @@ class Definitions:
         targeting, default = flag.get("targeting"), flag.get("defaultVariant")
         if flag.get("state") == "DISABLED":
             constant = self._result(name, None, "DISABLED")
+        elif name in self._disabled:
+            constant = self._result(name, default, "DISABLED")
         elif not targeting:
             constant = self._result(name, default, "STATIC" if default else "DEFAULT")
         elif len(parts := targeting.get("if", ())) == 2 and parts[0] is True and isinstance(parts[1], str):
@@ -90,12 +82,11 @@ class Definitions:
         return lambda _: constant
 
     def _with_rules(self, name: str) -> Evaluate:
-        flag, logic = self._flags[name], evaluator()
+        flag = self._flags[name]
         try:
-            if logic is None or (self._needs[name].get("hashing") and not logic.hashes_like_members()):
-                return _ask_member
-            variant_of = logic.Rules(flag["targeting"], self._evaluators).variant
+            variant_of = Rules(flag["targeting"], self._evaluators).variant
         except Exception as error:
+            # For example an operator of a newer member.
             log.debug("flag %s is evaluated by a member: preparing it raised %s", name, type(error).__name__)
             return _ask_member
         results = {variant: self._result(name, variant, "TARGETING_MATCH") for variant in flag["variants"]}
@@ -105,7 +96,7 @@ class Definitions:
             try:
                 return results[variant_of(context)]
             except Exception:
-                # An unusual context, or logic of a newer member.
+                # An unusual context.
                 return None
 
         return evaluate

@@ -7,12 +7,13 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from .. import fork
 from ..address import Address
 from ..awaiting import in_thread
 from ..errors import MeridianError, PermissionDenied
 from ..opening import Opening, source_of
 from .context import Context
-from .definitions import Definitions, evaluator, not_found
+from .definitions import Definitions, not_found
 from .followed import FollowedDefinitions
 from .remote import Question, Remote
 from .result import NO_VALUE, Result
@@ -51,6 +52,7 @@ class Flags:
     @classmethod
     def of(cls, session: "Session", address: Address, cache: str) -> "Flags":
         """The one object of a client for these arguments."""
+        fork.notice()
         with session.lock:
             if (address, cache) not in session.flags:
                 session.flags[address, cache] = cls(session, address, cache)
@@ -58,16 +60,16 @@ class Flags:
 
     def open(self) -> None:
         """Waits up to two seconds for the definitions, and then uses the cache. It does not fail for want of members."""
+        fork.notice()
         with self._opening:
             if not self._is_open:
-                # The import must not delay a later evaluation.
-                evaluator()
                 Opening(self.definitions, has_default=True, timeout=None).by_stream()
                 self._usage.start()
                 self._is_open = True
 
     def evaluate(self, name: str, context: Context) -> Result:
         """Raises `MeridianError` if the flag needs a member that does not answer, and has no last result."""
+        fork.notice()
         if not self._is_open:
             self.open()
         if (result := self._local(name, context)) is not None:
@@ -81,6 +83,7 @@ class Flags:
             return self._after_failure(name, context, error)
 
     async def evaluate_async(self, name: str, context: Context) -> Result:
+        fork.notice()
         if not self._is_open:
             await in_thread(self.open)
         if (result := self._local(name, context)) is not None:
@@ -92,6 +95,11 @@ class Flags:
             return self._remote.conclude(question)
         except MeridianError as error:
             return self._after_failure(name, context, error)
+
+    def answer(self, name: str, result: Result) -> dict[str, Any]:
+        """The answer of OFREP, with ``stale`` if it may be out of date."""
+        is_stale = result.reason == "STALE" or self.definitions.staleness() is not None
+        return result.answer(name) | ({"stale": True} if is_stale else {})
 
     def value(self, name: str, default: T, context: Context) -> T:
         try:
@@ -161,6 +169,8 @@ class Flags:
         """Starts the reports of a forked process."""
         if self._is_open:
             self._usage.start()
+            # The providers check the heartbeats with a timer.
+            self.definitions._notify()
 
 
 def failed(error: MeridianError) -> Result:

@@ -1,10 +1,12 @@
 """The definitions of flags as a live value."""
 
 import logging
+import time
 
 from ..address import Content
 from ..binding import Binding, Source
-from ..errors import MeridianError, PermissionDenied, Unauthenticated, Unavailable
+from ..errors import MeridianError, NotFound, PermissionDenied, Unauthenticated, Unavailable
+from ..pulse import silent
 from ..status import DIRECT, Origin
 from .definitions import Definitions
 from .remote import Remote
@@ -29,7 +31,19 @@ class FollowedDefinitions(Binding[Definitions | None]):
         """Members that do not compile definitions may refuse the whole report because of them."""
         return self._has_arrived
 
+    def staleness(self) -> MeridianError | None:
+        """Why evaluations may use old definitions; None if they do not."""
+        trouble = self.trouble
+        # Without definitions and the permission to follow them, the members answer.
+        if isinstance(trouble, PermissionDenied) and self.held.value is None:
+            return None
+        if trouble is not None and not isinstance(trouble, NotFound):
+            return trouble
+        return silent() if time.monotonic() >= self.connected_until() else None
+
     def offer(self, content: Content) -> bool:
+        # The text alone does not show a change of a flag that only members evaluate.
+        self._remote.use_definitions((content.revision, content.sha256, content.rollout, hash(content.text)))
         is_new = super().offer(content)
         self.is_missing = self.is_refused = False
         definitions = self.newest.value
@@ -44,6 +58,7 @@ class FollowedDefinitions(Binding[Definitions | None]):
             super()._keep(content)
 
     def missing(self, revision: int, error: MeridianError) -> None:
+        self._remote.use_definitions(error.code)
         self.is_missing, self.is_refused = error.code != "NOT_SERVED", False
         if not self.is_missing:
             self._advise(str(error))

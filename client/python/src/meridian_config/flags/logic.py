@@ -1,202 +1,183 @@
-"""Evaluates the rules of a flag with OpenFeature's ``openfeature-flagd-core``, the extra ``flags``.
+"""Evaluates the rules of a flag. This is no general JSON logic: it has the operators that members write, with the arguments they write.
 
-This module uses the JSON logic engine and the operators of that package, but not its class ``FlagdCore``, which holds one lock for all
-evaluations, logs attributes, and differs from the members: for it 1 is true, [20] is 20, and ``1.2-rc1`` is a version. So attributes are
-looked up as the members do it, and are passed in a form that the engine cannot confuse.
-
-The engine interprets the logic on every call. The branches of a flag are therefore evaluated separately, and each remembers its results
-as long as its attributes have few different values, as a country or a plan has.
+Each expression becomes a function of the attributes, once for each version of the definitions. No operator converts a type. Everything
+else raises an error, after which a member is asked.
 """
 
-import functools
-import math
+import bisect
+import itertools
 import operator
-import re
-import time
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
-from json_logic import jsonLogic
-from openfeature.contrib.tools.flagd.core.targeting.targeting import OPERATORS
+from .attributes import FALSE, TRUE, Attributes, Inexact, Reader, number
+from .context import Context
+from .hashing import hash_text
+from .version import precedence
 
-from .context import TARGETING_KEY, Context, to_json
+Expression = Callable[[Attributes], Any]
+Relation = Callable[[Any, Any], bool]
 
-_TIME = "$flagd.timestamp"
-# Members compare larger integers as floats.
-_WHOLE_MAX = 2**53 - 1
-_REMEMBERED_MAX = 512
-_NUMBER = r"(?:0|[1-9][0-9]*)"
-_PRERELEASE = rf"(?:{_NUMBER}|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
-_VERSION = re.compile(
-    rf"[vV]?{_NUMBER}(?:\.{_NUMBER}(?:\.{_NUMBER}"
-    rf"(?:-{_PRERELEASE}(?:\.{_PRERELEASE})*)?(?:\+[0-9A-Za-z-]+(?:\.[0-9A-Za-z-]+)*)?)?)?"
-)
-
-
-class Inexact(Exception):
-    """Only a member can evaluate the flag for this context."""
-
-
-class _Opaque:
-    """Equals only itself, and is no number."""
-
-    def __float__(self) -> float:
-        return math.nan
-
-
-class _Texts(frozenset[str], _Opaque):
-    """A list. Rules can only search it for a text."""
-
-
-_TRUE, _FALSE, _OBJECT = _Opaque(), _Opaque(), _Opaque()
-_FORGOTTEN = object()
-
-
-def _is_in(data: object, needle: object, haystack: object) -> object:
-    return needle in haystack if isinstance(haystack, frozenset) else OPERATORS["in"](data, needle, haystack)
-
-
-def _only_texts(name: str) -> Callable[[object, object, object], object]:
-    """flagd's operator would log other values."""
-    compare = OPERATORS[name]
-    return lambda data, text, part: type(text) is str and compare(data, text, part)
-
-
-def _sem_ver(data: object, version: object, relation: str, bound: str) -> object:
-    """flagd's operator accepts more versions than the members do, and logs the invalid ones."""
-    if not isinstance(version, str) or not _VERSION.fullmatch(version):
-        return False
-    if len(version) >= 20 and re.search(r"[0-9]{20}", version):
-        # It may exceed the 64 bits of the members.
-        raise Inexact
-    return OPERATORS["sem_ver"](data, version, relation, bound)
-
-
-_OPERATORS: dict[str, Any] = {
-    **OPERATORS,
-    "var": dict.get,
-    "in": _is_in,
-    "starts_with": _only_texts("starts_with"),
-    "ends_with": _only_texts("ends_with"),
-    "sem_ver": _sem_ver,
-}
-
-
-@functools.cache
-def hashes_like_members() -> bool:
-    """Whether the installed version has ``fractional-v3``. With earlier algorithms, this text falls into the first half."""
-    return bool(OPERATORS["fractional"]({}, "aa", ["first", 1], ["second", 1]) == "second")
-
-
-class _Branch:
-    """A condition or a result."""
-
-    def __init__(self, logic: Any, evaluators: Mapping[str, Any]) -> None:
-        self.paths: set[str] = set()
-        self._evaluators = evaluators
-        self.logic = self._prepared(logic)
-        self.remembered: dict[object, object] | None = None
-        self.key: Callable[[dict[str, Any]], object] = len
-        if self.paths and self.paths.isdisjoint((TARGETING_KEY, _TIME)):
-            self.remembered, self.key = {}, operator.itemgetter(*self.paths)
-
-    def _prepared(self, logic: Any) -> Any:
-        """Resolves references, and gives constants the form of attributes. The engine copies lists, but not sets and tuples."""
-        if not isinstance(logic, dict):
-            return _number(logic) if type(logic) in (int, float) else logic
-        [(name, arguments)] = logic.items()
-        if name == "$ref":
-            return self._prepared(self._evaluators[arguments])
-        if name == "var":
-            self.paths.add(arguments)
-            return {name: [arguments]}
-        prepared: list[Any] = []
-        for one in arguments if isinstance(arguments, list) else [arguments]:
-            if isinstance(one, list):
-                prepared.append(frozenset(map(self._prepared, one)) if name == "in" else tuple(one))
-            elif isinstance(one, bool) and name in ("===", "!=="):
-                prepared.append(_TRUE if one else _FALSE)
-            else:
-                prepared.append(self._prepared(one))
-        return {name: prepared}
-
-    def evaluate(self, attributes: dict[str, Any]) -> object:
-        remembered = self.remembered
-        if remembered is None:
-            return jsonLogic(self.logic, attributes, _OPERATORS)
-        key = self.key(attributes)
-        result = remembered.get(key, _FORGOTTEN)
-        if result is _FORGOTTEN:
-            result = remembered[key] = jsonLogic(self.logic, attributes, _OPERATORS)
-            if len(remembered) > _REMEMBERED_MAX:
-                self.remembered = None
-        return result
+_NUMBERS = (int, float)
+_ORDERS: dict[str, Relation] = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+_VERSION_RELATIONS = _ORDERS | {"=": operator.eq, "!=": operator.ne}
 
 
 class Rules:
     """The logic that a member has compiled from the rules of a flag. Any thread may evaluate it."""
 
     def __init__(self, targeting: dict[str, Any], evaluators: Mapping[str, Any]) -> None:
-        parts = targeting.get("if", [targeting])
-        parts = parts if len(parts) % 2 else [*parts, None]
-        branches = [_Branch(part, evaluators) for part in parts]
-        self._rules = list(zip(branches[:-1:2], branches[1::2], strict=True))
-        self._otherwise = branches[-1]
-        paths = {path for branch in branches for path in branch.paths}
-        self._names = [path for path in paths if "." not in path]
-        self._paths = [path for path in paths if "." in path]
+        compiler = _Compiler(evaluators)
+        self._variant = compiler.compile(targeting)
+        self._read = Reader(compiler.paths).read
 
     def variant(self, context: Context) -> object:
         """The name of the variant; None for the default variant."""
-        attributes = {}
-        for name in self._names:
-            value = context.get(name)
-            attributes[name] = value if value is None or type(value) is str else _attribute(name, value)
-        for path in self._paths:
-            attributes[path] = int(time.time()) if path == _TIME else _attribute(path, _find(context, path))
-        for condition, result in self._rules:
-            if condition.evaluate(attributes):
-                return result.evaluate(attributes)
-        return self._otherwise.evaluate(attributes)
+        return self._variant(self._read(context))
 
 
-def _number(value: int | float) -> int | float:
-    """42.0 is the unit 42."""
-    return int(value) if -_WHOLE_MAX <= value <= _WHOLE_MAX and value == int(value) else float(value)
+class _Compiler:
+    """Compiles expressions, and collects the paths of their attributes."""
 
+    def __init__(self, evaluators: Mapping[str, Any]) -> None:
+        self.paths: set[str] = set()
+        self._evaluators = evaluators
+        self._references: dict[str, Expression] = {}
 
-def _attribute(path: str, value: Any) -> object:
-    if type(value) is not int:
-        value = to_json(value)
-    if value is None or isinstance(value, str):
-        return value
-    if path == TARGETING_KEY:
-        # The logic expects a text.
+    def compile(self, logic: Any) -> Expression:
+        if not isinstance(logic, dict):
+            constant = _constant(logic)
+            return lambda _: constant
+        [(name, arguments)] = logic.items()
+        if name == "var":
+            self.paths.add(arguments)
+            return operator.itemgetter(arguments)
+        if name == "$ref":
+            if arguments not in self._references:
+                self._references[arguments] = self.compile(self._evaluators[arguments])
+            return self._references[arguments]
+        if name in _WITH_EXPRESSIONS:
+            return _WITH_EXPRESSIONS[name](*map(self.compile, arguments))
+        if name == "in" and isinstance(arguments[0], str):
+            return _contains(self.compile(arguments[1]), arguments[0])
+        if name in _WITH_CONSTANTS:
+            return _WITH_CONSTANTS[name](self.compile(arguments[0]), *arguments[1:])
         raise Inexact
-    if isinstance(value, bool):
-        return _TRUE if value else _FALSE
+
+
+def _constant(value: Any) -> Any:
+    if isinstance(value, dict):
+        raise Inexact
     if isinstance(value, list):
-        return _Texts(one for one in value if isinstance(one, str))
-    return _OBJECT if isinstance(value, dict) else _number(value)
+        return frozenset(map(_constant, value))
+    return number(value) if type(value) in _NUMBERS else value
 
 
-def _find(context: Context, path: str) -> Any:
-    """Dots lead into objects and lists, unless an attribute has the whole path as its name."""
-    if path in context:
-        return context[path]
-    first, *names = path.split(".")
-    value = context.get(first)
-    for name in names:
-        if value is not None and not isinstance(value, dict | list | str):
-            value = to_json(value)
-        if isinstance(value, list) and re.fullmatch(r"\+?[0-9]+", name) and int(name) < len(value):
-            value = value[int(name)]
-            if value is None:
-                # The logic asks for the first element to find out whether it has a list.
-                raise Inexact
-        else:
-            value = value.get(name) if isinstance(value, dict) else None
-    if len(names) > 1 and names[-1] == "0" and not isinstance(context.get(path[:-2], ""), str):
-        # The same question, about a list with dots in its name.
+def _if(*parts: Expression) -> Expression:
+    branches = list(zip(parts[::2], parts[1::2], strict=False))
+    otherwise = parts[-1] if len(parts) % 2 else None
+
+    def evaluate(attributes: Attributes) -> Any:
+        for condition, result in branches:
+            if condition(attributes):
+                return result(attributes)
+        return otherwise and otherwise(attributes)
+
+    return evaluate
+
+
+def _and(*conditions: Expression) -> Expression:
+    def evaluate(attributes: Attributes) -> bool:
+        for condition in conditions:  # noqa: SIM110 (a generator needs three times as long)
+            if not condition(attributes):
+                return False
+        return True
+
+    return evaluate
+
+
+def _or(*conditions: Expression) -> Expression:
+    def evaluate(attributes: Attributes) -> bool:
+        for condition in conditions:  # noqa: SIM110 (a generator needs three times as long)
+            if condition(attributes):
+                return True
+        return False
+
+    return evaluate
+
+
+def _order(holds: Relation, left: Expression, right: Expression, last: Expression | None = None) -> Expression:
+    def evaluate(attributes: Attributes) -> bool:
+        first, second = left(attributes), right(attributes)
+        return type(first) in _NUMBERS and type(second) in _NUMBERS and holds(first, second)
+
+    return evaluate if last is None else _and(evaluate, _order(holds, right, last))
+
+
+def _cat(*parts: Expression) -> Expression:
+    """Members join a seed and a unit, which is a text or a whole number."""
+    seed, unit = parts
+    return lambda attributes: f"{seed(attributes)}{unit(attributes)}"
+
+
+def _equal(is_equal: bool, value: Expression, other: Any) -> Expression:
+    other = (TRUE if other else FALSE) if isinstance(other, bool) else _constant(other)
+    return lambda attributes: (value(attributes) == other) is is_equal
+
+
+def _one_of(value: Expression, listed: list[Any]) -> Expression:
+    if not isinstance(listed, list):
         raise Inexact
-    return value
+    values = _constant(listed)
+    return lambda attributes: value(attributes) in values
+
+
+def _contains(value: Expression, part: str) -> Expression:
+    return lambda attributes: isinstance(found := value(attributes), str | frozenset) and part in found
+
+
+def _affix(has: Callable[[str, str], bool], value: Expression, part: str) -> Expression:
+    return lambda attributes: type(text := value(attributes)) is str and has(text, part)
+
+
+def _remainder(value: Expression, divisor: int) -> Expression:
+    return lambda attributes: found % divisor if type(found := value(attributes)) in _NUMBERS else None
+
+
+def _sem_ver(value: Expression, relation: str, bound: str) -> Expression:
+    holds, limit = _VERSION_RELATIONS[relation], precedence(bound)
+
+    def evaluate(attributes: Attributes) -> bool:
+        text = value(attributes)
+        return type(text) is str and (version := precedence(text)) is not None and holds(version, limit)
+
+    return evaluate
+
+
+def _fractional(unit: Expression, *parts: tuple[str, int]) -> Expression:
+    names = [_constant(name) for name, _ in parts]
+    ends = list(itertools.accumulate(weight for _, weight in parts))
+    return lambda attributes: names[bisect.bisect_right(ends, hash_text(unit(attributes)) * ends[-1] >> 32)]
+
+
+_WITH_EXPRESSIONS: dict[str, Callable[..., Expression]] = {
+    "if": _if,
+    "and": _and,
+    "or": _or,
+    "!": lambda value: lambda attributes: not value(attributes),
+    "!!": lambda value: lambda attributes: bool(value(attributes)),
+    "cat": _cat,
+    **{name: partial(_order, holds) for name, holds in _ORDERS.items()},
+}
+# Only the first argument of these operators is an expression.
+_WITH_CONSTANTS: dict[str, Callable[..., Expression]] = {
+    "===": partial(_equal, True),
+    "!==": partial(_equal, False),
+    "in": _one_of,
+    "starts_with": partial(_affix, str.startswith),
+    "ends_with": partial(_affix, str.endswith),
+    "%": _remainder,
+    "sem_ver": _sem_ver,
+    "fractional": _fractional,
+}

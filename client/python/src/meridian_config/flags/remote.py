@@ -1,7 +1,8 @@
 """Evaluations by a member, and their last results for the time in which none answers.
 
 Requests run in threads of the client, so that a caller can stop waiting and a late answer is still remembered. While the members are away,
-no caller waits; at most one evaluation per second is sent in the background to find out whether they are back.
+no caller waits; at most one evaluation per second is sent in the background to find out whether they are back. A last
+result ends with the definitions that the program had when it asked.
 """
 
 import copy
@@ -36,8 +37,8 @@ _TIMEOUT_SECONDS = 2.0
 _PATIENCE_SECONDS = 0.3
 _PROBE_SECONDS = 1.0
 
-# A flag, and the hash of a context; empty for all contexts.
-_Key = tuple[str, bytes]
+# The number of the definitions, a flag, and the hash of a context, which is empty for all contexts.
+_Key = tuple[int, str, bytes]
 
 
 def ofrep_path(address: Address, operation: str) -> str:
@@ -50,6 +51,7 @@ class Question:
     """An evaluation that waits for a member."""
 
     answer: "Future[Result | MeridianError]"
+    key: _Key
     last: Result | None
     seconds: float
     """How long the caller should wait for the answer."""
@@ -63,6 +65,8 @@ class Remote:
         self._address = address
         self._usage = usage
         self._results: OrderedDict[_Key, Result] = OrderedDict()
+        self._version: object = None
+        self._number = 0
         # Why no caller waits for the members.
         self._outage: MeridianError | None = None
         self._is_warned = False
@@ -74,6 +78,13 @@ class Remote:
         self._asked: dict[_Key, Future[Result | MeridianError]] = {}
         # Whether a request is overdue. Then only callers without a last result wait.
         self._is_slow = False
+
+    def use_definitions(self, version: object) -> None:
+        """Forgets the results of other definitions, also those that are under way."""
+        with self._lock:
+            if version != self._version:
+                self._version, self._number = version, self._number + 1
+                self._results.clear()
 
     def away(self, error: MeridianError) -> None:
         """Notes that no member answers."""
@@ -93,12 +104,15 @@ class Remote:
     def ask(self, name: str, context: Context, attributes: list[str] | None) -> Result | Question:
         """Starts a request, or answers at once. Raises `MeridianError` if there is neither a member nor a last result."""
         sent = to_json(context)
-        key = (name, _digest(sent, attributes))
+        digest = _digest(sent, attributes)
         with self._lock:
-            last = self._last((name, b"")) or self._last(key)
+            key = (self._number, name, digest)
+            last = self._last((self._number, name, b"")) or self._last(key)
             obstacle = self._obstacle()
             if obstacle is None and not (last and self._is_slow):
-                return Question(self._start(key, sent), last, _PATIENCE_SECONDS if last else _TIMEOUT_SECONDS + 0.5)
+                return Question(
+                    self._start(key, sent), key, last, _PATIENCE_SECONDS if last else _TIMEOUT_SECONDS + 0.5
+                )
             if obstacle in (None, self._outage) and not self._asked and time.monotonic() >= self._probe_at:
                 self._probe_at = time.monotonic() + _PROBE_SECONDS
                 self._start(key, sent)
@@ -118,8 +132,9 @@ class Remote:
             )
         if isinstance(answer, Result):
             return answer
-        if question.last is not None and not isinstance(answer, PermissionDenied) and answer.status != 404:
-            return _stale(question.last)
+        last = question.last if question.key[0] == self._number else None
+        if last is not None and not isinstance(answer, PermissionDenied) and answer.status != 404:
+            return _stale(last)
         raise copy.copy(answer)
 
     def _obstacle(self) -> MeridianError | None:
@@ -149,7 +164,7 @@ class Remote:
     def _complete(self, key: _Key, context: dict[str, Any]) -> None:
         answer: Result | MeridianError
         try:
-            answer = self._request(key[0], context)
+            answer = self._request(key[1], context)
             self.back()
         except MeridianError as error:
             answer = error.with_traceback(None)
@@ -179,7 +194,7 @@ class Remote:
         return Result.of_answer(fields)
 
     def _remember(self, key: _Key, result: Result) -> None:
-        for_all = (key[0], b"")
+        for_all = (key[0], key[1], b"")
         self._results.pop(key, None)
         if not result.error or result.error == "FLAG_NOT_FOUND":
             self._results.pop(for_all, None)

@@ -7,6 +7,7 @@ import time
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
+from .. import fork
 from ..address import Address
 from ..errors import MeridianError, Unavailable
 from ..request import Request
@@ -43,6 +44,7 @@ class Tracking:
         self.add({"name": name} | ({"details": {"value": to_json(value)}} if has_value else {}), context)
 
     def add(self, event: dict[str, Any], context: Context) -> None:
+        fork.notice()
         if not self._address.target.environment:
             self._warn("experiments need an environment")
             return

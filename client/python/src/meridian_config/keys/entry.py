@@ -88,7 +88,7 @@ class Batch:
     """The changes of one revision.
 
     With ``reset``, single changes were skipped, and the events are the differences from what the earlier batches have said. ``reason``
-    is then ``initial``, ``compaction``, ``restore``, ``overflow`` or ``size``.
+    is then ``initial``, ``compaction``, ``restore``, ``overflow``, ``size``, ``cache`` or ``fork``.
     """
 
     revision: int

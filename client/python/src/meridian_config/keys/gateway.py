@@ -27,6 +27,12 @@ def entry_of(fields: dict[str, Any]) -> Entry:
     return Entry(base64.b64decode(fields["key"]), base64.b64decode(fields.get("value", "")), *numbers)
 
 
+def message_of(entry: Entry) -> dict[str, Any]:
+    numbers = {"mod_revision": entry.revision, "create_revision": entry.create_revision, "version": entry.version}
+    texts = {name: str(number) for name, number in (numbers | {"lease": entry.lease}).items()}
+    return {"key": encode(entry.key), "value": encode(entry.value)} | texts
+
+
 def first_entry(answer: dict[str, Any]) -> Entry | None:
     return entry_of(answer["kvs"][0]) if answer.get("kvs") else None
 
@@ -96,10 +102,10 @@ class Gateway:
     def __init__(self, session: "Session") -> None:
         self.session = session
 
-    def read(self, body: dict[str, Any]) -> Answer:
+    def read(self, body: dict[str, Any], timeout: float | None = None) -> Answer:
         """A linearizable read."""
         self.session.ensure_open()
-        return self._send(Request("POST", "/v3/kv/range", body, expects="header"), None)
+        return self._send(Request("POST", "/v3/kv/range", body, expects="header"), timeout)
 
     def write(self, path: str, body: dict[str, Any], timeout: float | None = None) -> dict[str, Any]:
         """A write that is applied at most once, however often it is sent."""
@@ -118,11 +124,12 @@ class Gateway:
     def count(self, keys: Range, revision: int) -> int:
         return int(self.read(keys.message() | {"count_only": True, "revision": revision}).json().get("count", 0))
 
-    def pages(self, keys: Range, size: int = PAGE_SIZE) -> Iterator[Page]:
-        """Reads a range at one revision. There is at least one page."""
+    def pages(self, keys: Range, size: int = PAGE_SIZE, timeout: float | None = None) -> Iterator[Page]:
+        """Reads a range at one revision. There is at least one page, and ``timeout`` is the time for the first one."""
         first: Page | None = None
         while True:
-            answer = self.read(keys.message() | {"limit": size} | ({"revision": first.revision} if first else {}))
+            body = keys.message() | {"limit": size} | ({"revision": first.revision} if first else {})
+            answer = self.read(body, None if first else timeout)
             fields = answer.json()
             page = Page(
                 [entry_of(one) for one in fields.get("kvs", ())],

@@ -1,4 +1,4 @@
-"""Leases that renew themselves, and keys that are kept present with them.
+"""Leases that renew themselves.
 
 A lease counts from the moment its last confirmed renewal was *sent*, so the program gives it up before the members do.
 """
@@ -11,26 +11,31 @@ import secrets
 import threading
 import time
 from collections.abc import Callable
-from functools import partial
 from typing import Self
 
+from .. import fork
 from ..awaiting import Signal, in_thread
 from ..callback import Callback
 from ..errors import InvalidArgument, MeridianError, closed
 from ..request import Request
-from .entry import Text
-from .gateway import Gateway, Range, put_message
+from .gateway import Gateway
 
 log = logging.getLogger("meridian")
 
 _RETRY_SECONDS = 0.5
-_REGISTER_PAUSE_SECONDS_MAX = 5.0
 
 
-class _Closing:
+def whole_seconds(ttl: float) -> int:
+    if not ttl > 0:
+        raise InvalidArgument("ttl is a positive number of seconds")
+    return math.ceil(ttl)
+
+
+class Closing:
     """Ends with `close`, with a ``with`` block, or with the client."""
 
     def __init__(self, gateway: Gateway) -> None:
+        fork.notice()
         self._gateway = gateway
         self._session = gateway.session
         self._process = gateway.session.process
@@ -38,6 +43,7 @@ class _Closing:
 
     def _is_inherited(self) -> bool:
         """Whether this is the copy in a forked process."""
+        fork.notice()
         return self._process != self._session.process
 
     def _end(self, timeout: float | None) -> None:
@@ -64,17 +70,16 @@ class _Closing:
         await self.close_async()
 
 
-class Lease(_Closing):
+class Lease(Closing):
     """A lease that is renewed after each third of its time. Only the process that has created it renews and revokes it."""
 
-    def __init__(self, gateway: Gateway, ttl: float) -> None:
+    def __init__(self, gateway: Gateway, ttl: float, on_renewed: Callable[["Lease"], None] | None = None) -> None:
         super().__init__(gateway)
-        if not ttl > 0:
-            raise InvalidArgument("ttl is a positive number of seconds")
+        self.ttl = whole_seconds(ttl)
+        self._on_renewed = on_renewed
         self._session.ensure_open()
         # With an id of its own, the client also knows the lease if the answer is lost.
         self.id = secrets.randbits(63) or 1
-        self.ttl = math.ceil(ttl)
         self._lock = threading.Lock()
         self._ended = threading.Event()
         self._is_lost = False
@@ -148,6 +153,13 @@ class Lease(_Closing):
         # A request can take longer than its timeout, for example to resolve a name.
         self._session.background.cancel(self)
         self._session.background.submit(self, lambda: self.is_lost, self._expires - now + 0.001)
+        if self._on_renewed is not None:
+            self._on_renewed(self)
+
+    def _verify(self) -> None:
+        """Finds out now whether the lease exists."""
+        if not self._keep_alive(self._session.settings.timeout):
+            self._lose("it has expired or was revoked")
 
     def _renew(self) -> None:
         began = time.monotonic()
@@ -202,62 +214,3 @@ class Lease(_Closing):
         except MeridianError as error:
             if error.code not in ("LEASE_NOT_FOUND", "ALREADY_APPLIED", "CLOSED") and not self._is_lost:
                 log.warning("lease %x is not revoked, and expires in %d s: %s", self.id, self.ttl, error)
-
-
-class Registration(_Closing):
-    """A key that is present while the program runs."""
-
-    def __init__(self, gateway: Gateway, key: Text, value: Text, ttl: float) -> None:
-        super().__init__(gateway)
-        put_message(key, value, 0)
-        self._name = str(Range.of_key(key))
-        self._put = partial(gateway.put, key, value)
-        self._ttl = ttl
-        self._lease: Lease | None = None
-        self._is_written = False
-        self._pause = _RETRY_SECONDS
-        try:
-            self._write()
-        except BaseException:
-            self._end(1.0)
-            raise
-        self._session.leases.add(self)
-
-    @property
-    def is_present(self) -> bool:
-        """False between the loss of the lease and the next write, and after `close`."""
-        return self._is_written and not self._is_closed and self._lease is not None and not self._lease.is_lost
-
-    def __repr__(self) -> str:
-        return f"<Registration {self._name} present={self.is_present}>"
-
-    def _write(self) -> None:
-        self._is_written = False
-        if self._lease is None or self._lease.is_lost:
-            self._lease = Lease(self._gateway, self._ttl)
-            self._lease.on_lost(lambda: self._session.renewals.submit(self, self._restore))
-        if not self._is_closed:
-            self._put(self._lease.id)
-            self._is_written = True
-
-    def _restore(self) -> None:
-        if self._is_closed or self.is_present:
-            return
-        try:
-            self._write()
-            self._pause = _RETRY_SECONDS
-            log.info("%s is registered again", self._name)
-        except MeridianError as error:
-            log.debug("%s is not registered again yet: %s", self._name, error)
-            self._session.renewals.submit(self, self._restore, self._pause)
-            self._pause = min(2 * self._pause, _REGISTER_PAUSE_SECONDS_MAX)
-        # `close` may have revoked the earlier lease only.
-        if self._is_closed and self._lease is not None:
-            self._lease.close()
-
-    def _end(self, timeout: float | None) -> None:
-        if not self._is_inherited():
-            self._is_closed = True
-            self._session.leases.discard(self)
-            if self._lease is not None:
-                self._lease._end(timeout)

@@ -3,11 +3,12 @@
 from collections.abc import AsyncIterator, Callable
 from typing import Self
 
+from .. import fork
 from ..awaiting import Signal
 from ..callback import Callback
 from ..status import Status
 from .entry import Batch, Entry, Snapshot, Text, to_bytes
-from .map import Subscription
+from .map import KeyMap, Subscription
 from .watch import Watch
 
 
@@ -16,7 +17,11 @@ class LiveKeys:
 
     def __init__(self, watch: Watch) -> None:
         self._watch = watch
-        self._map = watch.map
+
+    @property
+    def _map(self) -> KeyMap:
+        fork.notice()
+        return self._watch.map
 
     def get(self, key: Text) -> Entry | None:
         """The entry of a whole key, with its prefix; None if it does not exist."""
@@ -59,6 +64,7 @@ class LiveKeys:
 
     def close(self) -> None:
         """Stops following the keys. The content stays."""
+        fork.notice()
         self._watch.close()
 
     def __enter__(self) -> Self:

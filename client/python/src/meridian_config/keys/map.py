@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from ..callback import Callback
 from ..errors import MeridianError
+from ..pulse import Pulse, checked
 from ..status import State, Status
 from .entry import Batch, Entry, KeyEvent, Snapshot, differences
 
@@ -79,6 +80,8 @@ class KeyMap:
         self.entries: dict[bytes, Entry] = {}
         self.revision = 0
         self.is_closed = False
+        self.pulse: Pulse | None = None
+        self.cache_trouble: str | None = None
         self._status = Status(State.CONNECTED, time.time())
         self._snapshot: Snapshot | None = None
         self._subscriptions: tuple[Subscription, ...] = ()
@@ -89,7 +92,9 @@ class KeyMap:
         self._lock = threading.Lock()
 
     def status(self) -> Status:
-        return dataclasses.replace(self._status, revision=self.revision, read_revision=self.revision)
+        status = self._status if self.pulse is None else checked(self._status, self.pulse.until)
+        revision = self.revision
+        return dataclasses.replace(status, revision=revision, read_revision=revision, cache_trouble=self.cache_trouble)
 
     def set_state(self, state: State, trouble: MeridianError | None = None) -> None:
         before = self._status

@@ -1,6 +1,7 @@
 """Keys in memory for `FakeClient`: the requests of etcd's gateway that the client sends, without history."""
 
 import base64
+from collections.abc import Callable
 from typing import Any
 
 from ..errors import NotFound
@@ -23,13 +24,14 @@ class MemoryKeys:
 
     def answer(self, path: str, body: Message) -> Message:
         """``path`` is below ``/v3/``."""
-        operations = {
+        operations: dict[str, Callable[[Message], Message]] = {
             "kv/range": self._range,
             "kv/put": self._put,
             "kv/deleterange": lambda body: self._delete(self._keys(body)),
-            "kv/txn": self._swap,
+            "kv/txn": self._transaction,
             "lease/grant": self._grant,
             "lease/revoke": self._revoke,
+            "lease/keepalive": lambda body: {"result": {"TTL": _TTL_SECONDS if body["ID"] in self._leases else 0}},
         }
         return operations[path](body) | {"header": {"revision": self.revision}}
 
@@ -59,13 +61,19 @@ class MemoryKeys:
             self.events.append((key, {"type": "DELETE", "kv": deleted}))
         return {"deleted": len(keys)}
 
-    def _swap(self, body: Message) -> Message:
-        [compare] = body["compare"]
-        found = self._entries.get(base64.b64decode(compare["key"]), {})
-        is_equal = found.get("mod_revision", 0) == int(compare["mod_revision"])
-        if is_equal:
-            self._put(body["success"][0]["request_put"])
-        return {"succeeded": is_equal, "responses": [{"response_range": self._range(compare)}]}
+    def _transaction(self, body: Message) -> Message:
+        has_succeeded = all(map(self._holds, body.get("compare", ())))
+        operations = body.get("success" if has_succeeded else "failure", ())
+        return {"succeeded": has_succeeded, "responses": [self._operate(operation) for operation in operations]}
+
+    def _holds(self, compare: Message) -> bool:
+        field = "lease" if compare["target"] == "LEASE" else "mod_revision"
+        return int(self._entries.get(base64.b64decode(compare["key"]), {}).get(field, 0)) == int(compare[field])
+
+    def _operate(self, operation: Message) -> Message:
+        [(name, body)] = operation.items()
+        kind = name.removeprefix("request_")
+        return {f"response_{kind}": self.answer(f"kv/{kind.replace('_', '')}", body)}
 
     def _grant(self, body: Message) -> Message:
         self._leases.add(body["ID"])

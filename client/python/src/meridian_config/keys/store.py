@@ -6,12 +6,13 @@ from typing import TYPE_CHECKING
 from ..awaiting import awaitable, in_thread
 from ..callback import Callback
 from ..errors import InvalidArgument, MeridianError
-from ..settings import known_options
+from ..settings import Folder, known_options
 from .entry import Batch, Entry, Swap, Text, to_bytes
 from .gateway import PAGE_SIZE, Gateway, Page, Range, applied_at, first_entry, put_message
-from .lease import Lease, Registration
+from .lease import Lease
 from .live import LiveKeys
 from .map import Subscription
+from .registration import Registration
 from .watch import Watch
 
 if TYPE_CHECKING:
@@ -107,32 +108,38 @@ class Keys:
         return self._gateway.pages(Range.of_prefix(prefix), size)
 
     @known_options
-    def watch(self, key: Text, *, on_change: OnChange = None) -> LiveKeys:
-        """A live map with one key. ``on_change`` first gets the present content as a batch with ``reset``, and then every change."""
-        return self._watch(Range.of_key(key), on_change and Callback.here(on_change), 1)
+    def watch(self, key: Text, *, on_change: OnChange = None, cache: Folder = None) -> LiveKeys:
+        """A live map with one key. ``on_change`` first gets the present content as a batch with ``reset``, and then every change.
+
+        With a ``cache``, by default ``MERIDIAN_CACHE``, it begins as stale with its last keys if no member answers.
+        """
+        return self._watch(Range.of_key(key), on_change and Callback.here(on_change), 1, cache)
 
     @known_options
-    async def watch_async(self, key: Text, *, on_change: OnChange = None) -> LiveKeys:
+    async def watch_async(self, key: Text, *, on_change: OnChange = None, cache: Folder = None) -> LiveKeys:
         """The awaitable form of `watch`."""
         callback = on_change and Callback.here(on_change)
-        return await in_thread(lambda: self._watch(Range.of_key(key), callback, 1), closes=True)
+        return await in_thread(lambda: self._watch(Range.of_key(key), callback, 1, cache), closes=True)
 
     @known_options
-    def watch_prefix(self, prefix: Text, *, on_change: OnChange = None, max_keys: int = _KEYS_MAX) -> LiveKeys:
+    def watch_prefix(
+        self, prefix: Text, *, on_change: OnChange = None, max_keys: int = _KEYS_MAX, cache: Folder = None
+    ) -> LiveKeys:
         """The same as `watch` for all keys with a prefix. With more than ``max_keys``, it fails, or later becomes stale."""
-        return self._watch(Range.of_prefix(prefix), on_change and Callback.here(on_change), max_keys)
+        return self._watch(Range.of_prefix(prefix), on_change and Callback.here(on_change), max_keys, cache)
 
     @known_options
     async def watch_prefix_async(
-        self, prefix: Text, *, on_change: OnChange = None, max_keys: int = _KEYS_MAX
+        self, prefix: Text, *, on_change: OnChange = None, max_keys: int = _KEYS_MAX, cache: Folder = None
     ) -> LiveKeys:
         """The awaitable form of `watch_prefix`."""
         callback = on_change and Callback.here(on_change)
-        return await in_thread(lambda: self._watch(Range.of_prefix(prefix), callback, max_keys), closes=True)
+        return await in_thread(lambda: self._watch(Range.of_prefix(prefix), callback, max_keys, cache), closes=True)
 
-    def _watch(self, keys: Range, callback: Callback | None, keys_max: int) -> LiveKeys:
-        watch = Watch(self._gateway, keys, keys_max)
-        watch.load("initial")
+    def _watch(self, keys: Range, callback: Callback | None, keys_max: int, cache: Folder) -> LiveKeys:
+        self._session.ensure_open()
+        watch = Watch(self._gateway, keys, keys_max, self._session.settings.cache_folder(cache))
+        watch.begin()
         if callback is not None:
             watch.map.subscribe(Subscription(callback), initial=True)
         self._session.watch(watch)
@@ -148,7 +155,10 @@ class Keys:
 
     @known_options
     def register(self, key: Text, value: Text, ttl: float = 10) -> Registration:
-        """Writes a key that exists while the program runs. If its lease is lost, the key is written again with a new one."""
+        """Keeps a key present while the program runs, unless another process has it. Registering it again replaces the value.
+
+        It returns after the first attempt, within three seconds, and does not fail for want of members.
+        """
         return Registration(self._gateway, key, value, ttl)
 
     @known_options

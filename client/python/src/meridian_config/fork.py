@@ -1,0 +1,80 @@
+"""Lets clients continue in a forked process, which has their values but none of their threads.
+
+`os.fork` runs hooks. A server that forks in C, such as uWSGI, does not. So every use of a client compares the id of the process, and
+uWSGI's own hook starts workers that only have callbacks.
+"""
+
+import os
+import sys
+import threading
+import time
+import weakref
+from typing import Protocol
+
+# How long the first use after a fork without hooks waits for the changes that the process has missed.
+_CATCH_UP_SECONDS = 2.0
+
+
+class Heir(Protocol):
+    """Something with threads."""
+
+    def after_fork(self, number: int) -> None:
+        """Starts again. ``number`` distinguishes the children of a process."""
+
+    def catch_up(self, deadline: float) -> None:
+        """Waits until the values are current."""
+
+
+heirs: "weakref.WeakSet[Heir]" = weakref.WeakSet()
+_pid = _resuming_pid = os.getpid()
+_forks = 0
+# By process, because a lock of the parent may be held by a thread that the child does not have.
+_locks: "dict[int, threading.RLock]" = {}
+
+
+def notice() -> None:
+    """Continues after a fork that has run no hooks. The values can be as old as the fork."""
+    if os.getpid() != _pid and _resume(os.getpid()):
+        deadline = time.monotonic() + _CATCH_UP_SECONDS
+        for heir in list(heirs):
+            heir.catch_up(deadline)
+
+
+def _resume(number: int) -> bool:
+    """Returns whether this call was the first one in the process."""
+    global _pid, _resuming_pid
+    pid = os.getpid()
+    with _locks.setdefault(pid, threading.RLock()):
+        if _resuming_pid == pid:
+            return False
+        _resuming_pid = pid
+        try:
+            for heir in list(heirs):
+                heir.after_fork(number)
+        finally:
+            _pid = pid
+    return True
+
+
+def _count() -> None:
+    global _forks
+    _forks += 1
+
+
+def _chain_uwsgi_hook() -> None:
+    """Adds `notice` to the hook of uWSGI, whose module only exists in that server."""
+    if (uwsgi := sys.modules.get("uwsgi")) is None:
+        return
+    earlier = getattr(uwsgi, "post_fork_hook", None)
+
+    def hook() -> None:
+        notice()
+        if earlier is not None:
+            earlier()
+
+    vars(uwsgi)["post_fork_hook"] = hook
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_count, after_in_child=lambda: _resume(_forks))
+_chain_uwsgi_hook()
