@@ -3,7 +3,6 @@
 import cluster from 'node:cluster';
 import { once } from 'node:events';
 import { writeSync } from 'node:fs';
-import Module from 'node:module';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
@@ -26,13 +25,6 @@ const TYPES = {
   credentials: z.object({ user: z.string(), password: z.string() }),
   any: (/** @type {any} */ value) => value,
 };
-
-if (process.env.CONFORMANCE_EVALUATOR === 'none') {
-  const { require } = Module.prototype;
-  Module.prototype.require = function (/** @type {string} */ name) {
-    return require.call(this, name === '@openfeature/flagd-core' ? './not-installed' : name);
-  };
-}
 
 /** @param {Record<string, any>} fields */
 function write(fields) {
@@ -158,7 +150,8 @@ const commands = {
   async flag(order) {
     const flags = await flagsOf(order);
     const began = performance.now();
-    return { ...(await evaluate(flags, order)), seconds: (performance.now() - began) / 1_000 };
+    const result = await evaluate(flags, order);
+    return { ...result, seconds: (performance.now() - began) / 1_000, provider: flags.providerStatus.toLowerCase() };
   },
   async flags(order) {
     const flags = await flagsOf(order);
@@ -184,7 +177,7 @@ const commands = {
   kv_swap: async ({ key, expected, value }) => ({
     swapped: (await client.kv.compareAndSwap(key, expected, value)).swapped,
   }),
-  async watch({ id, key, prefix }) {
+  async watch({ id, key, prefix, cache }) {
     const onChange = (/** @type {import('../src/index.js').KeyBatch} */ batch) => {
       const events = batch.events.map(({ type, key, entry, revision }) => ({
         type,
@@ -194,7 +187,7 @@ const commands = {
       }));
       write({ event: 'keys', id, revision: batch.revision, reset: batch.reset, events });
     };
-    const keys = await (prefix ? client.kv.watchPrefix(key, { onChange }) : client.kv.watch(key, { onChange }));
+    const keys = await client.kv[prefix ? 'watchPrefix' : 'watch'](key, { onChange, cache });
     opened.set(id, keys);
     return { revision: keys.status().revision };
   },
@@ -210,6 +203,7 @@ const commands = {
     opened.set(id, lease);
   },
   register: async ({ id, key, value, ttl }) => void opened.set(id, await client.kv.register(key, value, ttl)),
+  registration: ({ id }) => ({ state: opened.get(id).state }),
   callbacks({ id, sleep = 0, fail = false }) {
     if (id === undefined) behaviours.clear();
     behaviours.set(id, { sleep, fail });

@@ -62,7 +62,7 @@ const project = new Project(process.argv[2]);
 const meridian = (/** @type {string} */ line) => project.run(process.env.MERIDIAN_PROGRAM ?? '', ...line.split(' '));
 const folder = fileURLToPath(new URL('..', import.meta.url));
 const versions = JSON.parse(readFileSync(`${folder}/package.json`, 'utf8')).devDependencies;
-const tools = ['@openfeature/flagd-core', '@openfeature/server-sdk', '@types/node', 'typescript', 'zod'];
+const tools = ['@openfeature/server-sdk', '@types/node', 'typescript', 'zod'];
 const archive = project.run('npm', 'pack', '--silent', folder);
 project.install([`./${archive}`, 'jest@30.5.2', 'express@5.3.0', ...tools.map((name) => `${name}@${versions[name]}`)]);
 

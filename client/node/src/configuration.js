@@ -95,7 +95,8 @@ class Configuration {
    * @returns {Promise<import('./flags/answer.js').FlagDetails<FlagValue<T>>>}
    */
   async flagDetails(name, fallback, context = {}) {
-    return detailsOf(name, /** @type {any} */ (fallback), await this.#flags.evaluate(name, context));
+    const details = detailsOf(name, /** @type {any} */ (fallback), await this.#flags.evaluate(name, context));
+    return details.reason === 'STALE' || this.#flags.follower.staleness ? { ...details, isStale: true } : details;
   }
 
   /**

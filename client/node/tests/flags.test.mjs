@@ -11,12 +11,15 @@ const DEFINITIONS = {
     flags: {
       early: { ...SWITCH, targeting: { if: [{ starts_with: [{ var: 'user.since' }, '2020-'] }, 'on', null] } },
       adult: { ...SWITCH, targeting: { if: [{ '>=': [{ var: 'age' }, 18] }, 'on', null] }, metadata: { owner: 'ann' } },
+      newer: { ...SWITCH, targeting: { if: [{ matches: [{ var: 'name' }, 'a+'] }, 'on', null] } },
+      killed: SWITCH,
       page: { state: 'ENABLED', variants: { a: { rows: [1] } }, defaultVariant: 'a' },
     },
     metadata: { team: 'shop' },
   },
   needs: { early: { attributes: ['user'] }, adult: { attributes: ['age'] } },
   remote: ['vip'],
+  disabled: ['killed'],
 };
 
 /**
@@ -45,11 +48,31 @@ test('contexts are read as a member reads their JSON', async (context) => {
   assert.equal(await checkout.flag('early', true, { user: Object.create({ since }) }), false);
   assert.equal(await checkout.flag('adult', false, { age: 18n }), true);
   assert.deepEqual(bodies('/evaluate/'), []);
-  await checkout.flag('adult', false, { age: [18n], since });
+  assert.equal(await checkout.flag('adult', true, { age: [18n] }), false);
+  await checkout.flag('vip', false, { age: [18n], since });
   assert.deepEqual(bodies('/evaluate/'), [{ context: { age: [18], since: since.toJSON() } }]);
   const cycle = { self: {} };
   cycle.self = cycle;
   assert.equal((await checkout.flagDetails('vip', false, cycle)).errorCode, 'INVALID_CONTEXT');
+});
+
+test('an unknown operator is left to a member', async (context) => {
+  const { checkout, bodies } = await setUp(context);
+  assert.deepEqual([await checkout.flag('newer', false), bodies('/evaluate/').length], [true, 1]);
+});
+
+test('a result names the kill switch and stale definitions', async (context) => {
+  const { script, checkout } = await setUp(context);
+  const { reason, isStale } = await checkout.flagDetails('killed', true);
+  assert.deepEqual([reason, isStale], ['DISABLED', undefined]);
+  const provider = checkout.openFeatureProvider();
+  let hasEvent = false;
+  provider.events.addHandler('PROVIDER_STALE', () => (hasEvent = true));
+  await provider.initialize();
+  script.status = 503;
+  script.stream?.end();
+  await eventually(() => hasEvent);
+  assert.equal((await checkout.flagDetails('killed', true)).isStale, true);
 });
 
 test('results have metadata, and the program may change their objects', async (context) => {

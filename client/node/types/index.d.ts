@@ -20,6 +20,6 @@ import { Live } from "./live/live.js";
 import { LiveKeys } from "./keys/live-keys.js";
 import { MeridianError } from "./errors.js";
 import { MeridianProvider } from "./flags/provider.js";
-import { Registration } from "./keys/lease.js";
+import { Registration } from "./keys/registration.js";
 import { Secret } from "./secret.js";
 export { Client, Configuration, Document, Entry, FakeClient, InvalidDocument, Keys, KeysSnapshot, Lease, Live, LiveKeys, MeridianError, MeridianProvider, Registration, Secret };

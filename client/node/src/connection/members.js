@@ -40,6 +40,7 @@ const { Transport } = require('./transport.js');
  * @property {AbortSignal} signal
  * @property {number} failures the number of attempts that have failed before
  * @property {number} silenceMs the limit for members that send no heartbeats on request
+ * @property {import('./pulse.js').Pulse} [pulse] gets the signs of life
  * @property {(hasHeartbeats: boolean) => void} [onOpen]
  * @property {(line: string) => void} onLine
  */
@@ -213,7 +214,8 @@ class Members {
   #explain(error) {
     const name = this.#settings.tokenName;
     if (error.status !== 401 || error.code === 'AGENT_CREDENTIAL' || !name) return error;
-    return new MeridianError(`${name} was rejected; it may have expired (${error.message})`, error.code, error.status);
+    const causes = 'it may have expired, be empty, or be unknown after a restore of the cluster';
+    return new MeridianError(`${name} was rejected; ${causes} (${error.message})`, error.code, error.status);
   }
 
   /**
@@ -249,7 +251,8 @@ class Members {
    * @param {Stream} stream
    * @param {{ endpoint: Endpoint, hasHeartbeats: boolean, abort: AbortController }} open
    */
-  #read({ path, body, headers: own, failures, silenceMs, onOpen, onLine }, open) {
+  #read({ path, body, headers: own, failures, silenceMs, pulse, onOpen, onLine }, open) {
+    pulse?.expect();
     const headers = { ...this.cluster.headers(), 'Meridian-Heartbeat-Ms': String(HEARTBEAT_MS), ...own };
     const request = { method: 'POST', path, body, headers, signal: open.abort.signal };
     const headMs = this.#headMs(failures);
@@ -264,7 +267,8 @@ class Members {
       this.isAway = false;
       this.#streams.add(open);
       onOpen?.(open.hasHeartbeats);
-      return { silenceMs: open.hasHeartbeats ? HEARTBEATS_MISSED * heartbeatMs : silenceMs, onLine };
+      const limitMs = open.hasHeartbeats ? HEARTBEATS_MISSED * heartbeatMs : silenceMs;
+      return { silenceMs: limitMs, onData: pulse?.listener(limitMs), onLine };
     });
   }
 }

@@ -14,7 +14,7 @@ const { ProxyAgent, proxyOf } = require('./proxy.js');
  * @typedef {object} Request
  * @property {string} method
  * @property {string} path
- * @property {unknown} [body] sent as JSON
+ * @property {unknown} [body] sent as JSON, unless it is a `Buffer`
  * @property {Record<string, string>} [headers]
  * @property {AbortSignal} [signal]
  */
@@ -22,6 +22,7 @@ const { ProxyAgent, proxyOf } = require('./proxy.js');
 /**
  * @typedef {object} LineReader
  * @property {number} silenceMs the connection is dead after this time without data
+ * @property {() => void} [onData]
  * @property {(line: string) => void} onLine
  */
 
@@ -83,6 +84,7 @@ class Transport {
           response.setEncoding('utf8').on('data', (part) => {
             try {
               isAlive();
+              reader?.onData?.();
               text = reader ? passLines(text, part, reader, sent) : text + part;
               if (text.length > TEXT_LENGTH_MAX) throw new Error('the answer is too large');
             } catch (error) {
@@ -104,7 +106,7 @@ class Transport {
    */
   #send(endpoint, { method, path, body, headers, signal }) {
     const { host, port, isTls, prefix, socketPath } = endpoint;
-    const content = body === undefined ? undefined : Buffer.from(JSON.stringify(body));
+    const content = body === undefined || Buffer.isBuffer(body) ? body : Buffer.from(JSON.stringify(body));
     const token = this.#settings.token();
     const { tenant } = this.#settings;
     const sent = (isTls ? https : http).request({

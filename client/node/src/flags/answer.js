@@ -23,6 +23,7 @@
  * @property {Record<string, any>} [flagMetadata]
  * @property {string} [errorCode] `FLAG_NOT_FOUND`, `TYPE_MISMATCH`, `GENERAL` or another code of OpenFeature
  * @property {string} [errorMessage]
+ * @property {boolean} [isStale] true if the result may be out of date, because the definitions are not followed
  */
 
 /**

@@ -2,7 +2,7 @@
 'use strict';
 
 const { InvalidDocument, namesOf } = require('../errors.js');
-const { compileRules, loadEngine } = require('./engine.js');
+const { compileRules } = require('./logic.js');
 
 /** @typedef {import('./answer.js').FlagAnswer} FlagAnswer */
 
@@ -12,15 +12,16 @@ class Flag {
   #evaluators;
   /** @type {Map<string | null, FlagAnswer>} */
   #answers = new Map();
-  /** @type {import('./engine.js').Rules | undefined} */
+  /** @type {import('./logic.js').Rules | undefined} */
   #rules;
 
   /**
    * @param {any} definition
    * @param {any} flagd the document that contains it
    * @param {string[] | undefined} attributes
+   * @param {boolean} isDisabled for flagd, a disabled flag with an `off` variant is a constant
    */
-  constructor(definition, flagd, attributes) {
+  constructor(definition, flagd, attributes, isDisabled) {
     this.#definition = definition;
     this.#evaluators = flagd.$evaluators ?? {};
     /** The first names of the paths that the rules read. */
@@ -33,7 +34,7 @@ class Flag {
     }
     const isOn = state === 'ENABLED';
     const otherwise = isOn ? this.#answers.get(variant) : undefined;
-    const reason = !isOn ? 'DISABLED' : otherwise && !targeting ? 'STATIC' : 'DEFAULT';
+    const reason = !isOn || isDisabled ? 'DISABLED' : otherwise && !targeting ? 'STATIC' : 'DEFAULT';
     this.#answers.set(null, { ...otherwise, reason, metadata });
     if (!isOn || !targeting) this.#rules = () => null;
   }
@@ -48,9 +49,8 @@ class Flag {
   }
 
   #compile() {
-    const engine = loadEngine();
     try {
-      if (engine) return compileRules(engine, this.#definition, this.#evaluators);
+      return compileRules(this.#definition.targeting, this.#evaluators);
     } catch {
       // Later versions of members can write logic of another form.
     }
@@ -63,17 +63,16 @@ class Definitions {
   flags = new Map();
 
   /** @param {any} json */
-  constructor({ flagd, needs = {}, remote = [] }) {
+  constructor({ flagd, needs = {}, remote = [], disabled = [] }) {
     /**
      * The flags that only a member evaluates exactly.
      * @type {Set<string>}
      */
     this.remote = new Set(remote);
+    const disabledNames = new Set(disabled);
     for (const [name, flag] of Object.entries(flagd.flags ?? {})) {
-      this.flags.set(name, new Flag(flag, flagd, needs[name]?.attributes));
+      this.flags.set(name, new Flag(flag, flagd, needs[name]?.attributes, disabledNames.has(name)));
     }
-    // Loading takes some time, which the first evaluation should not have to spend.
-    if (Object.keys(needs).length > 0) loadEngine();
   }
 }
 

@@ -8,7 +8,6 @@
 const { createFollower, open } = require('../live/opening.js');
 const { failure } = require('./answer.js');
 const { parseDefinitions } = require('./definitions.js');
-const { loadEngine } = require('./engine.js');
 const { RemoteFlags } = require('./remote.js');
 const { Tracking } = require('./tracking.js');
 const { Usage } = require('./usage.js');
@@ -19,7 +18,6 @@ const { Usage } = require('./usage.js');
 /** @typedef {import('../session.js').Session} Session */
 
 const UPGRADE = 'each evaluation needs a request; an upgrade of members and agents to version 0.2 avoids this';
-const INSTALL = 'each evaluation of a flag with rules needs a request; install @openfeature/flagd-core to avoid this';
 
 class Flags {
   /**
@@ -67,7 +65,9 @@ class Flags {
     /** @type {import('../live/follower.js').Link | undefined} */
     let known;
     this.follower.observers.add(() => {
-      const { link } = this.follower;
+      const { link, accepted, version, status } = this.follower;
+      // The text alone does not show a change of a flag that only members evaluate.
+      this.#remote.useDefinitions([version, accepted?.revision, accepted?.sha256, status.rejections].join());
       if (link === known) return;
       known = link;
       // An agent without members still has an open stream, and evaluates flags.
@@ -108,7 +108,6 @@ class Flags {
     }
     const answer = this.#evaluateHere(name, flag, context);
     if (answer) return answer;
-    if (flag && !loadEngine()) this.#advise(INSTALL);
     return this.#ask(name, context, flag?.attributes);
   }
 

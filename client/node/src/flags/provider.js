@@ -7,6 +7,8 @@ const { detailsOf, failure } = require('./answer.js');
 /** @typedef {(details?: any) => unknown} Handler */
 /** @typedef {{ value: any, variant?: string, reason?: string, flagMetadata?: Record<string, any> }} Resolution */
 
+const CHECK_MS = 500;
+
 /** An error with a code of OpenFeature: its SDK then returns the default of the program. */
 class FlagError extends Error {
   /**
@@ -99,7 +101,7 @@ class MeridianProvider {
     const { follower } = this.#flags;
     let [version, wasStale] = [follower.version, false];
     const observer = () => {
-      const trouble = follower.link?.trouble;
+      const trouble = follower.staleness;
       if ((trouble !== undefined) !== wasStale) {
         wasStale = !wasStale;
         this.events.emit(wasStale ? 'PROVIDER_STALE' : 'PROVIDER_READY', { message: trouble?.message });
@@ -115,8 +117,11 @@ class MeridianProvider {
       follower.observers.add(observer);
       observer();
     });
+    // No event says that heartbeats are missing.
+    const check = setInterval(() => (follower.hasEnded ? this.#stopEvents() : observer()), CHECK_MS).unref();
     this.#stopEvents = () => {
       clearImmediate(start);
+      clearInterval(check);
       follower.observers.delete(observer);
     };
   }

@@ -1,7 +1,8 @@
 /**
  * Evaluations by a member (OFREP), with the last results for outages.
  *
- * While members are away, evaluations answer at once, and one of them each second asks in the background.
+ * While members are away, evaluations answer at once, and one of them each second asks in the background. A last
+ * result ends with the definitions that the program had when it asked.
  */
 'use strict';
 
@@ -42,6 +43,7 @@ class RemoteFlags {
    */
   #trouble;
   #probeAt = 0;
+  #definitions = '';
   #requests = 0;
   #isWarned = false;
   #warnedAt = -Infinity;
@@ -55,6 +57,14 @@ class RemoteFlags {
     this.#session = session;
     this.#path = path;
     this.#name = name;
+  }
+
+  /**
+   * Forgets the results of other definitions, also those that are under way.
+   * @param {string} version
+   */
+  useDefinitions(version) {
+    if (version !== this.#definitions) [this.#definitions, this.#results] = [version, new Map()];
   }
 
   /**
@@ -75,6 +85,7 @@ class RemoteFlags {
   async evaluate(name, given, attributes) {
     const context = jsonContext(given);
     const keys = { constant: JSON.stringify(name), own: keyOf(name, context, attributes) };
+    const results = this.#results;
     const last = this.#recall(keys.constant) ?? this.#recall(keys.own);
     /** @type {FlagAnswer | MeridianError | undefined} */
     let result = this.#trouble;
@@ -90,7 +101,7 @@ class RemoteFlags {
     }
     if (!(result instanceof MeridianError)) return result;
     this.#warn(result);
-    return last ? { ...last, reason: 'STALE' } : failure(result.message);
+    return last && results === this.#results ? { ...last, reason: 'STALE' } : failure(result.message);
   }
 
   /**
@@ -100,6 +111,7 @@ class RemoteFlags {
    * @returns {Promise<FlagAnswer | MeridianError>}
    */
   async #ask(name, context, keys) {
+    const results = this.#results;
     this.#requests += 1;
     try {
       const path = `${this.#path}/evaluate/flags/${encodeURIComponent(name)}`;
@@ -110,6 +122,7 @@ class RemoteFlags {
       if (!answer || (found.status !== 200 && !answer.errorCode)) throw errorOfAnswer(found);
       this.#trouble = undefined;
       this.#isWarned = false;
+      if (results !== this.#results) return answer;
       // A constant, such as that of a killed flag, replaces the results for all contexts.
       const isConstant = ['STATIC', 'DISABLED'].includes(answer.reason);
       this.#results.delete(keys.constant);

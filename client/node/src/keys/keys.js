@@ -4,8 +4,9 @@
 const { checkOptions, checkWhole } = require('../options.js');
 const { Entry, encodeKey, encodeValue, rangeOf } = require('./entry.js');
 const { call, pages, write } = require('./gateway.js');
-const { Lease, Registration } = require('./lease.js');
+const { Lease } = require('./lease.js');
 const { LiveKeys } = require('./live-keys.js');
+const { Registrar } = require('./registrar.js');
 const { Watch } = require('./watch.js');
 
 /** @typedef {import('./entry.js').Bytes} Bytes */
@@ -20,6 +21,7 @@ const { Watch } = require('./watch.js');
  * @typedef {object} WatchOptions
  * @property {import('./live-keys.js').KeysCallback} [onChange] also gets the first content, as a batch with `reset`
  * @property {number} [maxKeys] default 100,000
+ * @property {string} [cache] a folder from which the map starts if no member answers; default `MERIDIAN_CACHE`
  */
 
 const KEYS_MAX = 100_000;
@@ -27,6 +29,7 @@ const KEYS_MAX = 100_000;
 /** The keys of a tenant. Each write is applied once, even if it has to be repeated at another member. */
 class Keys {
   #session;
+  #registrar;
 
   /**
    * Use `Client.kv`.
@@ -34,6 +37,7 @@ class Keys {
    */
   constructor(session) {
     this.#session = session;
+    this.#registrar = new Registrar(session);
   }
 
   /**
@@ -136,14 +140,15 @@ class Keys {
   }
 
   /**
-   * Keeps a key present while the program runs. The promise is resolved when the key is written.
+   * Keeps a key present while the program runs, unless another process has it. Registering it again replaces the value.
+   * The promise is resolved after the first attempt, within three seconds, also if no member answers.
    * @param {Bytes} key
    * @param {Bytes} value
    * @param {number} ttl how long the key outlasts a crash of the program, in seconds
    */
   async register(key, value, ttl) {
     checkWhole('ttl (in seconds)', ttl);
-    return Registration.open(this.#session, { key: encodeKey(key), value: encodeValue(value) }, ttl);
+    return this.#registrar.add(encodeKey(key), { value: encodeValue(value), ttl });
   }
 
   /**
@@ -162,10 +167,10 @@ class Keys {
    * @param {WatchOptions} options
    */
   async #watch(range, options) {
-    checkOptions('watch', options, ['onChange', 'maxKeys']);
-    const { onChange, maxKeys = KEYS_MAX } = options;
+    checkOptions('watch', options, ['onChange', 'maxKeys', 'cache']);
+    const { onChange, maxKeys = KEYS_MAX, cache = this.#session.settings.cache } = options;
     checkWhole('maxKeys', maxKeys);
-    const watch = new Watch(this.#session, range, maxKeys);
+    const watch = new Watch(this.#session, range, maxKeys, cache);
     await watch.open();
     return new LiveKeys(watch, onChange);
   }

@@ -1,7 +1,5 @@
-/** Leases that renew themselves, and keys that stay present with them. Neither keeps a program running. */
+/** Leases that renew themselves. They do not keep a program running. */
 'use strict';
-
-const { once } = require('node:events');
 
 const { MeridianError, asMeridianError, closed } = require('../errors.js');
 const { randomId } = require('../session.js');
@@ -17,6 +15,7 @@ const ATTEMPT_MS_MAX = 2_000;
 class Lease {
   #session;
   #ending = new AbortController();
+  #expiresAt = 0;
   /** @type {NodeJS.Timeout | undefined} */
   #expiry;
   /** @type {Promise<void> | undefined} */
@@ -44,8 +43,9 @@ class Lease {
    * @param {Session} session
    * @param {number} ttl
    * @param {AbortSignal} [signal]
+   * @param {() => void} [onRenewed]
    */
-  static async grant(session, ttl, signal) {
+  static async grant(session, ttl, signal, onRenewed) {
     // The client chooses the id, so that it is known even if the answer is not.
     const id = randomId();
     let renewedAt = performance.now();
@@ -54,8 +54,24 @@ class Lease {
     // After repetitions, it is unknown which of them has started the time.
     if (performance.now() - renewedAt > lease.#periodMs) renewedAt = await lease.#renew({ signal });
     session.own(lease);
-    void lease.#keepAlive(renewedAt);
+    void lease.#keepAlive(renewedAt, onRenewed);
     return lease;
+  }
+
+  /**
+   * For registrations: finds out now whether a lease exists.
+   * @param {Lease} lease
+   */
+  static async verify(lease) {
+    await lease.#renew({}).catch((error) => {
+      if (error.code !== 'LEASE_NOT_FOUND') throw error;
+      lease.#lose('it was revoked or has expired');
+    });
+  }
+
+  /** Whether a renewal was confirmed within the TTL. Unlike `signal`, this needs no timer after a pause. */
+  get isAlive() {
+    return !this.signal.aborted && performance.now() < this.#expiresAt;
   }
 
   /**
@@ -79,8 +95,11 @@ class Lease {
     return (this.ttl * 1_000) / 3;
   }
 
-  /** @param {number} renewedAt */
-  async #keepAlive(renewedAt) {
+  /**
+   * @param {number} renewedAt
+   * @param {() => void} [onRenewed]
+   */
+  async #keepAlive(renewedAt, onRenewed) {
     const { signal } = this;
     const ttlMs = this.ttl * 1_000;
     let pauses = new Pauses();
@@ -89,7 +108,8 @@ class Lease {
     while (!signal.aborted) {
       clearTimeout(this.#expiry);
       const expire = () => this.#lose(`it was not renewed within ${this.ttl} s: ${problem}`);
-      this.#expiry = after(renewedAt + ttlMs - performance.now(), expire).unref();
+      this.#expiresAt = renewedAt + ttlMs;
+      this.#expiry = after(this.#expiresAt - performance.now(), expire).unref();
       await pause(waitMs, signal);
       try {
         const attemptMs = Math.min(this.#periodMs / 2, ATTEMPT_MS_MAX);
@@ -100,6 +120,7 @@ class Lease {
         });
         waitMs = renewedAt + this.#periodMs - performance.now();
         pauses = new Pauses();
+        onRenewed?.();
       } catch (caught) {
         const error = asMeridianError(caught);
         if (error.code === 'LEASE_NOT_FOUND') this.#lose('it was revoked or has expired');
@@ -153,98 +174,4 @@ class Lease {
   }
 }
 
-/** A key that is present while the program runs: if its lease is lost, it is written again with a new one. */
-class Registration {
-  #session;
-  #put;
-  #ttl;
-  #ending = new AbortController();
-  /**
-   * The lease with which the key was written last.
-   * @type {Lease | undefined}
-   */
-  #lease;
-  /** @type {Promise<void> | undefined} */
-  #running;
-
-  /**
-   * Use `Keys.register`.
-   * @param {Session} session
-   * @param {{ key: string, value: string }} put both in Base64
-   * @param {number} ttl
-   */
-  constructor(session, put, ttl) {
-    this.#session = session;
-    this.#put = put;
-    this.#ttl = ttl;
-  }
-
-  /**
-   * Use `Keys.register`.
-   * @param {Session} session
-   * @param {{ key: string, value: string }} put
-   * @param {number} ttl
-   */
-  static async open(session, put, ttl) {
-    const registration = new Registration(session, put, ttl);
-    await registration.#write();
-    session.own(registration);
-    registration.#running = registration.#maintain();
-    return registration;
-  }
-
-  /** False from the loss of the lease until the key is written again, and after `close`. */
-  get isPresent() {
-    return this.#lease?.signal.aborted === false;
-  }
-
-  /** Removes the key. If no member answers, it expires. */
-  async close() {
-    this.#ending.abort();
-    await this.#running;
-    await this.#lease?.close();
-    this.#session.release(this);
-  }
-
-  async [Symbol.asyncDispose]() {
-    await this.close();
-  }
-
-  async #write() {
-    const { signal } = this.#ending;
-    const lease = await Lease.grant(this.#session, this.#ttl, signal);
-    try {
-      await write(this.#session, 'kv/put', { ...this.#put, lease: lease.id }, { signal });
-    } catch (error) {
-      await lease.close();
-      throw error;
-    }
-    this.#lease = lease;
-  }
-
-  async #maintain() {
-    const { signal } = this.#ending;
-    const { logger } = this.#session;
-    const name = `the key '${Buffer.from(this.#put.key, 'base64')}'`;
-    let pauses = new Pauses();
-    let lastCode = '';
-    while (!signal.aborted && !this.#session.isClosed) {
-      if (this.#lease && this.isPresent) {
-        await once(this.#lease.signal, 'abort', { signal }).catch(() => {});
-        continue;
-      }
-      try {
-        await this.#write();
-        logger.info(`${name} is registered again`);
-        [pauses, lastCode] = [new Pauses(), ''];
-      } catch (caught) {
-        const { code, message } = asMeridianError(caught);
-        if (code !== lastCode && code !== 'CLOSED') logger.warn(`${name} cannot be registered again yet: ${message}`);
-        lastCode = code;
-        await pause(pauses.next(), signal);
-      }
-    }
-  }
-}
-
-module.exports = { Lease, Registration };
+module.exports = { Lease };

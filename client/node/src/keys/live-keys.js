@@ -1,6 +1,7 @@
 /** Live maps: keys that follow every change. */
 'use strict';
 
+const { silent } = require('../connection/pulse.js');
 const { encodeKey } = require('./entry.js');
 const { Subscription } = require('./subscription.js');
 const { differences } = require('./watch.js');
@@ -14,6 +15,7 @@ const { differences } = require('./watch.js');
  * @property {'connected' | 'stale'} state
  * @property {number} revision the map has all changes up to this one
  * @property {import('../errors.js').MeridianError | undefined} trouble a problem with the connection or a callback
+ * @property {string} [cacheTrouble] why the cached keys were not used, or cannot be written
  */
 
 /** The keys of a live map at one revision. It never changes, and iterates in the order of the keys. */
@@ -90,9 +92,11 @@ class LiveKeys {
 
   /** @returns {KeysStatus} */
   status() {
-    const { trouble, revision, subscriptions } = this.#watch;
+    const { revision, subscriptions, pulse, cache } = this.#watch;
+    const trouble = this.#watch.trouble ?? (performance.now() < pulse.until ? undefined : silent());
     const failed = [...subscriptions].find((subscription) => subscription.trouble);
-    return { state: trouble ? 'stale' : 'connected', revision, trouble: trouble ?? failed?.trouble };
+    const problems = { trouble: trouble ?? failed?.trouble, cacheTrouble: cache?.trouble };
+    return { state: trouble ? 'stale' : 'connected', revision, ...problems };
   }
 
   /**

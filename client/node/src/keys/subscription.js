@@ -22,7 +22,7 @@ const { runCallback } = require('../callbacks.js');
  * @property {number} revision the batch has all changes up to this one
  * @property {readonly KeyEvent[]} events
  * @property {boolean} reset the events are only the differences from the last batch; changes between them are missing
- * @property {'start' | 'compaction' | 'restore' | 'overflow'} [reason] why the batch has `reset`
+ * @property {'start' | 'compaction' | 'restore' | 'overflow' | 'cache'} [reason] why the batch has `reset`
  */
 
 /**

@@ -7,16 +7,20 @@
 'use strict';
 
 const { jsonOf } = require('../connection/answer.js');
+const { Pulse } = require('../connection/pulse.js');
 const { StreamLoop } = require('../connection/stream-loop.js');
 const { MeridianError, closed, unavailable } = require('../errors.js');
 const { within } = require('../time.js');
+const { CachedKeys } = require('./cached.js');
 const { Entry } = require('./entry.js');
 const { call, errorOfCancellation, errorOfLine, pages } = require('./gateway.js');
 
 /** @typedef {import('./subscription.js').Change} Change */
-/** @typedef {'compaction' | 'restore' | 'overflow'} Gap */
+/** @typedef {'compaction' | 'restore' | 'overflow' | 'cache'} Gap */
 
 const FIRST_STREAM_MS = 2_000;
+// How long a start waits for members if it has an alternative.
+const PATIENCE_MS = 2_000;
 // Progress notifications keep the revision ahead of compactions. Without heartbeats, they are the signs of life, too.
 const PROGRESS_MS = 30_000;
 const FREQUENT_PROGRESS_MS = 1_000;
@@ -25,6 +29,7 @@ const GAPS = {
   compaction: 'the missed changes were compacted',
   restore: 'the cluster was restored',
   overflow: 'there were too many keys',
+  cache: 'it had started without a member',
 };
 
 class Watch {
@@ -43,6 +48,9 @@ class Watch {
   trouble = unavailable('no member has opened the watch yet');
   /** @type {Set<import('./subscription.js').Subscription>} */
   subscriptions = new Set();
+  pulse = new Pulse();
+  /** @type {CachedKeys | undefined} */
+  cache;
   #session;
   #range;
   #keysMax;
@@ -63,8 +71,10 @@ class Watch {
    * @param {import('../session.js').Session} session
    * @param {import('./entry.js').Range} range
    * @param {number} keysMax
+   * @param {string} [cache]
    */
-  constructor(session, range, keysMax) {
+  constructor(session, range, keysMax, cache) {
+    if (cache) this.cache = new CachedKeys(session, cache, range, this);
     this.#session = session;
     this.#range = range;
     this.#keysMax = keysMax;
@@ -78,8 +88,12 @@ class Watch {
 
   /** Fails if the keys cannot be listed, or members refuse the watch. An agent without members only lists them. */
   async open() {
-    await this.#list();
+    const isListed = await this.#begin();
     this.#session.own(this);
+    if (!isListed) {
+      this.#loop.open();
+      return;
+    }
     const first = new Promise((resolve) => (this.#onFirstResult = () => resolve(undefined)));
     this.#loop.open();
     await within(FIRST_STREAM_MS, first);
@@ -96,19 +110,38 @@ class Watch {
     this.#onFirstResult?.();
     for (const subscription of this.subscriptions) subscription.end();
     this.subscriptions.clear();
-    await this.#loop.close();
+    await Promise.all([this.#loop.close(), this.cache?.flush()]);
+  }
+
+  /** Lists the keys. False if no member answers, and the map has those of the cache instead. */
+  async #begin() {
+    const { members } = this.#session;
+    const stored = await this.cache?.read();
+    try {
+      if (stored && members.isAway) throw members.timedOut(0, 'another call has just waited for them');
+      // Slow members are better than an empty map.
+      await this.#list(undefined, stored || (this.cache && members.isAway) ? PATIENCE_MS : undefined);
+      return true;
+    } catch (error) {
+      if (!this.cache || !(error instanceof MeridianError) || !error.isUnavailable) throw error;
+      Object.assign(this, stored);
+      [this.trouble, this.#gap] = [error, 'cache'];
+      this.logger.warn(`the ${this.name} starts from the cache: ${error.message}`);
+      return false;
+    }
   }
 
   /**
    * Replaces the entries, and returns the differences.
    * @param {AbortSignal} [signal]
+   * @param {number} [timeoutMs] for each page
    */
-  async #list(signal) {
+  async #list(signal, timeoutMs) {
     /** @type {Map<string, Entry>} */
     const entries = new Map();
     let revision = 0;
     let cluster;
-    for await (const page of pages(this.#session, this.#range, undefined, { signal })) {
+    for await (const page of pages(this.#session, this.#range, undefined, { signal, timeoutMs })) {
       for (const fields of page.kvs) entries.set(fields.key ?? '', new Entry(fields));
       this.#checkSize(Math.max(page.count, entries.size));
       revision = page.revision;
@@ -120,6 +153,7 @@ class Watch {
     this.revision = revision;
     this.version += 1;
     this.#cluster = cluster ?? this.#cluster;
+    this.cache?.keep(0);
     return changes;
   }
 
@@ -147,6 +181,7 @@ class Watch {
       },
       signal,
       failures,
+      pulse: this.pulse,
       silenceMs: SILENCE_MS,
       onOpen: (hasHeartbeats) => {
         if (!hasHeartbeats && !isFrequent) throw unavailable('the member sends no heartbeats');
@@ -226,6 +261,7 @@ class Watch {
     if (!last) return;
     this.revision = last.revision;
     this.version += 1;
+    this.cache?.keep();
     this.#publish({ revision: last.revision, changes });
   }
 

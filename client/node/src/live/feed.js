@@ -5,6 +5,7 @@
  */
 'use strict';
 
+const { Pulse } = require('../connection/pulse.js');
 const { StreamLoop } = require('../connection/stream-loop.js');
 const { MeridianError, unavailable } = require('../errors.js');
 const { after, pause } = require('../time.js');
@@ -42,6 +43,7 @@ class Feed {
   #first;
   #headers;
   #loop;
+  #pulse = new Pulse();
   #updates = new Updates();
   /** @type {Map<string, Followed>} */
   #followed = new Map();
@@ -95,6 +97,7 @@ class Feed {
     this.#followed.set(key, followed);
     if (followed.followers.has(follower)) return;
     followed.followers.add(follower);
+    follower.pulse = this.#pulse;
     if (followed.content && this.#readRevision >= follower.status.readRevision) {
       this.#updates.add(follower, { content: followed.content, link: this.#link });
     } else {
@@ -192,6 +195,7 @@ class Feed {
         headers: this.#headers,
         signal,
         failures,
+        pulse: this.#pulse,
         silenceMs: SILENCE_MS,
         onLine,
       })

@@ -9,6 +9,7 @@
 'use strict';
 
 const { runCallback } = require('../callbacks.js');
+const { ANSWER_MS, silent } = require('../connection/pulse.js');
 const { InvalidDocument } = require('../errors.js');
 const { within } = require('../time.js');
 const { nameOf } = require('./address.js');
@@ -101,6 +102,9 @@ class Follower {
    * @type {MeridianError | undefined}
    */
   absence;
+  /** @type {import('../connection/pulse.js').Pulse | undefined} */
+  pulse;
+  #answeredUntil = 0;
   /** @type {Content | undefined} */
   #applied;
   #appliedMs = Date.now();
@@ -140,6 +144,24 @@ class Follower {
   /** The binding of a value that is not local. */
   get bound() {
     return /** @type {Binding<T>} */ (this.binding);
+  }
+
+  /** The time since the last sign of life has ended; negative while it lasts. */
+  get #silenceMs() {
+    return performance.now() - Math.max(this.pulse?.until ?? Infinity, this.#answeredUntil);
+  }
+
+  /** Why the value may be out of date; undefined if it follows all changes. */
+  get staleness() {
+    return this.link?.trouble ?? (this.#silenceMs < 0 ? undefined : silent());
+  }
+
+  /** @returns {Status} */
+  get presentStatus() {
+    const { status } = this;
+    const silenceMs = this.#silenceMs;
+    if (status.state !== 'connected' || silenceMs < 0) return status;
+    return { ...status, state: 'stale', since: new Date(Date.now() - silenceMs), trouble: status.trouble ?? silent() };
   }
 
   get #logger() {
@@ -197,6 +219,7 @@ class Follower {
     this.accepted = this.#applied = content;
     this.#isFromCache = isFromCache;
     if (!isFromCache) this.link = { state: 'connected' };
+    if (!isFromCache) this.#answeredUntil = performance.now() + ANSWER_MS;
     this.update();
   }
 

@@ -49,7 +49,7 @@ class Live {
 
   /** Where the value comes from, and what was rejected. */
   status() {
-    return this.#follower.status;
+    return this.#follower.presentStatus;
   }
 
   /**
@@ -125,7 +125,7 @@ class Live {
 
   /** The text omits the value. */
   toString() {
-    const { revision, state } = this.#follower.status;
+    const { revision, state } = this.status();
     return `Live ${this.#follower.name} revision=${revision} state=${state}`;
   }
 

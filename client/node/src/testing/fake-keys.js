@@ -24,6 +24,7 @@ class FakeKeys {
   /**
    * @param {string} method such as `kv/range`
    * @param {any} body
+   * @returns {object}
    */
   answer(method, body) {
     /** @type {Record<string, () => object | void>} */
@@ -31,12 +32,7 @@ class FakeKeys {
       'kv/range': () => this.#range(body),
       'kv/put': () => this.#put(body),
       'kv/deleterange': () => ({ deleted: this.#delete(({ key }) => contains(body, key)) }),
-      'kv/txn': () => {
-        const [{ key, mod_revision: expected }] = body.compare;
-        const succeeded = (this.#stored.get(key)?.mod_revision ?? 0) === expected;
-        if (succeeded) this.#put(body.success[0].request_put);
-        return { succeeded, responses: [{ response_range: this.#range({ key }) }] };
-      },
+      'kv/txn': () => this.#transaction(body),
       'lease/grant': () => void this.#leases.add(body.ID),
       'lease/keepalive': () => ({ result: { TTL: Number(this.#leases.has(body.ID)) } }),
       'lease/revoke': () => {
@@ -49,18 +45,36 @@ class FakeKeys {
 
   /**
    * Sends the results of a watch until the returned function is called.
-   * @param {Range & { start_revision: number }} request
+   * @param {Range & { start_revision?: number, watch_id?: number }} request
    * @param {(result: object) => void} send
    */
   watch(request, send) {
+    const { start_revision: start = this.#revision + 1, watch_id } = request;
     const watch = (/** @type {Event[]} */ all) => {
-      const events = all.filter(({ kv }) => contains(request, kv.key) && kv.mod_revision >= request.start_revision);
+      const events = all.filter(({ kv }) => contains(request, kv.key) && kv.mod_revision >= start);
       if (events.length > 0) send({ events });
     };
-    send({ created: true, header: { revision: this.#revision } });
+    send({ created: true, watch_id, header: { revision: this.#revision } });
     watch(this.#history);
     this.#watches.add(watch);
     return () => this.#watches.delete(watch);
+  }
+
+  /**
+   * @param {{ compare?: any[], success?: any[], failure?: any[] }} request
+   * @returns {object}
+   */
+  #transaction({ compare = [], success = [], failure = [] }) {
+    const succeeded = compare.every(({ key, target, lease, mod_revision: revision }) => {
+      const stored = this.#stored.get(key);
+      return target === 'LEASE' ? (stored?.lease ?? '0') === lease : (stored?.mod_revision ?? 0) === revision;
+    });
+    const responses = (succeeded ? success : failure).map((operation) => {
+      const [[name, body] = ['', undefined]] = Object.entries(operation);
+      const kind = name.replace('request_', '');
+      return { [`response_${kind}`]: this.answer(`kv/${kind.replace('_', '')}`, body) };
+    });
+    return { succeeded, responses };
   }
 
   /** @param {Range & { limit?: number, revision?: number }} request */

@@ -54,23 +54,26 @@ class FakeMembers extends Members {
   stream({ body, signal, onLine }) {
     return new Promise((_, reject) => {
       if (this.failure || signal.aborted) throw this.failure ?? closed('the stream');
-      let stop = () => false;
+      /** @type {(() => unknown)[]} */
+      const stops = [];
       const abort = () => end(closed('the stream'));
       const end = (/** @type {MeridianError} */ error) => {
-        stop();
+        for (const stop of stops) stop();
         this.#streams.delete(end);
         signal.removeEventListener('abort', abort);
         reject(error);
       };
       this.#streams.add(end);
       signal.addEventListener('abort', abort);
-      stop = this.keys.watch(/** @type {any} */ (body).create_request, (result) => {
+      const send = (/** @type {object} */ result) => {
         try {
           if (this.#streams.has(end)) onLine(JSON.stringify({ result }));
         } catch (error) {
           end(asMeridianError(error));
         }
-      });
+      };
+      const lines = Buffer.isBuffer(body) ? String(body).split('\n') : [JSON.stringify(body)];
+      for (const line of lines) stops.push(this.keys.watch(JSON.parse(line).create_request, send));
     });
   }
 }

@@ -48,6 +48,10 @@ export type Stream = {
      * the limit for members that send no heartbeats on request
      */
     silenceMs: number;
+    /**
+     * gets the signs of life
+     */
+    pulse?: import("./pulse.js").Pulse | undefined;
     onOpen?: ((hasHeartbeats: boolean) => void) | undefined;
     onLine: (line: string) => void;
 };

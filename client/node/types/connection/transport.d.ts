@@ -4,7 +4,7 @@ export type Request = {
     method: string;
     path: string;
     /**
-     * sent as JSON
+     * sent as JSON, unless it is a `Buffer`
      */
     body?: unknown;
     headers?: Record<string, string> | undefined;
@@ -15,6 +15,7 @@ export type LineReader = {
      * the connection is dead after this time without data
      */
     silenceMs: number;
+    onData?: (() => void) | undefined;
     onLine: (line: string) => void;
 };
 export class Transport {

@@ -26,6 +26,10 @@ export type FlagDetails<T> = {
      */
     errorCode?: string | undefined;
     errorMessage?: string | undefined;
+    /**
+     * true if the result may be out of date, because the definitions are not followed
+     */
+    isStale?: boolean | undefined;
 };
 /**
  * A result in the form of OFREP, whether a member or the program has evaluated the flag. Without `value` and
@@ -48,6 +52,7 @@ export type FlagDetails<T> = {
  * @property {Record<string, any>} [flagMetadata]
  * @property {string} [errorCode] `FLAG_NOT_FOUND`, `TYPE_MISMATCH`, `GENERAL` or another code of OpenFeature
  * @property {string} [errorMessage]
+ * @property {boolean} [isStale] true if the result may be out of date, because the definitions are not followed
  */
 /**
  * @template T

@@ -1,7 +1,7 @@
 export type FlagAnswer = import("./answer.js").FlagAnswer;
 export class Definitions {
     /** @param {any} json */
-    constructor({ flagd, needs, remote }: any);
+    constructor({ flagd, needs, remote, disabled }: any);
     /** @type {Map<string, Flag>} */
     flags: Map<string, Flag>;
     /**
@@ -24,8 +24,9 @@ declare class Flag {
      * @param {any} definition
      * @param {any} flagd the document that contains it
      * @param {string[] | undefined} attributes
+     * @param {boolean} isDisabled for flagd, a disabled flag with an `off` variant is a constant
      */
-    constructor(definition: any, flagd: any, attributes: string[] | undefined);
+    constructor(definition: any, flagd: any, attributes: string[] | undefined, isDisabled: boolean);
     /** The first names of the paths that the rules read. */
     attributes: string[] | undefined;
     /**

@@ -9,6 +9,11 @@ export class RemoteFlags {
     /** Whether the permission for all flags may be missing. Otherwise, status 403 is about the secret of one flag. */
     mayBeDenied: boolean;
     /**
+     * Forgets the results of other definitions, also those that are under way.
+     * @param {string} version
+     */
+    useDefinitions(version: string): void;
+    /**
      * Notes that members are away, or with undefined that they are back.
      * @param {MeridianError | undefined} trouble
      */

@@ -15,6 +15,10 @@ export type WatchOptions = {
      * default 100,000
      */
     maxKeys?: number | undefined;
+    /**
+     * a folder from which the map starts if no member answers; default `MERIDIAN_CACHE`
+     */
+    cache?: string | undefined;
 };
 /** The keys of a tenant. Each write is applied once, even if it has to be repeated at another member. */
 export class Keys {
@@ -85,15 +89,15 @@ export class Keys {
      */
     lease(ttl: number): Promise<Lease>;
     /**
-     * Keeps a key present while the program runs. The promise is resolved when the key is written.
+     * Keeps a key present while the program runs, unless another process has it. Registering it again replaces the value.
+     * The promise is resolved after the first attempt, within three seconds, also if no member answers.
      * @param {Bytes} key
      * @param {Bytes} value
      * @param {number} ttl how long the key outlasts a crash of the program, in seconds
      */
-    register(key: Bytes, value: Bytes, ttl: number): Promise<Registration>;
+    register(key: Bytes, value: Bytes, ttl: number): Promise<import("./registration.js").Registration>;
     #private;
 }
 import { Lease } from "./lease.js";
 import { Entry } from "./entry.js";
 import { LiveKeys } from "./live-keys.js";
-import { Registration } from "./lease.js";

@@ -6,8 +6,14 @@ export class Lease {
      * @param {Session} session
      * @param {number} ttl
      * @param {AbortSignal} [signal]
+     * @param {() => void} [onRenewed]
      */
-    static grant(session: Session, ttl: number, signal?: AbortSignal): Promise<Lease>;
+    static grant(session: Session, ttl: number, signal?: AbortSignal, onRenewed?: () => void): Promise<Lease>;
+    /**
+     * For registrations: finds out now whether a lease exists.
+     * @param {Lease} lease
+     */
+    static verify(lease: Lease): Promise<void>;
     /**
      * Use `Keys.lease`.
      * @param {Session} session
@@ -22,41 +28,14 @@ export class Lease {
      * @readonly
      */
     readonly ttl: number;
+    /** Whether a renewal was confirmed within the TTL. Unlike `signal`, this needs no timer after a pause. */
+    get isAlive(): boolean;
     /**
      * Aborted when the program can no longer rely on the lease. The `code` of its reason is `LEASE_LOST` or `CLOSED`.
      * @returns {AbortSignal}
      */
     get signal(): AbortSignal;
     /** Revokes the lease. If no member answers, it expires. */
-    close(): Promise<void>;
-    [Symbol.asyncDispose](): Promise<void>;
-    #private;
-}
-/** A key that is present while the program runs: if its lease is lost, it is written again with a new one. */
-export class Registration {
-    /**
-     * Use `Keys.register`.
-     * @param {Session} session
-     * @param {{ key: string, value: string }} put
-     * @param {number} ttl
-     */
-    static open(session: Session, put: {
-        key: string;
-        value: string;
-    }, ttl: number): Promise<Registration>;
-    /**
-     * Use `Keys.register`.
-     * @param {Session} session
-     * @param {{ key: string, value: string }} put both in Base64
-     * @param {number} ttl
-     */
-    constructor(session: Session, put: {
-        key: string;
-        value: string;
-    }, ttl: number);
-    /** False from the loss of the lease until the key is written again, and after `close`. */
-    get isPresent(): boolean;
-    /** Removes the key. If no member answers, it expires. */
     close(): Promise<void>;
     [Symbol.asyncDispose](): Promise<void>;
     #private;

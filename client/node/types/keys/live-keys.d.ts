@@ -11,6 +11,10 @@ export type KeysStatus = {
      * a problem with the connection or a callback
      */
     trouble: import("../errors.js").MeridianError | undefined;
+    /**
+     * why the cached keys were not used, or cannot be written
+     */
+    cacheTrouble?: string | undefined;
 };
 /** @typedef {import('./entry.js').Bytes} Bytes */
 /** @typedef {import('./entry.js').Entry} Entry */
@@ -20,6 +24,7 @@ export type KeysStatus = {
  * @property {'connected' | 'stale'} state
  * @property {number} revision the map has all changes up to this one
  * @property {import('../errors.js').MeridianError | undefined} trouble a problem with the connection or a callback
+ * @property {string} [cacheTrouble] why the cached keys were not used, or cannot be written
  */
 /** The keys of a live map at one revision. It never changes, and iterates in the order of the keys. */
 export class KeysSnapshot {

@@ -31,7 +31,7 @@ export type KeyBatch = {
     /**
      * why the batch has `reset`
      */
-    reason?: "start" | "compaction" | "restore" | "overflow" | undefined;
+    reason?: "cache" | "start" | "compaction" | "restore" | "overflow" | undefined;
 };
 /**
  * An event with the key in Base64, which identifies it even if it is no text.

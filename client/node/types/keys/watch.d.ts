@@ -1,12 +1,13 @@
 export type Change = import("./subscription.js").Change;
-export type Gap = "compaction" | "restore" | "overflow";
+export type Gap = "compaction" | "restore" | "overflow" | "cache";
 export class Watch {
     /**
      * @param {import('../session.js').Session} session
      * @param {import('./entry.js').Range} range
      * @param {number} keysMax
+     * @param {string} [cache]
      */
-    constructor(session: import("../session.js").Session, range: import("./entry.js").Range, keysMax: number);
+    constructor(session: import("../session.js").Session, range: import("./entry.js").Range, keysMax: number, cache?: string);
     /**
      * By the key in Base64.
      * @type {Map<string, Entry>}
@@ -22,6 +23,9 @@ export class Watch {
     trouble: MeridianError | undefined;
     /** @type {Set<import('./subscription.js').Subscription>} */
     subscriptions: Set<import("./subscription.js").Subscription>;
+    pulse: Pulse;
+    /** @type {CachedKeys | undefined} */
+    cache: CachedKeys | undefined;
     logger: import("../settings.js").Logger;
     name: string;
     /** Fails if the keys cannot be listed, or members refuse the watch. An agent without members only lists them. */
@@ -37,3 +41,5 @@ export class Watch {
 export function differences(before: Map<string, Entry>, now: Map<string, Entry>, revision: number): import("./subscription.js").Change[];
 import { Entry } from "./entry.js";
 import { MeridianError } from "../errors.js";
+import { Pulse } from "../connection/pulse.js";
+import { CachedKeys } from "./cached.js";

@@ -181,6 +181,8 @@ export class Follower<T> {
      * @type {MeridianError | undefined}
      */
     absence: MeridianError | undefined;
+    /** @type {import('../connection/pulse.js').Pulse | undefined} */
+    pulse: import("../connection/pulse.js").Pulse | undefined;
     value: T;
     binding: Binding<T> | undefined;
     name: string;
@@ -188,6 +190,10 @@ export class Follower<T> {
     status: Status;
     /** The binding of a value that is not local. */
     get bound(): Binding<T>;
+    /** Why the value may be out of date; undefined if it follows all changes. */
+    get staleness(): import("../errors.js").MeridianError | undefined;
+    /** @returns {Status} */
+    get presentStatus(): Status;
     /** @param {T} value */
     replace(value: T): void;
     end(): void;

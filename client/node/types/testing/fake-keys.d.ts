@@ -16,19 +16,17 @@ export class FakeKeys {
     /**
      * @param {string} method such as `kv/range`
      * @param {any} body
+     * @returns {object}
      */
-    answer(method: string, body: any): {
-        header: {
-            revision: number;
-        };
-    };
+    answer(method: string, body: any): object;
     /**
      * Sends the results of a watch until the returned function is called.
-     * @param {Range & { start_revision: number }} request
+     * @param {Range & { start_revision?: number, watch_id?: number }} request
      * @param {(result: object) => void} send
      */
     watch(request: Range & {
-        start_revision: number;
+        start_revision?: number;
+        watch_id?: number;
     }, send: (result: object) => void): () => boolean;
     #private;
 }

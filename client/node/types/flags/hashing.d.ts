@@ -1,0 +1,2 @@
+/** @param {string} text */
+export function hashText(text: string): number;

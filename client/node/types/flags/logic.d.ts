@@ -1,0 +1,12 @@
+export type Expression = (attributes: unknown[]) => any;
+/**
+ * The variant that the rules choose: null if none applies, undefined if only a member knows.
+ */
+export type Rules = (context: import("./context.js").FlagContext) => string | null | undefined;
+/**
+ * Fails for an unknown operator.
+ * @param {unknown} targeting
+ * @param {Record<string, unknown>} evaluators the targets of `$ref`
+ * @returns {Rules}
+ */
+export function compileRules(targeting: unknown, evaluators: Record<string, unknown>): Rules;
