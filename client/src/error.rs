@@ -149,6 +149,20 @@ impl Error {
         matches!(self.0.kind, Kind::Unavailable | Kind::TimedOut | Kind::Busy)
     }
 
+    /// Whether the request will fail in the same way until somebody changes it, a permission or a limit.
+    pub(crate) fn is_permanent(&self) -> bool {
+        matches!(
+            self.0.kind,
+            Kind::Misuse
+                | Kind::Refused
+                | Kind::NotFound
+                | Kind::QuotaExceeded
+                | Kind::Denied
+                | Kind::Unauthenticated
+                | Kind::Unsupported
+        )
+    }
+
     /// Whether the failed call is a write that may have been applied.
     ///
     /// Always false for reads and for writes that the server rejected.

@@ -22,9 +22,8 @@ use crate::error::{Error, Result};
 impl Client {
     /// Requests a lease with the time to live `ttl`, rounded up to whole seconds. The cluster may grant a longer one.
     pub fn grant(&self, ttl: Duration) -> Grant {
-        let seconds = ttl.as_secs() + u64::from(ttl.subsec_nanos() > 0);
-        let request =
-            wire::LeaseGrantRequest { ttl: i64::try_from(seconds).unwrap_or(i64::MAX), id: 0 };
+        let ttl = i64::try_from(whole_seconds(ttl)).unwrap_or(i64::MAX);
+        let request = wire::LeaseGrantRequest { ttl, id: 0 };
         Grant { client: self.clone(), request }
     }
 
@@ -140,7 +139,7 @@ impl Lease {
         self.renew_within(self.client.inner().options.timeout).await
     }
 
-    async fn renew_within(&self, limit: Duration) -> Result<Duration> {
+    pub(crate) async fn renew_within(&self, limit: Duration) -> Result<Duration> {
         let request = wire::LeaseKeepAliveRequest { id: self.id };
         // The leader answers renewals, so it is preferred. Each renewal uses its own stream: renewals are too rare to
         // keep a stream open, and in this way they are retried like all other calls. Renewing twice is harmless.
@@ -153,7 +152,7 @@ impl Lease {
             let answer = answer.ok_or_else(|| Status::unavailable("no answer to a renewal"))?;
             Ok(Response::new(answer))
         };
-        let call = Call::read("lease keep-alive").to(Destination::Leader).within(limit);
+        let call = Call::read("lease keep-alive").to(Destination::Leader).within(limit).urgent();
         let answer = self.client.call(call, request, send).await?;
         if answer.ttl <= 0 {
             return Err(Error::lost("lease keep-alive", "the lease expired or was revoked"));
@@ -244,6 +243,11 @@ impl KeepAlive {
         };
         lost.unwrap_or_else(|| Error::lost("lease keep-alive", "the runtime was shut down"))
     }
+}
+
+/// A time to live in seconds, rounded up.
+pub(crate) fn whole_seconds(ttl: Duration) -> u64 {
+    ttl.as_secs().saturating_add(u64::from(ttl.subsec_nanos() > 0))
 }
 
 fn seconds(seconds: i64) -> Duration {

@@ -121,7 +121,7 @@ pub use placement::{
     FailureDomain, Placement, PlacementPolicy, PlacementProgress, PlacementShortfall,
     PlacementStep, PlannedStep,
 };
-pub use registration::Registration;
+pub use registration::{Registration, RegistrationState};
 pub use renamed::*;
 pub use retry::Policy;
 pub use snapshot::{Chunk, Snapshot};

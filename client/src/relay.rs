@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use meridian_api::etcdserverpb::watch_client::WatchClient;
 pub use meridian_api::etcdserverpb::{RangeRequest, RangeResponse, WatchRequest, WatchResponse};
+use meridian_api::rpc::Channel;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataValue;
-use tonic::transport::Channel;
 use tonic::{Request, Streaming};
 
 use crate::connect::{Call, Client, Member};

@@ -33,8 +33,17 @@ const REQUESTED_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// The time that an overloaded member asks to wait, and up to half of it more, so that refused callers do not return together. Zero after
 /// other errors.
 pub(crate) fn requested_pause(status: Option<&Status>) -> Duration {
-    let ms = status.and_then(|status| trailer(status, "grpc-retry-pushback-ms")?.parse().ok());
-    let pause = Duration::from_millis(ms.unwrap_or(0)).min(REQUESTED_PAUSE_MAX);
+    status.map_or(Duration::ZERO, |status| with_jitter(named_pause(status)))
+}
+
+/// The time that an overloaded member asks to wait.
+pub(crate) fn named_pause(status: &Status) -> Duration {
+    let ms = trailer(status, "grpc-retry-pushback-ms").and_then(|ms| ms.parse().ok());
+    Duration::from_millis(ms.unwrap_or(0)).min(REQUESTED_PAUSE_MAX)
+}
+
+/// Adds up to half of a pause.
+pub(crate) fn with_jitter(pause: Duration) -> Duration {
     pause.mul_f64(1.0 + rand::random::<f64>() / 2.0)
 }
 

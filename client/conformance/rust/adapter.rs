@@ -85,7 +85,12 @@ impl Adapter {
     async fn answer(&mut self, command: &Value) -> Result<Value, Error> {
         let unsupported = || json!({"unsupported": true});
         Ok(match (text(command, "command"), self.client.clone()) {
-            ("open", Some(client)) => self.values.open(&client, command).await?,
+            ("open", Some(client)) => {
+                if let Some(flags) = self.providers.opened(command) {
+                    self.values.set_flags(command, flags);
+                }
+                self.values.open(&client, command).await?
+            }
             ("open_secret", Some(client)) => self.values.open_secret(&client, command).await?,
             ("get", _) => self.values.get(command).unwrap_or_else(unsupported),
             ("status", _) => self.values.status(command).unwrap_or_else(unsupported),

@@ -6,7 +6,7 @@ use std::time::Instant;
 use meridian_client::flags::{Context, Flags};
 use meridian_client::{Client, Error};
 use meridian_openfeature::MeridianProvider;
-use open_feature::provider::{FeatureProvider as _, ResolutionDetails};
+use open_feature::provider::{FeatureProvider as _, ProviderStatus, ResolutionDetails};
 use open_feature::{
     EvaluationContext, EvaluationContextFieldValue, EvaluationErrorCode, EvaluationResult,
     StructValue,
@@ -17,31 +17,40 @@ use crate::{configuration, text};
 
 /// One provider for each application, environment and cache.
 #[derive(Default)]
-pub struct Providers(HashMap<String, MeridianProvider>);
+pub struct Providers(HashMap<String, (MeridianProvider, Flags)>);
 
 impl Providers {
     /// Opens the flags of a command if necessary. Returns the key of their provider.
     async fn open(&mut self, client: &Client, command: &Value) -> Result<String, Error> {
-        let key = json!([command["application"], command["environment"], command["cache"]]);
-        let key = key.to_string();
+        let key = key_of(command);
         if self.0.contains_key(&key) {
             return Ok(key);
         }
         let live = configuration(client, command).flags().or_default().await?;
-        self.0.insert(key.clone(), MeridianProvider::new(Flags::new(live, Context::default())));
+        let flags = Flags::new(live, Context::default());
+        self.0.insert(key.clone(), (MeridianProvider::new(flags.clone()), flags));
         Ok(key)
     }
 
     /// Evaluates a flag. A program whose flags cannot be opened uses its defaults.
     pub async fn flag(&mut self, client: &Client, command: &Value, case: &Value) -> Value {
         let key = self.open(client, command).await;
-        let Some(provider) = key.ok().and_then(|key| self.0.get(&key)) else {
-            return without_value(case, "ERROR", Some("GENERAL"));
+        let Some((provider, _)) = key.ok().and_then(|key| self.0.get(&key)) else {
+            let mut answer = without_value(case, "ERROR", Some("GENERAL"));
+            answer["provider"] = "stale".into();
+            return answer;
         };
         let began = Instant::now();
         let mut answer = evaluate(provider, case).await;
         answer["seconds"] = began.elapsed().as_secs_f64().into();
+        let is_ready = provider.status() == ProviderStatus::Ready;
+        answer["provider"] = if is_ready { "ready" } else { "stale" }.into();
         answer
+    }
+
+    /// The flags that an earlier command has opened for the same application, environment and cache.
+    pub fn opened(&self, command: &Value) -> Option<Flags> {
+        self.0.get(&key_of(command)).map(|(_, flags)| flags.clone())
     }
 
     pub async fn flags(&mut self, client: &Client, command: &Value) -> Value {
@@ -51,6 +60,10 @@ impl Providers {
         }
         json!({"results": results})
     }
+}
+
+fn key_of(command: &Value) -> String {
+    json!([command["application"], command["environment"], command["cache"]]).to_string()
 }
 
 async fn evaluate(provider: &MeridianProvider, case: &Value) -> Value {
@@ -97,7 +110,8 @@ fn evaluated<T>(
         Err(error) => match &error.code {
             // In Rust, a provider has no other way to leave the value to the program.
             EvaluationErrorCode::General(text) if text == "the flag has no value" => {
-                without_value(case, "DEFAULT", None)
+                let reason = error.message.as_deref().and_then(|text| text.split(':').next());
+                without_value(case, reason.unwrap_or_default(), None)
             }
             code => without_value(case, "ERROR", Some(error_name(code))),
         },

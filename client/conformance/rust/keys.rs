@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use meridian_client::{
     Client, Error, Event, KeyBatch, KeyValue, Keys, Lease, LiveKeys, Registration,
+    RegistrationState,
 };
 use serde_json::{Map, Value, json};
 use tokio::task::JoinHandle;
@@ -82,7 +83,11 @@ impl Store {
             }
             "watch" => {
                 let keys = if is_prefix { Keys::prefix(key) } else { Keys::one(key) };
-                self.watch(text(command, "id").into(), client.live_keys(keys).await?)
+                let mut opening = client.live_keys(keys);
+                if let Some(folder) = command["cache"].as_str() {
+                    opening = opening.cache(folder);
+                }
+                self.watch(text(command, "id").into(), opening.await?)
             }
             "keys" => self.content(text(command, "id")),
             "lease" => self.keep(text(command, "id").into(), client.grant(ttl(command)).await?),
@@ -91,6 +96,7 @@ impl Store {
                 self.0.insert(text(command, "id").into(), Opened::Registration(registration));
                 json!({})
             }
+            "registration" => self.registration(text(command, "id")),
             _ => json!({"unsupported": true}),
         })
     }
@@ -117,6 +123,18 @@ impl Store {
         let entries: Map<String, Value> = entries.collect();
         let state = if trouble.is_some() { "stale" } else { "connected" };
         json!({"entries": entries, "revision": keys.revision(), "state": state, "trouble": trouble})
+    }
+
+    fn registration(&self, id: &str) -> Value {
+        let Some(Opened::Registration(registration)) = self.0.get(id) else {
+            return json!({"unsupported": true});
+        };
+        let state = match registration.state() {
+            RegistrationState::Registered => "registered",
+            RegistrationState::Taken => "taken",
+            _ => "waiting",
+        };
+        json!({"state": state})
     }
 
     fn keep(&mut self, id: String, lease: Lease) -> Value {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use meridian_client::config::live::{LiveBuilder, State, Status};
 use meridian_client::config::{Live, LiveGuard};
+use meridian_client::flags::Flags;
 use meridian_client::secret::SecretValue;
 use meridian_client::{Client, Error};
 use serde::de::DeserializeOwned;
@@ -83,6 +84,8 @@ struct Table {
     /// For all values without a behaviour of their own.
     usual: Behaviour,
     behaviours: HashMap<String, Behaviour>,
+    /// The flags that the callback of a value evaluates.
+    flags: HashMap<String, Flags>,
 }
 
 /// The open values by their id. Callbacks have a clone.
@@ -178,8 +181,18 @@ impl Values {
         if let Some(beside) = opened_by["beside"].as_str().and_then(|id| self.find(id)) {
             event["beside"] = beside.current().0;
         }
+        if let Some(flags) = self.table().flags.get(id) {
+            event["beside_flag"] = flags.boolean(text(opened_by, "beside_flag"), false).into();
+        }
         print(&event);
         behaviour
+    }
+
+    /// Keeps the flags for a value that a command opens with `beside_flag`.
+    pub fn set_flags(&self, command: &Value, flags: Flags) {
+        if command["beside_flag"].is_string() {
+            self.table().flags.insert(text(command, "id").into(), flags);
+        }
     }
 
     pub fn set_behaviour(&self, command: &Value) {
@@ -222,7 +235,10 @@ impl Values {
 
     /// Closes one value, or all.
     pub fn close(&self, id: Option<&str>) {
-        self.table().lives.retain(|known, _| id.is_some_and(|id| id != known));
+        let mut table = self.table();
+        let is_kept = |known: &String| id.is_some_and(|id| id != known);
+        table.lives.retain(|known, _| is_kept(known));
+        table.flags.retain(|known, _| is_kept(known));
     }
 }
 

@@ -16,6 +16,8 @@
 //!
 //! A flag without a value, for example a disabled one without the variant `off`, is an error, as for all providers in Rust: the
 //! program then uses its own default value.
+//!
+//! The status of the provider is `STALE` while the definitions cannot be followed. OpenFeature's Rust SDK has no events.
 
 mod context;
 mod value;
@@ -23,7 +25,9 @@ mod value;
 use async_trait::async_trait;
 use meridian_client::Kind;
 use meridian_client::flags::{EvaluationError as MeridianError, Flags, Reason};
-use open_feature::provider::{FeatureProvider, ProviderMetadata, ResolutionDetails};
+use open_feature::provider::{
+    FeatureProvider, ProviderMetadata, ProviderStatus, ResolutionDetails,
+};
 use open_feature::{
     EvaluationContext, EvaluationError, EvaluationErrorCode, EvaluationReason, EvaluationResult,
     StructValue,
@@ -72,7 +76,11 @@ impl MeridianProvider {
                 found.map_err(|why| self.why_no_definitions().unwrap_or_else(|| error(why)))?;
             let Some(variant) = found.variant else {
                 let code = EvaluationErrorCode::General("the flag has no value".into());
-                return Err(failure(code, "use the default value of the program"));
+                let reason = reason(found.reason).to_string();
+                return Err(failure(
+                    code,
+                    format!("{reason}: use the default value of the program"),
+                ));
             };
             let value = convert(&variant.value).ok_or_else(|| {
                 let message = format!("the variant `{}` has another type", variant.name);
@@ -115,6 +123,10 @@ fn reason(reason: Reason) -> EvaluationReason {
 impl FeatureProvider for MeridianProvider {
     fn metadata(&self) -> &ProviderMetadata {
         &self.metadata
+    }
+
+    fn status(&self) -> ProviderStatus {
+        if self.flags.live().is_stale() { ProviderStatus::STALE } else { ProviderStatus::Ready }
     }
 
     async fn resolve_bool_value(

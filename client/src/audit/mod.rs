@@ -280,7 +280,7 @@ impl Client {
     ) -> Result<(Streaming<A>, std::sync::Arc<str>, u64)>
     where
         Q: Clone,
-        F: Fn(tonic::transport::Channel, tonic::Request<Q>) -> R,
+        F: Fn(meridian_api::rpc::Channel, tonic::Request<Q>) -> R,
         R: Future<Output = std::result::Result<tonic::Response<Streaming<A>>, tonic::Status>>,
     {
         let timeout = self.inner().options.timeout;

@@ -20,6 +20,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use meridian_api::v1::config_service_client::ConfigServiceClient;
+use meridian_flags::DOCUMENT;
 use meridian_instance::ContentDigest;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -33,7 +34,7 @@ use crate::config::live::cache::{CacheEntry, CacheFile};
 use crate::config::live::feed::{FEEDS_MAX, REOPEN_TIME, is_unreachable};
 use crate::config::secret::{SECRETS, explain_old_version};
 use crate::config::watch::agent_trouble;
-use crate::connect::{Answered, Call, Client};
+use crate::connect::{Answered, Call, Client, Heartbeat, HeartbeatGuard};
 use crate::error::{Error, Kind, Result};
 use crate::relay::AGENT_CREDENTIAL;
 use crate::retry::EndedStreams;
@@ -155,6 +156,8 @@ struct Shared {
     has_reporting_reader: bool,
     wanted: watch::Sender<BTreeSet<Arc<str>>>,
     state: watch::Sender<Arc<GroupState>>,
+    /// That of the last stream that has sent a round.
+    heartbeat: Mutex<Option<Heartbeat>>,
     /// Documents that wait to be written to the cache. `None` while no task writes them.
     writes: Mutex<Option<HashMap<Arc<str>, Arc<api::WatchDocumentsResponse>>>>,
 }
@@ -191,6 +194,7 @@ impl Client {
             has_reporting_reader,
             wanted: watch::Sender::default(),
             state: watch::Sender::default(),
+            heartbeat: Mutex::default(),
             writes: Mutex::default(),
         });
         let stop = CancellationToken::new();
@@ -265,6 +269,11 @@ impl DocumentGroup {
         Arc::clone(&self.shared.state.borrow())
     }
 
+    /// The heartbeat of the stream that has sent the state.
+    pub(super) fn heartbeat(&self) -> Option<Heartbeat> {
+        self.shared.heartbeat.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// Notifies about new states.
     pub fn subscribe(&self) -> watch::Receiver<Arc<GroupState>> {
         self.shared.state.subscribe()
@@ -335,10 +344,14 @@ impl Shared {
         let GroupTarget { instance, process, .. } = &self.target;
         let instance: Option<MetadataValue<Ascii>> =
             Some(instance).filter(|name| !name.is_empty()).and_then(|name| name.parse().ok());
+        // Live values follow the document `flags` in a group only to evaluate it.
+        let is_flags = |name: &Arc<str>| name.split_once('/').is_some_and(|(_, it)| it == DOCUMENT);
+        let withholds_flags = self.options.withholds_flags
+            || self.has_reporting_reader && wanted.iter().any(is_flags);
         let send = |channel, mut request: tonic::Request<api::WatchDocumentsRequest>| {
             let metadata = request.metadata_mut();
             metadata.insert("hasleader", MetadataValue::from_static("true"));
-            if self.options.withholds_flags {
+            if withholds_flags {
                 metadata.insert("meridian-masks", MetadataValue::from_static("flags"));
             }
             if let Some(instance) = &instance {
@@ -618,8 +631,8 @@ async fn follow_stream(
     generation: &mut Option<u64>,
     ended_streams: &mut EndedStreams,
 ) -> Error {
-    let (mut stream, opened, member) = match shared.open(names).await {
-        Ok(opened) => (opened.message, opened.generation, opened.member),
+    let (mut stream, opened, member, guard) = match shared.open(names).await {
+        Ok(opened) => (opened.message, opened.generation, opened.member, opened.heartbeat),
         Err(error) => {
             // Not the end of a stream: there, the next one may have a new token. Live values keep what their program has.
             if *error.kind() == Kind::Unauthenticated && !shared.has_reporting_reader {
@@ -686,6 +699,8 @@ async fn follow_stream(
                 !state.documents.contains_key(&*name)
             });
         }
+        *shared.heartbeat.lock().unwrap_or_else(PoisonError::into_inner) =
+            guard.as_ref().map(HeartbeatGuard::heartbeat);
         let read_revision = if is_old_copy { before } else { event.read_revision };
         shared.apply(events, read_revision, trouble, new_stream);
     }

@@ -4,6 +4,7 @@
 //! people; those before 0.1.1 sent them to all, and did not say where.
 
 use bytes::Bytes;
+use meridian_flags::definition::WITHHELD;
 use meridian_secret_value::MASK;
 use serde_json::Value;
 
@@ -35,6 +36,12 @@ fn find(value: &Value) -> Option<String> {
             .find_map(|(name, value)| below(&name.replace('~', "~0").replace('/', "~1"), value)),
         _ => None,
     }
+}
+
+/// Whether a document may have empty texts in place of secrets. In a stream with flags, a member treats every document like them.
+pub(super) fn may_withhold(body: &[u8]) -> bool {
+    let name = format!("\"{WITHHELD}\"");
+    std::str::from_utf8(body).is_ok_and(|text| text.contains(&name))
 }
 
 /// Why a document is not used.

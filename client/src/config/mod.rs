@@ -9,12 +9,14 @@
 //!
 //! The direct calls use the messages of the protobuf package `meridian.v1`, available in [`api`].
 
+pub(crate) mod compiled_flags;
 mod document;
 pub mod group;
 pub mod live;
 mod masks;
 mod secret;
 mod segments;
+mod single;
 mod watch;
 
 pub use document::{Configuration, Document};

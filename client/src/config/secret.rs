@@ -3,10 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
-use tonic::metadata::MetadataMap;
-use tonic::{Code, Status, Streaming};
 
-use crate::config::api;
 use crate::config::document::{Address, Document, Instance};
 use crate::config::live::{InvalidDocument, LiveBuilder};
 use crate::connect::Client;
@@ -60,48 +57,6 @@ pub(super) fn explain_old_version(error: Error) -> Error {
         return error.with_message(text);
     }
     error
-}
-
-/// A stream with one secret, in the form of a stream with one document.
-pub(super) struct SecretStream {
-    events: Streaming<api::WatchDocumentsResponse>,
-    /// The secret, or the reason why there is none. It counts when the next revision arrives.
-    last: Option<Box<api::WatchConfigResponse>>,
-}
-
-impl SecretStream {
-    pub(super) fn new(events: Streaming<api::WatchDocumentsResponse>) -> Self {
-        Self { events, last: None }
-    }
-
-    /// Returns the next state. Cancel-safe.
-    pub(super) async fn message(&mut self) -> Result<Option<api::WatchConfigResponse>, Status> {
-        while let Some(event) = self.events.message().await? {
-            if let Some(state) = event.state {
-                if event.denied {
-                    return Err(denial(&state.problem, event.message));
-                }
-                self.last = Some(Box::new(state));
-            } else if let Some(last) = self.last.as_deref() {
-                let mut state = last.clone();
-                state.read_revision = event.read_revision;
-                // An agent that reaches no member.
-                if state.body.is_some() && !event.message.is_empty() {
-                    state.problem = format!("{}: {}", event.id, event.message);
-                }
-                return Ok(Some(state));
-            }
-        }
-        Ok(None)
-    }
-}
-
-fn denial(code: &str, message: String) -> Status {
-    let mut metadata = MetadataMap::new();
-    if let Ok(code) = code.parse() {
-        metadata.insert("meridian-code", code);
-    }
-    Status::with_metadata(Code::PermissionDenied, message, metadata)
 }
 
 #[cfg(test)]

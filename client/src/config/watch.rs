@@ -17,15 +17,16 @@
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use meridian_api::rpc::Channel;
 use meridian_api::v1::config_service_client::ConfigServiceClient;
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
-use tonic::transport::Channel;
 use tonic::{Status, Streaming};
 
 use crate::config::api;
 use crate::config::document::Instance;
-use crate::config::secret::{SECRETS, SecretStream, explain_old_version};
-use crate::connect::{Call, Client, Member};
+use crate::config::secret::{SECRETS, explain_old_version};
+use crate::config::single::SingleStream;
+use crate::connect::{Answered, Call, Client, Heartbeat, HeartbeatGuard, Member};
 use crate::error::{Error, Kind, Result};
 use crate::retry::EndedStreams;
 
@@ -89,11 +90,12 @@ pub struct ConfigWatch {
 struct OpenStream {
     member: Arc<Member>,
     responses: Responses,
+    guard: Option<HeartbeatGuard>,
 }
 
 enum Responses {
     Document(Streaming<api::WatchConfigResponse>),
-    Secret(SecretStream),
+    Single(SingleStream),
 }
 
 impl ConfigWatch {
@@ -150,6 +152,11 @@ impl ConfigWatch {
     /// The generation of the cluster of the last stream.
     pub(super) fn generation(&self) -> u64 {
         self.generation.unwrap_or_default()
+    }
+
+    /// The heartbeat of the current stream.
+    pub(super) fn heartbeat(&self) -> Option<Heartbeat> {
+        self.stream.as_ref()?.guard.as_ref().map(HeartbeatGuard::heartbeat)
     }
 
     /// The pause after a stream that has ended with this error.
@@ -239,8 +246,8 @@ impl ConfigWatch {
         Ok(Some(answer))
     }
 
-    /// The headers of a stream.
-    fn metadata(&self) -> MetadataMap {
+    /// The headers of a stream. `is_compiled`: for the compiled form of flags.
+    fn metadata(&self, is_compiled: bool) -> MetadataMap {
         let mut metadata = MetadataMap::new();
         // With this header, a member without a leader rejects the watch: it cannot know whether the document has changed.
         metadata.insert("hasleader", MetadataValue::from_static("true"));
@@ -255,18 +262,36 @@ impl ConfigWatch {
         }
         if self.evaluates_flags {
             metadata.insert("meridian-masks", MetadataValue::from_static("flags"));
-            metadata.insert("meridian-flags", MetadataValue::from_static("0.2"));
+            let engine = if is_compiled { "flagd" } else { "0.2" };
+            metadata.insert("meridian-flags", MetadataValue::from_static(engine));
         }
         metadata
     }
 
     /// Opens a stream at one of the members.
     async fn open_stream(&mut self) -> Result<OpenStream> {
-        let added = self.metadata().into_headers();
+        let mut opened = self.request_stream(false).await;
+        if self.evaluates_flags && opened.as_ref().is_err_and(|it| *it.kind() == Kind::Denied) {
+            // The permission `evaluate` is enough for this form.
+            opened = match self.request_stream(true).await {
+                Err(error) if error.is_permanent() => opened,
+                compiled => compiled,
+            };
+        }
+        let opened = opened.map_err(explain_old_version)?;
+        let before = self.generation.replace(opened.generation);
+        self.is_restored |= before.is_some_and(|before| before != opened.generation);
+        self.is_new = true;
+        Ok(OpenStream { member: opened.member, responses: opened.message, guard: opened.heartbeat })
+    }
+
+    /// Sends the request. `&mut`, because a stream cannot be shared between threads.
+    async fn request_stream(&mut self, is_compiled: bool) -> Result<Answered<Responses>> {
+        let added = self.metadata(is_compiled).into_headers();
         let send = |channel, mut request: tonic::Request<api::WatchConfigRequest>| {
             let headers: &mut http::HeaderMap = request.metadata_mut().as_mut();
             headers.extend(added.clone());
-            send_request(channel, request)
+            send_request(channel, request, is_compiled)
         };
         let mut request = self.request.clone();
         if self.last.is_some() {
@@ -274,12 +299,7 @@ impl ConfigWatch {
             // sends the complete document, which is compared in `step`.
             request.known_revision = 0;
         }
-        let opened = self.client.call_with_details(Call::stream(OPERATION), request, send).await;
-        let opened = opened.map_err(explain_old_version)?;
-        let before = self.generation.replace(opened.generation);
-        self.is_restored |= before.is_some_and(|before| before != opened.generation);
-        self.is_new = true;
-        Ok(OpenStream { member: opened.member, responses: opened.message })
+        self.client.call_with_details(Call::stream(OPERATION), request, send).await
     }
 }
 
@@ -287,17 +307,20 @@ impl ConfigWatch {
 async fn send_request(
     channel: Channel,
     request: tonic::Request<api::WatchConfigRequest>,
+    is_compiled: bool,
 ) -> Result<tonic::Response<Responses>, Status> {
     let mut service = ConfigServiceClient::new(channel).max_decoding_message_size(usize::MAX);
-    if request.get_ref().application != SECRETS {
+    if request.get_ref().application != SECRETS && !is_compiled {
         return Ok(service.watch(request).await?.map(Responses::Document));
     }
-    let request = request.map(|api::WatchConfigRequest { application, document, .. }| {
-        let secret = api::FollowedDocument { application, document, known: String::new() };
-        api::WatchDocumentsRequest { target: None, documents: vec![secret] }
-    });
+    let request =
+        request.map(|api::WatchConfigRequest { application, document, target, .. }| {
+            let target = target.filter(|_| is_compiled);
+            let only = api::FollowedDocument { application, document, known: String::new() };
+            api::WatchDocumentsRequest { target, documents: vec![only] }
+        });
     let opened = service.watch_documents(request).await?;
-    Ok(opened.map(|events| Responses::Secret(SecretStream::new(events))))
+    Ok(opened.map(|events| Responses::Single(SingleStream::new(events))))
 }
 
 /// Why the values of an agent may be old.
@@ -325,11 +348,11 @@ async fn next_message(
     generation: Option<u64>,
 ) -> Result<Option<api::WatchConfigResponse>, Status> {
     let replaced = client.pool().epoch.changed_since(generation.unwrap_or_default());
-    let OpenStream { member, responses } = stream;
+    let OpenStream { member, responses, .. } = stream;
     let message = async move {
         match responses {
             Responses::Document(stream) => stream.message().await,
-            Responses::Secret(stream) => stream.message().await,
+            Responses::Single(stream) => stream.message().await,
         }
     };
     tokio::select! {

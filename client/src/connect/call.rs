@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use meridian_api::rpc::Channel;
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
-use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
 use crate::connect::pool::ServerKind;
 use crate::connect::session::Token;
-use crate::connect::{Client, Member, probe};
+use crate::connect::{Client, HeartbeatGuard, Member, probe};
 use crate::error::{Error, Kind, Result};
 use crate::options::Prefer;
 use crate::request_id;
@@ -54,6 +54,8 @@ pub(crate) struct Call {
     is_login: bool,
     /// Whether the response is a stream of Meridian.
     is_stream: bool,
+    /// Whether it is sent also while the member has asked for a pause.
+    pub(super) is_urgent: bool,
 }
 
 /// A successful response.
@@ -65,6 +67,8 @@ pub(crate) struct Answered<A> {
     pub(crate) generation: u64,
     /// The maximum age of the data, if the member reported it.
     pub(crate) staleness: Option<Duration>,
+    /// Set for a stream. Its reader keeps it as long as the stream.
+    pub(crate) heartbeat: Option<HeartbeatGuard>,
 }
 
 /// What an attempt of a call adds to the request.
@@ -107,6 +111,7 @@ impl Call {
             is_hedged: false,
             is_login: false,
             is_stream: false,
+            is_urgent: false,
         }
     }
 
@@ -127,34 +132,12 @@ impl Call {
 
     /// A call that changes keys, leases or tenants. Its request id ensures that it is applied at most once.
     pub(crate) fn write(operation: &'static str) -> Self {
-        Self {
-            operation,
-            effect: Effect::Write,
-            to: Destination::Voter,
-            has_request_id: true,
-            timeout: None,
-            staleness_max: None,
-            is_planned: false,
-            is_hedged: false,
-            is_login: false,
-            is_stream: false,
-        }
+        Self { has_request_id: true, ..Self::change(operation) }
     }
 
     /// A call that changes something but has no request id.
     pub(crate) fn change(operation: &'static str) -> Self {
-        Self {
-            operation,
-            effect: Effect::Write,
-            to: Destination::Voter,
-            has_request_id: false,
-            timeout: None,
-            staleness_max: None,
-            is_planned: false,
-            is_hedged: false,
-            is_login: false,
-            is_stream: false,
-        }
+        Self { effect: Effect::Write, to: Destination::Voter, ..Self::read(operation) }
     }
 
     /// A write for which a member computes the effects of a change.
@@ -182,6 +165,12 @@ impl Call {
     /// Sets the time limit.
     pub(crate) fn within(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);
+        self
+    }
+
+    /// Sends the call also while the member has asked for a pause.
+    pub(crate) fn urgent(mut self) -> Self {
+        self.is_urgent = true;
         self
     }
 
@@ -241,6 +230,7 @@ impl Client {
             member: answer.member,
             generation: answer.generation,
             staleness: answer.staleness,
+            heartbeat: answer.heartbeat,
         })
     }
 
@@ -272,6 +262,8 @@ impl Client {
         let mut has_renewed = false;
         let mut member = self.choose_member(&call.to, &tried_members);
         loop {
+            let allowed = self.member_without_pause(call, &member, deadline).await;
+            member = allowed.map_err(|refusal| call.error(refusal, &member, maybe_applied))?;
             let session = self.session_of(call).await;
             let session = session.map_err(|error| with_outcome(error, maybe_applied))?;
             let left = deadline.saturating_duration_since(Instant::now());
@@ -301,6 +293,7 @@ impl Client {
             let needed = retry::time_needed(call.effect, id.is_some(), &status, sent_at.elapsed());
             failures += 1;
             self.record_failure(&member, &status);
+            member.pauses.note(call.operation, &status);
             tried_members.push(member.url().clone());
             let is_any_untried =
                 || !tried_members.contains(self.choose_member(&call.to, &tried_members).url());
@@ -411,10 +404,10 @@ impl Client {
         send: &SendRequest<'_>,
     ) -> std::result::Result<Answered<Message>, Status> {
         let (limit, is_stream) = (attempt.limit, attempt.is_stream);
-        let channel = if is_stream { member.stream_channel() } else { member.channel() };
+        let link = member.link(is_stream);
         let _in_flight = member.count_request();
         let started = Instant::now();
-        let answer = match tokio::time::timeout(limit, send(channel, attempt)).await {
+        let answer = match tokio::time::timeout(limit, send(link.channel.clone(), attempt)).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(status)) if has_timed_out(&status) => return Err(timeout_status(limit)),
             Ok(Err(status)) => return Err(status),
@@ -433,6 +426,7 @@ impl Client {
             member: Arc::clone(member),
             generation,
             staleness: staleness.map(Duration::from_millis),
+            heartbeat: is_stream.then(|| link.follow_stream()),
             message: answer.into_inner(),
         })
     }

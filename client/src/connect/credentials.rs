@@ -23,6 +23,9 @@ const FILE_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum size of that file, in bytes.
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
+/// Why a member can reject a token that has worked.
+const REJECTION_CAUSES: &str = "it may have expired or be revoked, or a restore of the cluster went back to before it was issued";
+
 /// What a client sends to prove who it is. A login takes precedence over a token.
 #[derive(Default)]
 pub(crate) struct Credentials {
@@ -173,13 +176,17 @@ impl Client {
         is_new || self.inner().credentials.get().token.as_deref() != sent
     }
 
-    /// Names the file of a token that a member has rejected.
+    /// Names the file of a token that a member has rejected, and the possible causes.
     pub(crate) fn explain_rejected_token(&self, error: Error) -> Error {
         let is_rejected = error.code() == Some("INVALID_TOKEN");
         match self.inner().token_file.get() {
             Some(file) if is_rejected && self.inner().credentials.get().login.is_none() => {
                 let file = file.path.display();
-                error.with_message(format!("the token in {file} was rejected; it may have expired"))
+                error.with_message(format!("the token in {file} was rejected; {REJECTION_CAUSES}"))
+            }
+            None if is_rejected && self.inner().credentials.get().login.is_none() => {
+                let text = format!("{}; {REJECTION_CAUSES}", error.message());
+                error.with_message(text)
             }
             _ => error,
         }
@@ -260,6 +267,7 @@ mod tests {
             client.explain_rejected_token(error).message().to_owned()
         };
         assert!(explained("INVALID_TOKEN").contains(file.to_str().unwrap()));
+        assert!(explained("INVALID_TOKEN").contains("restore"));
         assert_eq!(explained("PERMISSION_DENIED"), "why");
     }
 

@@ -5,9 +5,11 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering}
 use std::time::{Duration, Instant};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use meridian_api::rpc::Channel;
 use tonic::Status;
-use tonic::transport::Channel;
 
+use crate::connect::heartbeat::{HeartbeatGuard, Traffic};
+use crate::connect::pauses::Pauses;
 use crate::retry::Delivery;
 
 /// How long a member is avoided after its first failure. Doubles with every further failure.
@@ -27,12 +29,26 @@ pub(crate) struct MemberLocation {
     pub(crate) zone: String,
 }
 
+/// A channel, and when it has received data.
+#[derive(Clone, Debug)]
+pub(crate) struct Link {
+    pub(crate) channel: Channel,
+    pub(super) traffic: Arc<Traffic>,
+}
+
+impl Link {
+    /// Follows the heartbeat of a stream that the channel has just opened.
+    pub(crate) fn follow_stream(&self) -> HeartbeatGuard {
+        self.traffic.follow_stream()
+    }
+}
+
 /// The channels of a member; at least one of each kind.
 #[derive(Debug)]
 pub(crate) struct Channels {
-    pub(super) calls: Vec<Channel>,
+    pub(super) calls: Vec<Link>,
     /// For streams of Meridian. They are given up after a shorter silence, which would cut slow calls off.
-    pub(super) streams: Vec<Channel>,
+    pub(super) streams: Vec<Link>,
 }
 
 /// A member with its channels and health.
@@ -55,6 +71,7 @@ pub(crate) struct Member {
     location: ArcSwapOption<MemberLocation>,
     /// How often in succession another member answered the same read earlier.
     races_lost: AtomicU32,
+    pub(super) pauses: Pauses,
     epoch: Instant,
 }
 
@@ -73,6 +90,7 @@ impl Member {
             id: AtomicU64::new(0),
             location: ArcSwapOption::empty(),
             races_lost: AtomicU32::new(0),
+            pauses: Pauses::default(),
             epoch: Instant::now(),
         }
     }
@@ -84,15 +102,13 @@ impl Member {
 
     /// Returns one of the channels, in turn.
     pub(crate) fn channel(&self) -> Channel {
-        self.in_turn(&self.channels.load().calls)
+        self.link(false).channel
     }
 
-    /// Like [`Member::channel`], for a stream. etcd does not accept the frequent pings of these channels.
-    pub(crate) fn stream_channel(&self) -> Channel {
-        self.in_turn(&self.channels.load().streams)
-    }
-
-    fn in_turn(&self, channels: &[Channel]) -> Channel {
+    /// Like [`Member::channel`]. `is_stream` selects the channels for streams, whose frequent pings etcd does not accept.
+    pub(crate) fn link(&self, is_stream: bool) -> Link {
+        let channels = self.channels.load();
+        let channels = if is_stream { &channels.streams } else { &channels.calls };
         let turn = self.next.fetch_add(1, Ordering::Relaxed);
         #[expect(clippy::indexing_slicing, reason = "a member has at least one channel")]
         channels[turn % channels.len()].clone()

@@ -14,16 +14,20 @@ mod counting;
 mod credentials;
 mod epoch;
 mod guard;
+mod heartbeat;
 mod hedge;
 mod http;
 mod member;
 mod methods;
 mod near;
+mod pauses;
 mod pool;
 mod probe;
 mod proxy;
 mod session;
 mod shared;
+mod socket;
+mod unreachable;
 mod variables;
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
@@ -38,12 +42,14 @@ pub(crate) use call::{Answered, Call, Destination};
 use counting::Counting;
 use credentials::{Credentials, CurrentCredentials, TokenFile};
 pub use guard::GuardOptions;
+pub(crate) use heartbeat::{Heartbeat, HeartbeatGuard};
 pub(crate) use member::Member;
 pub(crate) use methods::{call, calls, change};
 pub(crate) use pool::{Pool, ServerKind};
 use session::Session;
 pub(crate) use session::Token;
 use shared::SharedState;
+pub(crate) use unreachable::{START_PATIENCE, Unreachable};
 use variables::ConfigDefaults;
 
 use crate::error::{Error, Result};
@@ -97,7 +103,8 @@ pub(crate) struct Inner {
 
 impl Client {
     /// Connects to the members at `endpoints` (`http://host:port`, `https://host:port`, `host:port`, or `unix:/path` for an
-    /// agent) and probes all of them. Fails if no member answers within [`Options::connect_timeout`].
+    /// agent; that of a gateway can have a path) and probes all of them. Fails if no member answers within
+    /// [`Options::connect_timeout`].
     ///
     /// ```no_run
     /// # async fn example() -> meridian_client::Result<()> {

@@ -4,15 +4,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
+use meridian_api::rpc::Channel;
 use tokio::sync::Notify;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 use crate::connect::Member;
 use crate::connect::authorities;
 use crate::connect::epoch::EpochCheck;
-use crate::connect::member::Channels;
+use crate::connect::heartbeat::Traffic;
+use crate::connect::member::{Channels, Link};
 use crate::connect::near::{self, Near};
-use crate::connect::proxy;
+use crate::connect::socket::{Connector, Route};
 use crate::error::{Error, Result, innermost};
 use crate::options::{Options, Prefer, Tls};
 
@@ -208,7 +210,8 @@ pub(crate) fn url_of(operation: &'static str, endpoint: &str) -> Result<Arc<str>
         .with_source(e)
     })?;
     let known = matches!(uri.scheme_str(), Some("http" | "https"));
-    if !known || uri.host().is_none_or(str::is_empty) || uri.path() != "/" {
+    let has_plain_path = uri.query().is_none() && !uri.path().contains("//");
+    if !known || uri.host().is_none_or(str::is_empty) || !has_plain_path {
         return Err(Error::misuse(
             operation,
             format!(
@@ -244,12 +247,6 @@ fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Ch
         .map_err(|e| misuse("the endpoint", e))?
         .user_agent(agent)
         .map_err(|e| misuse("the user agent", e))?
-        .connect_timeout(options.connect_timeout)
-        // Without this option a call takes 88 ms on loopback: Nagle's algorithm waits for a delayed acknowledgement.
-        .tcp_nodelay(true)
-        .tcp_keepalive(Some(options.keepalive_interval * 5))
-        .http2_keep_alive_interval(options.keepalive_interval)
-        .keep_alive_timeout(options.keepalive_timeout)
         // etcd closes connections that send pings without open requests.
         .keep_alive_while_idle(false)
         .initial_stream_window_size(1 << 20)
@@ -267,22 +264,30 @@ fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Ch
                 .with_connection_problem(crate::ConnectionProblem::UnusableCertificates)
         })?;
     }
-    let proxy = proxy::connector(endpoint.uri(), options);
-    let channels = |endpoint: &Endpoint| {
-        let channel = |_| match &proxy {
-            Some(connector) => endpoint.connect_with_connector_lazy(connector.clone()),
-            None => endpoint.connect_lazy(),
-        };
-        (0..options.connections.max(1)).map(channel).collect::<Vec<_>>()
-    };
-    let calls = channels(&endpoint);
-    // A program that asks for fewer pings than usual may be behind a proxy that limits them.
-    if options.keepalive_interval <= Options::default().keepalive_interval {
-        endpoint = endpoint
-            .http2_keep_alive_interval(options.keepalive_interval.min(STREAM_PING_INTERVAL))
-            .keep_alive_timeout(options.keepalive_timeout.min(STREAM_PING_TIMEOUT));
+    let route = Route::to(url, endpoint.uri(), options);
+    if matches!(route, Route::Proxy(_)) {
+        // The proxy can accept the connection and never answer.
+        endpoint = endpoint.connect_timeout(options.connect_timeout);
     }
-    Ok(Channels { calls, streams: channels(&endpoint) })
+    let links = |interval: Duration, timeout: Duration| {
+        let endpoint =
+            endpoint.clone().http2_keep_alive_interval(interval).keep_alive_timeout(timeout);
+        let link = |_| {
+            let traffic = Traffic::new(interval.saturating_add(timeout));
+            let connector = Connector { route: route.clone(), traffic: Arc::clone(&traffic) };
+            let channel = endpoint.connect_with_connector_lazy(connector);
+            Link { channel: Channel::below(channel, endpoint.uri().path()), traffic }
+        };
+        (0..options.connections.max(1)).map(link).collect::<Vec<_>>()
+    };
+    let (mut interval, mut timeout) = (options.keepalive_interval, options.keepalive_timeout);
+    let calls = links(interval, timeout);
+    // A program that asks for fewer pings than usual may be behind a proxy that limits them.
+    if interval <= Options::default().keepalive_interval {
+        (interval, timeout) =
+            (interval.min(STREAM_PING_INTERVAL), timeout.min(STREAM_PING_TIMEOUT));
+    }
+    Ok(Channels { calls, streams: links(interval, timeout) })
 }
 
 #[cfg(test)]
@@ -304,10 +309,19 @@ mod tests {
         let pool = pool(Prefer::Balanced);
         let urls: Vec<_> = pool.members().iter().map(|m| m.url().to_string()).collect();
         assert_eq!(urls, ["http://a:1", "http://b:2", "http://c:3"]);
-        for bad in ["", "ftp://a:1", "http://", "http://a:1/path", "a b", "a:374000", "a:"] {
+        for bad in
+            ["", "ftp://a:1", "http://", "http://a:1/?b", "http://a:1//", "a b", "a:374000", "a:"]
+        {
             assert!(url_of("connect", bad).is_err(), "{bad}");
         }
-        for good in ["a", "[::1]", "https://[::1]:2379/", "a:65535", "unix:/run/agent.sock"] {
+        for good in [
+            "a",
+            "[::1]",
+            "https://[::1]:2379/",
+            "a:65535",
+            "https://a/team/meridian/",
+            "unix:/run/agent.sock",
+        ] {
             assert!(url_of("connect", good).is_ok(), "{good}");
         }
     }

@@ -9,8 +9,6 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Matcher;
 
-use crate::options::Options;
-
 /// Opens connections through a proxy.
 pub(super) type ProxyConnector = Tunnel<HttpConnector>;
 
@@ -21,11 +19,11 @@ fn is_local(host: &str) -> bool {
 }
 
 /// The way to an endpoint through the proxy of the environment. `None` if the client connects directly.
-pub(super) fn connector(endpoint: &Uri, options: &Options) -> Option<ProxyConnector> {
-    through(&Matcher::from_env(), endpoint, options)
+pub(super) fn connector(endpoint: &Uri, tcp: HttpConnector) -> Option<ProxyConnector> {
+    through(&Matcher::from_env(), endpoint, tcp)
 }
 
-fn through(proxies: &Matcher, endpoint: &Uri, options: &Options) -> Option<ProxyConnector> {
+fn through(proxies: &Matcher, endpoint: &Uri, tcp: HttpConnector) -> Option<ProxyConnector> {
     if endpoint.scheme_str() != Some("https") || endpoint.host().is_none_or(is_local) {
         return None;
     }
@@ -37,11 +35,7 @@ fn through(proxies: &Matcher, endpoint: &Uri, options: &Options) -> Option<Proxy
         );
         return None;
     }
-    let mut connector = HttpConnector::new();
-    connector.set_nodelay(true);
-    connector.set_keepalive(Some(options.keepalive_interval * 5));
-    connector.set_connect_timeout(Some(options.connect_timeout));
-    let tunnel = Tunnel::new(proxy.uri().clone(), connector);
+    let tunnel = Tunnel::new(proxy.uri().clone(), tcp);
     Some(match proxy.basic_auth() {
         Some(credentials) => tunnel.with_auth(credentials.clone()),
         None => tunnel,
@@ -58,7 +52,7 @@ mod tests {
     fn a_proxy_is_used_for_other_hosts_with_tls() {
         let proxies = Matcher::builder().all("http://proxy:3128").no("inside.test").build();
         let is_used = |endpoint: &str| {
-            through(&proxies, &endpoint.parse().unwrap(), &Options::default()).is_some()
+            through(&proxies, &endpoint.parse().unwrap(), HttpConnector::new()).is_some()
         };
         assert!(is_used("https://member.test:2379"));
         for direct in [
@@ -72,6 +66,6 @@ mod tests {
         }
         let other = Matcher::builder().all("socks5://proxy:1080").build();
         let endpoint = "https://member.test:2379".parse().unwrap();
-        assert!(through(&other, &endpoint, &Options::default()).is_none());
+        assert!(through(&other, &endpoint, HttpConnector::new()).is_none());
     }
 }

@@ -89,7 +89,7 @@ impl Client {
     /// | `MERIDIAN_TOKEN_FILE`, `MERIDIAN_TOKEN` | the token |
     /// | `MERIDIAN_CACERT`, `MERIDIAN_CERT`, `MERIDIAN_KEY` | files with certificates |
     /// | `MERIDIAN_TENANT` | the tenant |
-    /// | `MERIDIAN_ENVIRONMENT`, `MERIDIAN_REGION`, `MERIDIAN_CACHE` | defaults of [`Client::config`] and [`Client::flags`]; the cache also of [`Client::secret_live`] |
+    /// | `MERIDIAN_ENVIRONMENT`, `MERIDIAN_REGION`, `MERIDIAN_CACHE` | defaults of [`Client::config`] and [`Client::flags`]; the cache also of [`Client::secret_live`] and [`Client::live_keys`] |
     ///
     /// Replaced files are used without a restart.
     pub fn from_env() -> Result<Self> {

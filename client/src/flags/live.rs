@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::usage::UsageReporter;
 use crate::config::live::LiveBuilder;
-use crate::config::{Configuration, Live};
+use crate::config::{Configuration, Live, compiled_flags};
 use crate::segment::LoadedKeys;
 
 impl Configuration {
@@ -56,6 +56,10 @@ fn compile(
     document: &[u8],
     keys: KeySource<'_>,
 ) -> Result<FlagSet, String> {
+    if compiled_flags::is_compiled(document) {
+        let flags = FlagSet::compile(&compiled_flags::definitions(document)?);
+        return flags.map_err(|problems| first(&problems));
+    }
     let text = std::str::from_utf8(document).map_err(|error| error.to_string())?;
     let flags = compiler.compile(text, keys);
     flags.map_err(|problems| first(&problems))

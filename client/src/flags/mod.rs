@@ -101,6 +101,18 @@ impl IntoFuture for OpeningFlags {
     }
 }
 
+/// The result of [`Flags::result`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct FlagResult {
+    /// The variant with its value. `None`: the program uses its default value.
+    pub variant: Option<Variant>,
+    /// Why the context gets it.
+    pub reason: Reason,
+    /// Whether the definitions may lack changes, such as a kill switch. The status of [`Flags::live`] has the cause.
+    pub is_stale: bool,
+}
+
 /// The feature flags of an application, for one context. Cheap to clone.
 ///
 /// Evaluations return `default` if the flag does not exist, is disabled without a variant `off`, or has values of another
@@ -167,6 +179,15 @@ impl Flags {
         read: impl FnOnce(std::result::Result<Evaluation<'_>, EvaluationError>) -> T,
     ) -> T {
         self.live.details(flag, &self.context, read)
+    }
+
+    /// Evaluates a flag, and says whether the result may be outdated.
+    pub fn result(&self, flag: &str) -> std::result::Result<FlagResult, EvaluationError> {
+        let is_stale = self.live.is_stale();
+        self.details(flag, |found| {
+            let Evaluation { variant, reason, .. } = found?;
+            Ok(FlagResult { variant: variant.cloned(), reason, is_stale })
+        })
     }
 
     /// Explains the variant of the context: the decision of each requirement and rule. The explanation has names and values of

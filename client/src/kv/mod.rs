@@ -29,9 +29,9 @@ mod txn;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use meridian_api::etcdserverpb::kv_client::KvClient;
+use meridian_api::rpc::Channel;
 use meridian_api::{etcdserverpb as wire, mvccpb};
 use meridian_core::kv::KeyValue;
-use tonic::transport::Channel;
 
 pub use delete::{Delete, DeleteResult};
 pub use pages::Pages;

@@ -39,7 +39,7 @@ pub use live::{
 };
 pub use reader::Watch;
 
-use crate::connect::Client;
+use crate::connect::{Client, Heartbeat};
 use crate::error::{Error, Result};
 use crate::keys::Keys;
 use crate::options::Options;
@@ -233,6 +233,8 @@ struct Messages {
     closed: bool,
     /// The last error of the stream, for readers that wait until their watch is open.
     stream_error: Option<Error>,
+    /// That of the last stream that has delivered a response.
+    heartbeat: Option<Heartbeat>,
 }
 
 impl Mailbox {

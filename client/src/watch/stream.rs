@@ -24,7 +24,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Status, Streaming};
 
-use crate::connect::{Client, Destination, Member, ServerKind, Token, WeakClient};
+use crate::connect::{Client, Destination, HeartbeatGuard, Member, ServerKind, Token, WeakClient};
 use crate::error::Error;
 use crate::retry::{Effect, EndedStreams, timeout_status};
 use crate::watch::cancellation::{cancellation_error, is_permanent_error};
@@ -187,7 +187,7 @@ impl StreamTask {
         }
         let (tx, rx) = mpsc::channel(OUTBOUND);
         match self.open_stream(member, &tx, ReceiverStream::new(rx)).await {
-            Ok(inbound) => self.receive_until_end(member, &tx, inbound).await,
+            Ok((inbound, guard)) => self.receive_until_end(member, &tx, inbound, guard).await,
             Err(end) => end,
         }
     }
@@ -197,7 +197,7 @@ impl StreamTask {
         member: &Member,
         tx: &mpsc::Sender<wire::WatchRequest>,
         outbound: ReceiverStream<wire::WatchRequest>,
-    ) -> Result<Streaming<wire::WatchResponse>, StreamEnd> {
+    ) -> Result<(Streaming<wire::WatchResponse>, HeartbeatGuard), StreamEnd> {
         let broken = |status| StreamEnd::Broken(status, false);
         self.token.clone_from(&self.client.inner().credentials.get().token);
         self.has_expired = false;
@@ -216,8 +216,9 @@ impl StreamTask {
         // With this header, a member without a leader ends the stream instead of staying silent.
         request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
         let is_meridian = self.client.pool().server_kind() == Some(ServerKind::Meridian);
-        let channel = if is_meridian { member.stream_channel() } else { member.channel() };
-        let mut service = WatchClient::new(channel).max_decoding_message_size(usize::MAX);
+        let link = member.link(is_meridian);
+        let mut service =
+            WatchClient::new(link.channel.clone()).max_decoding_message_size(usize::MAX);
 
         // etcd sends its headers only with the first response, so creations must be sent in the meantime.
         let timeout = self.client.inner().options.attempt_timeout * 2;
@@ -230,7 +231,7 @@ impl StreamTask {
                     let response = answer.map_err(broken)?;
                     let generation = self.client.pool().epoch.check(response.metadata());
                     self.generation = generation.map_err(broken)?;
-                    return Ok(response.into_inner());
+                    return Ok((response.into_inner(), link.follow_stream()));
                 }
                 () = self.handle_next_event(tx) => {}
             }
@@ -245,6 +246,7 @@ impl StreamTask {
         member: &Member,
         tx: &mpsc::Sender<wire::WatchRequest>,
         mut inbound: Streaming<wire::WatchResponse>,
+        guard: HeartbeatGuard,
     ) -> StreamEnd {
         let mut delivered = false;
         let client = self.client.clone();
@@ -262,7 +264,10 @@ impl StreamTask {
                             delivered = true;
                             self.ended.note_answer();
                             member.mark_healthy();
-                            self.mailbox.with_messages(|messages| messages.stream_error = None);
+                            self.mailbox.with_messages(|messages| {
+                                messages.stream_error = None;
+                                messages.heartbeat = Some(guard.heartbeat());
+                            });
                         }
                         self.receive(response);
                         if self.has_expired {

@@ -166,7 +166,7 @@ fn client(service: &Service) -> String {
 
             impl {name}Client {{
                 /// A client of the member at the other end of a channel.
-                pub fn new(channel: tonic::transport::Channel) -> Self {{
+                pub fn new(channel: impl Into<crate::rpc::Channel>) -> Self {{
                     Self(Client::new(channel))
                 }}
 

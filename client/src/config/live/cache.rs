@@ -46,7 +46,8 @@ use meridian_private_file as private_file;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Notify;
 
-use crate::config::document::Address;
+use crate::config::compiled_flags::is_compiled;
+use crate::config::document::{Address, Instance};
 use crate::config::live::cache_folder::{self, is_open_to_others};
 use crate::config::live::cache_key::CacheKey;
 use crate::config::live::feed::EffectiveDocument;
@@ -72,19 +73,21 @@ const IDENTITY_BYTES_MAX: usize = 64 << 10;
 const OVERHEAD_BYTES: usize = PREFIX_BYTES + 28;
 /// The end of the names of files with stored keys.
 const KEYS_SUFFIX: &str = ".keys";
+/// In place of the name of the document, for compiled definitions of flags. The other SDKs use the same file.
+const COMPILED_FLAGS: &str = "flags.flagd";
 /// How long a write waits for the cluster id.
 const CLUSTER_WAIT: Duration = Duration::from_secs(2);
 
 /// The content of a cache file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::config) struct CacheEntry {
-    pub(in crate::config) cluster: u64,
-    pub(in crate::config) revision: i64,
-    pub(in crate::config) read_revision: i64,
-    pub(in crate::config) written_ms: u64,
-    pub(in crate::config) body: Bytes,
+pub(crate) struct CacheEntry {
+    pub(crate) cluster: u64,
+    pub(crate) revision: i64,
+    pub(crate) read_revision: i64,
+    pub(crate) written_ms: u64,
+    pub(crate) body: Bytes,
     /// The JSON pointers of binary secrets.
-    pub(in crate::config) binary: Arc<[String]>,
+    pub(crate) binary: Arc<[String]>,
 }
 
 /// Encodes the identity of a cache file. A file with another identity is rejected.
@@ -179,41 +182,61 @@ fn encrypted_prefix() -> [u8; PREFIX_BYTES] {
 
 /// The cache file of a document.
 #[derive(Clone, Debug)]
-pub(in crate::config) struct CacheFile {
+pub(crate) struct CacheFile {
     folder: PathBuf,
     file: PathBuf,
     identity: Arc<[u8]>,
+    /// The file for the [compiled form](crate::config::compiled_flags) of definitions.
+    compiled: Option<Arc<Self>>,
 }
 
 impl CacheFile {
-    pub(in crate::config) fn of(folder: &Path, tenant: Option<&str>, address: &Address) -> Self {
+    pub(crate) fn of(folder: &Path, tenant: Option<&str>, address: &Address) -> Self {
         let identity = identity(tenant.unwrap_or("default"), address);
         let sum = Sha256::digest(&identity);
         let first = sum.first_chunk::<16>().map_or(0, |bytes| u128::from_be_bytes(*bytes));
         let name = format!("{first:032x}");
         let folder = cache_folder::resolve(folder);
-        Self { file: folder.join(format!("{name}.last")), folder, identity: identity.into() }
+        let file = folder.join(format!("{name}.last"));
+        Self { file, folder, identity: identity.into(), compiled: None }
+    }
+
+    /// The file for something else than a document, by the names in place of its application, document and environment.
+    pub(crate) fn named(folder: &Path, tenant: Option<&str>, names: [String; 3]) -> Self {
+        let [application, document, environment] = names;
+        let instance = Instance { environment, ..Instance::default() };
+        Self::of(folder, tenant, &Address { application, document, instance })
+    }
+
+    /// Like [`Self::of`], for a live value. Definitions of flags can arrive in two forms, and each has its own file.
+    pub(crate) fn of_live_value(folder: &Path, tenant: Option<&str>, address: &Address) -> Self {
+        let compiled = address.instance.evaluates_flags.then(|| {
+            let address = Address { document: COMPILED_FLAGS.into(), ..address.clone() };
+            Arc::new(Self::of(folder, tenant, &address))
+        });
+        Self { compiled, ..Self::of(folder, tenant, address) }
     }
 
     /// Whether there is a file, which may be damaged.
-    pub(in crate::config) fn exists(&self) -> bool {
-        self.file.exists()
+    pub(crate) fn exists(&self) -> bool {
+        self.file.exists() || self.compiled.as_ref().is_some_and(|file| file.exists())
     }
 
     /// Removes the file if it exists. Blocks.
-    pub(in crate::config) fn remove(&self) -> Result<(), String> {
+    pub(crate) fn remove(&self) -> Result<(), String> {
         match fs::remove_file(&self.file) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.error(error)),
             _ => Ok(()),
         }
     }
 
-    fn error(&self, reason: impl std::fmt::Display) -> String {
+    /// A problem of the file, for people.
+    pub(crate) fn error(&self, reason: impl std::fmt::Display) -> String {
         format!("{}: {reason}", self.file.display())
     }
 
     /// Reads the file. Returns `None` if it does not exist. Blocks.
-    pub(in crate::config) fn read(&self) -> Result<Option<CacheEntry>, String> {
+    pub(crate) fn read(&self) -> Result<Option<CacheEntry>, String> {
         let metadata = match fs::symlink_metadata(&self.file) {
             Ok(metadata) => metadata,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -261,7 +284,7 @@ impl CacheFile {
     }
 
     /// Replaces the file. Blocks until the data is flushed to disk.
-    pub(in crate::config) fn write(&self, entry: &CacheEntry) -> Result<(), String> {
+    pub(crate) fn write(&self, entry: &CacheEntry) -> Result<(), String> {
         if entry.body.len() > BODY_BYTES_MAX || self.identity.len() > IDENTITY_BYTES_MAX {
             let reason = format!("documents larger than {BODY_BYTES_MAX} bytes are not cached");
             return Err(self.error(reason));
@@ -295,10 +318,19 @@ impl CacheFile {
     }
 
     /// Like [`Self::read`], with the stored keys that the document uses.
-    pub(in crate::config) fn read_with_keys(
-        &self,
-    ) -> Result<Option<(CacheEntry, Vec<HashedKeys>)>, String> {
-        let Some(entry) = self.read()? else {
+    pub(crate) fn read_with_keys(&self) -> Result<Option<(CacheEntry, Vec<HashedKeys>)>, String> {
+        let compiled = self.compiled.as_ref().map_or(Ok(None), |file| file.read());
+        let found = match (self.read(), compiled) {
+            // Another program may have stored the same definitions later, in the form that lacks some flags.
+            (Ok(Some(plain)), Ok(Some(compiled))) => {
+                let is_newer =
+                    compiled.revision != plain.revision && compiled.written_ms > plain.written_ms;
+                Some(if is_newer { compiled } else { plain })
+            }
+            (Ok(Some(found)), _) | (_, Ok(Some(found))) => Some(found),
+            (plain, compiled) => plain.and(compiled)?,
+        };
+        let Some(entry) = found else {
             return Ok(None);
         };
         let keys = stored_keys(&entry.body).into_iter();
@@ -308,6 +340,9 @@ impl CacheFile {
 
     /// Like [`Self::write`], with the stored keys that the document uses. Those of earlier documents are removed.
     fn write_with_keys(&self, entry: &CacheEntry, loaded: &LoadedKeys) -> Result<(), String> {
+        if let Some(file) = self.compiled.as_ref().filter(|_| is_compiled(&entry.body)) {
+            return file.write(entry);
+        }
         let mut used = vec![];
         for keys in stored_keys(&entry.body) {
             let file = self.of_keys(&keys);
@@ -426,7 +461,8 @@ impl CacheWriter {
     }
 }
 
-fn unix_ms() -> u64 {
+/// The time of writing.
+pub(crate) fn unix_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     since.as_millis() as u64
 }

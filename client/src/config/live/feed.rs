@@ -8,6 +8,7 @@
 //! state immediately. If a program follows several documents, a shared stream takes the place of the watch.
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -19,8 +20,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::config::document::Address;
 use crate::config::watch::{agent_trouble, is_prepared};
-use crate::config::{ConfigWatch, api, masks, missing_document, segments};
-use crate::connect::Client;
+use crate::config::{ConfigWatch, api, compiled_flags, masks, missing_document, segments};
+use crate::connect::{Client, Heartbeat, Unreachable};
 use crate::error::{Error, Kind, Result};
 
 /// Maximum number of documents that a client follows at the same time. Opening another one fails.
@@ -35,8 +36,6 @@ const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause before the keys of segments are loaded again.
 const PAUSE_BEFORE_KEYS: Duration = Duration::from_secs(5);
 
-/// How long the members count as unreachable after a program has waited in vain.
-const UNREACHABLE_FOR: Duration = Duration::from_secs(5);
 /// How long a stream that has ended may take to open again, after the pause, until its values count as old. Proxies end streams after
 /// some time.
 pub(in crate::config) const REOPEN_TIME: Duration = Duration::from_secs(1);
@@ -132,8 +131,11 @@ pub(in crate::config) struct Feed {
     unreachable: Arc<Unreachable>,
     /// Whether a shared stream has taken the place of the feed's own one.
     is_shared: watch::Sender<bool>,
+    /// Whether a shared stream cannot send the document in the form that the program needs.
+    needs_own_stream: AtomicBool,
+    heartbeats: Mutex<Heartbeats>,
     kept_back: Mutex<KeptBack>,
-    /// Notified after the first response, and when the feed ends.
+    /// Notified when the feed can move to it, and when the feed ends.
     shared_stream: OnceLock<Arc<Notify>>,
     _stop: DropGuard,
 }
@@ -153,25 +155,17 @@ impl Drop for Feed {
     }
 }
 
+/// The heartbeats of the last streams that have sent the document.
+#[derive(Default)]
+struct Heartbeats {
+    own: Option<Heartbeat>,
+    shared: Option<Heartbeat>,
+}
+
 /// The feeds of a client.
 #[derive(Default)]
 pub(super) struct Feeds {
     all: Mutex<HashMap<Address, Weak<Feed>>>,
-    unreachable: Arc<Unreachable>,
-}
-
-/// Whether a program has just waited in vain for the first response. It does not wait again for each of its other documents.
-#[derive(Default)]
-pub(super) struct Unreachable(Mutex<Option<Instant>>);
-
-impl Unreachable {
-    pub(super) fn is_known(&self) -> bool {
-        locked(&self.0).is_some_and(|since| since.elapsed() < UNREACHABLE_FOR)
-    }
-
-    pub(super) fn set(&self, is_unreachable: bool) {
-        *locked(&self.0) = is_unreachable.then(Instant::now);
-    }
 }
 
 pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -179,11 +173,6 @@ pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Feeds {
-    /// Whether the members are known to be unreachable.
-    pub(super) fn unreachable(&self) -> &Unreachable {
-        &self.unreachable
-    }
-
     /// Returns the feed of a document, and creates it if necessary.
     pub(super) fn of(&self, client: &Client, address: &Address) -> Result<Arc<Feed>> {
         let mut all = locked(&self.all);
@@ -200,7 +189,9 @@ impl Feeds {
             source: (client.clone(), address.clone()),
             state: watch::Sender::new(FeedState::default()),
             followers: Mutex::default(),
-            unreachable: Arc::clone(&self.unreachable),
+            unreachable: Unreachable::of(client),
+            heartbeats: Mutex::default(),
+            needs_own_stream: AtomicBool::new(false),
             is_shared: watch::Sender::new(false),
             kept_back: Mutex::default(),
             shared_stream: OnceLock::new(),
@@ -362,7 +353,7 @@ impl Feed {
 
     /// Keeps the changes of the feed's own stream back, because a shared stream is about to take its place.
     pub(super) fn keep_changes_back(&self, until: Instant) {
-        if !self.is_shared() {
+        if !self.is_shared() && !self.is_apart() {
             locked(&self.kept_back).until = Some(until);
         }
     }
@@ -375,12 +366,57 @@ impl Feed {
 
     /// Like `follow_own_stream`, but does not call the program: a change that was kept back waits until its time.
     pub(super) fn leave_shared_stream(&self) {
+        if self.is_shared() {
+            // Until the own stream answers, the document is as current as the shared one was.
+            let mut heartbeats = locked(&self.heartbeats);
+            heartbeats.own = heartbeats.shared.as_ref().map(Heartbeat::ended);
+        }
         self.is_shared.send_replace(false);
     }
 
-    /// Whether a member has answered, so it accepts the name of the document.
-    pub(super) fn has_response(&self) -> bool {
-        self.state.borrow().response.is_some()
+    /// Follows the document with a stream of its own, until that has sent one that a shared stream can send, too.
+    pub(super) fn stay_apart(self: &Arc<Self>) {
+        self.needs_own_stream.store(true, Ordering::Relaxed);
+        self.follow_own_stream();
+    }
+
+    /// Whether a shared stream cannot send the document in the form that the program needs.
+    pub(super) fn is_apart(&self) -> bool {
+        self.needs_own_stream.load(Ordering::Relaxed)
+    }
+
+    /// Whether the document can move to a shared stream. A member must have answered, so that it accepts the name.
+    pub(super) fn can_share(&self) -> bool {
+        self.state.borrow().response.is_some() && !self.is_apart()
+    }
+
+    /// Whether the document has definitions of flags that the program evaluates.
+    pub(super) fn has_flags(&self) -> bool {
+        self.source.1.instance.evaluates_flags
+    }
+
+    /// Whether a shared stream gives the program the same as a stream of its own, if either has sent this content.
+    pub(super) fn is_shareable(&self, body: &[u8], has_secrets: bool) -> bool {
+        if self.has_flags() {
+            return !compiled_flags::is_compiled(body);
+        }
+        !(has_secrets && masks::may_withhold(body))
+    }
+
+    /// Loads what the followers need to parse a document.
+    pub(super) async fn load_keys(&self, body: &[u8]) -> Result<()> {
+        segments::load_keys(&self.source.0, &self.source.1, body).await
+    }
+
+    /// The heartbeat of the stream that has sent the document last.
+    pub(super) fn heartbeat(&self) -> Option<Heartbeat> {
+        let heartbeats = locked(&self.heartbeats);
+        let current = if self.is_shared() { &heartbeats.shared } else { &heartbeats.own };
+        current.clone()
+    }
+
+    pub(super) fn set_shared_heartbeat(&self, heartbeat: Option<Heartbeat>) {
+        locked(&self.heartbeats).shared = heartbeat;
     }
 
     /// Whether a shared stream has taken the place of the feed's own one.
@@ -388,7 +424,7 @@ impl Feed {
         *self.is_shared.borrow()
     }
 
-    /// Notifies a shared stream after the first response and when the feed ends. Returns false if the feed has one already.
+    /// Notifies a shared stream when the feed can move to it and when it ends. Returns false if the feed has one already.
     pub(super) fn notify_shared_stream(&self, changed: &Arc<Notify>) -> bool {
         self.shared_stream.set(Arc::clone(changed)).is_ok()
     }
@@ -421,7 +457,11 @@ impl Feed {
         if !matches!(event, FeedEvent::Lost(_)) {
             self.unreachable.set(false);
         }
-        let had_response = self.has_response();
+        let could_share = self.can_share();
+        if let FeedEvent::Document(document) = &event {
+            let is_shareable = self.is_shareable(&document.body, document.may_have_secrets);
+            self.needs_own_stream.store(!is_shareable, Ordering::Relaxed);
+        }
         self.state.send_modify(|state| match event {
             FeedEvent::Lost(error) => state.lost = Some(error),
             FeedEvent::Connected => state.lost = None,
@@ -431,7 +471,7 @@ impl Feed {
             }
         });
         if let Some(shared_stream) = self.shared_stream.get()
-            && had_response != self.has_response()
+            && could_share != self.can_share()
         {
             shared_stream.notify_one();
         }
@@ -615,6 +655,9 @@ async fn follow(mut watch: ConfigWatch, source: &(Client, Address), feed: &Weak<
         let next = next_response(&mut watch, [&scheduled, &ended]).await;
         if matches!(next, Some(Ok(_))) {
             (ended, is_connected) = (None, true);
+            if let Some(feed) = feed.upgrade() {
+                locked(&feed.heartbeats).own = watch.heartbeat();
+            }
         }
         let event = match next {
             None => {

@@ -22,7 +22,7 @@
 //! While a change is rolled out, some instances receive its values before they are committed. They use them like others, but
 //! never write them to the cache: see [`Status::rollout`].
 
-pub(super) mod cache;
+pub(crate) mod cache;
 mod cache_folder;
 mod cache_key;
 mod callback;
@@ -35,6 +35,7 @@ mod status;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 use bytes::Bytes;
@@ -56,7 +57,11 @@ use report::ReportedValue;
 use status::StatusCell;
 
 use crate::config::masks;
+use crate::connect::Heartbeat;
 use crate::error::{Error, Kind};
+
+/// How often a caller that waits for another state looks whether heartbeats arrive again.
+const SILENCE_CHECK: Duration = Duration::from_millis(200);
 
 /// Why a document was rejected.
 #[derive(Clone, Debug)]
@@ -341,7 +346,19 @@ impl<T: Send + Sync + 'static> Live<T> {
 
     /// Returns the origin of the value, the connection state, and the last rejected value.
     pub fn status(&self) -> Status {
-        self.shared.status_cell.status()
+        let heartbeat = self.heartbeat();
+        let silence = heartbeat.and_then(|heartbeat| heartbeat.silence("config live"));
+        self.shared.status_cell.status_with(silence)
+    }
+
+    /// Whether changes may be missing, because the document cannot be followed at present. [`Live::status`] has the reason.
+    pub fn is_stale(&self) -> bool {
+        let is_silent = |heartbeat: Heartbeat| heartbeat.remaining().is_zero();
+        self.shared.status_cell.is_lost() || self.heartbeat().is_some_and(is_silent)
+    }
+
+    fn heartbeat(&self) -> Option<Heartbeat> {
+        self.feed.as_ref()?.heartbeat()
     }
 
     /// Waits until [`Live::status`] has another [`State`] than `known`. Cancel-safe.
@@ -352,7 +369,12 @@ impl<T: Send + Sync + 'static> Live<T> {
             if status.state != known {
                 return status;
             }
-            changed.await;
+            // Nobody announces that heartbeats end or return.
+            let remaining = self.heartbeat().map(|heartbeat| heartbeat.remaining());
+            match remaining.filter(|_| !self.shared.status_cell.is_lost()) {
+                Some(time) => drop(tokio::time::timeout(time.max(SILENCE_CHECK), changed).await),
+                None => changed.await,
+            }
         }
     }
 

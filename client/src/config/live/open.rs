@@ -25,13 +25,11 @@ use crate::config::live::{
     Shared, State, parse_document,
 };
 use crate::config::{masks, segments};
-use crate::connect::Client;
+use crate::connect::{Client, START_PATIENCE, Unreachable};
 use crate::error::{Error, Kind, Result};
 use crate::segment::LoadedKeys;
 
 const OPERATION: &str = "config live";
-/// How long to wait for the cluster if there is a cached value or a default.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait for the cluster id, to check that the cached value belongs to this cluster.
 const CLUSTER_WAIT: Duration = Duration::from_millis(500);
 
@@ -176,13 +174,13 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
         let Self { document, read, fallback, notify, callback, patience, cluster, confirms } = self;
         let Document { client, address, cache } = document;
         let tenant = client.inner().options.tenant.clone();
-        let cache_file = cache.map(|folder| CacheFile::of(&folder, tenant.as_deref(), &address));
+        let cache_file =
+            cache.map(|folder| CacheFile::of_live_value(&folder, tenant.as_deref(), &address));
         let feeds = client.shared(|_| Feeds::default());
         let feed = feeds.of(&client, &address)?;
         let search = Search {
             client: &client,
             address: &address,
-            feeds: &feeds,
             feed: &feed,
             cache_file: cache_file.as_ref(),
             read: &read,
@@ -242,7 +240,6 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
 struct Search<'s, T> {
     client: &'s Client,
     address: &'s Address,
-    feeds: &'s Feeds,
     feed: &'s Feed,
     cache_file: Option<&'s CacheFile>,
     read: &'s ParseFn<T>,
@@ -263,8 +260,8 @@ impl<T: Send + Sync + 'static> Search<'_, T> {
         if !self.has_fallback && !self.cache_file.is_some_and(CacheFile::exists) {
             return self.attempt(timeout, true).await;
         }
-        let is_unreachable = self.feeds.unreachable().is_known();
-        let short = if is_unreachable { Duration::ZERO } else { RESPONSE_TIMEOUT };
+        let is_unreachable = Unreachable::of(self.client).is_known();
+        let short = if is_unreachable { Duration::ZERO } else { START_PATIENCE };
         // Only a real wait counts. Otherwise each document would extend the time.
         let (start, value) = self.attempt(short, !is_unreachable).await?;
         if value.is_none() && !self.has_fallback && start.is_away {
@@ -279,7 +276,7 @@ impl<T: Send + Sync + 'static> Search<'_, T> {
         let response = first_response(self.feed, patience).await;
         let is_away = response.as_ref().is_err_and(super::feed::is_unreachable);
         if is_away && notes_outage {
-            self.feeds.unreachable().set(true);
+            Unreachable::of(self.client).set(true);
         }
         let mut start = Start { is_away, ..Start::default() };
         let mut value = start.read_response(response, self.has_fallback, self.read)?;

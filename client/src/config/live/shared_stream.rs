@@ -12,7 +12,8 @@
 //! shared stream. If it is refused nevertheless, each document follows its own stream again, and the same applies to members before
 //! 0.1.1, which have no shared streams.
 //!
-//! Flags keep their own streams: they do not depend on other documents, and need the keys of segments before they are used.
+//! Flags share the stream, so the keys of their segments are loaded before a change is published. They return to their own stream while
+//! that takes long, and while the program only gets their [compiled form](crate::config::compiled_flags).
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, Weak};
@@ -67,14 +68,15 @@ struct Documents {
 impl SharedStreams {
     /// Adds a document that a program follows.
     pub(super) fn add(&self, client: &Client, address: &Address, feed: &Arc<Feed>) {
-        let instance = &address.instance;
-        let has_other_form = instance.has_flat_names || instance.evaluates_flags;
-        if has_other_form || address.document == DOCUMENT {
+        let mut instance = address.instance.clone();
+        let has_flags = std::mem::take(&mut instance.evaluates_flags);
+        // A stream has a document in one form only.
+        if instance.has_flat_names || address.document == DOCUMENT && !has_flags {
             return;
         }
         let mut all = locked(&self.0);
         all.retain(|_, stream| stream.is_used());
-        all.entry(instance.clone()).or_default().add(client, address, feed);
+        all.entry(instance).or_default().add(client, address, feed);
     }
 }
 
@@ -89,7 +91,7 @@ impl Documents {
 
     /// The documents that can move to the shared stream.
     fn accepted_feeds(&self) -> HashMap<Arc<str>, Arc<Feed>> {
-        self.feeds().filter(|(_, feed)| feed.has_response()).collect()
+        self.feeds().filter(|(_, feed)| feed.can_share()).collect()
     }
 }
 
@@ -305,7 +307,15 @@ impl<'s> Reader<'s> {
             if state.trouble.as_ref().is_some_and(is_refusal) {
                 return false;
             }
-            if self.is_complete(&state) {
+            let is_complete = self.is_complete(&state);
+            if is_complete {
+                self.prepare(group, &state).await;
+            }
+            let heartbeat = group.heartbeat();
+            for (_, feed) in self.shared.feeds() {
+                feed.set_shared_heartbeat(heartbeat.clone());
+            }
+            if is_complete {
                 self.publish(&state);
             }
             drop(state);
@@ -326,7 +336,7 @@ impl<'s> Reader<'s> {
     /// Whether the state has all documents, or has waited for them long enough.
     fn is_complete(&mut self, state: &GroupState) -> bool {
         let is_missing = |(name, feed): &(Arc<str>, Arc<Feed>)| {
-            !feed.is_shared() && feed.has_response() && !state.documents.contains_key(name)
+            !feed.is_shared() && feed.can_share() && !state.documents.contains_key(name)
         };
         if state.trouble.is_some() || !self.shared.feeds().iter().any(is_missing) {
             self.waits_until = None;
@@ -340,6 +350,27 @@ impl<'s> Reader<'s> {
         *self.waits_until.get_or_insert(now + MOVE_TIME) <= now
     }
 
+    /// Loads the stored keys of flags that have changed. A document that cannot be published with the others leaves the stream.
+    async fn prepare(&mut self, group: &DocumentGroup, state: &GroupState) {
+        let deadline = Instant::now() + MOVE_TIME;
+        for (name, feed) in self.shared.feeds() {
+            let is_changed =
+                |found: &&GroupedDocument| found.round > self.round || !feed.is_shared();
+            let Some(document) = state.documents.get(&name).filter(is_changed) else {
+                continue;
+            };
+            if feed.is_apart() {
+                continue;
+            }
+            let is_ready = tokio::time::timeout_at(deadline, is_ready(&feed, document)).await;
+            if is_ready != Ok(true) {
+                self.scheduled.remove(&name);
+                group.retain(|other| other != &*name);
+                feed.stay_apart();
+            }
+        }
+    }
+
     /// Publishes what has changed since the last state.
     fn publish(&mut self, state: &GroupState) {
         let is_new_stream = self.streams != state.streams;
@@ -349,7 +380,7 @@ impl<'s> Reader<'s> {
         let is_connected = !has_trouble && (is_new_stream || self.had_trouble);
         let mut events = vec![];
         for (name, feed) in self.shared.feeds() {
-            let Some(document) = state.documents.get(&name) else {
+            let Some(document) = state.documents.get(&name).filter(|_| !feed.is_apart()) else {
                 continue;
             };
             let (restores, reached) = feed.last_read();
@@ -429,6 +460,23 @@ impl<'s> Reader<'s> {
         });
         publish_together(&events);
     }
+}
+
+/// Whether a document of the shared stream can be published. Loads its stored keys.
+async fn is_ready(feed: &Feed, document: &GroupedDocument) -> bool {
+    if document.event.denied {
+        // The own stream of flags asks for their compiled form.
+        return !feed.has_flags();
+    }
+    let events = std::iter::once(&document.event).chain(&document.prepared);
+    let states: Vec<_> = events.filter_map(|event| event.state.as_ref()).collect();
+    for state in states {
+        let body = state.body.as_deref().unwrap_or_default();
+        if !feed.is_shareable(body, state.has_secrets) || feed.load_keys(body).await.is_err() {
+            return false;
+        }
+    }
+    true
 }
 
 /// The event of a response, and how long to wait before it is published. `cluster`: the number of restores, and the generation.

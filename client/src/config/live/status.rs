@@ -14,7 +14,7 @@ use crate::relay::{AGENT_CACHE, AGENT_CREDENTIAL};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum State {
-    /// Connected to a member: the value follows all changes.
+    /// Connected to a member, whose heartbeats this process receives: the value follows all changes.
     Connected,
     /// The document cannot be followed: the value is the last known one. The client keeps trying; the reason is in `trouble`.
     Stale,
@@ -175,6 +175,24 @@ impl StatusCell {
 
     pub(super) fn status(&self) -> Status {
         locked(&self.facts).status.clone()
+    }
+
+    /// The status while the stream counts as open. `silence` says that this process has no heartbeat of it.
+    pub(super) fn status_with(&self, silence: Option<Error>) -> Status {
+        let facts = locked(&self.facts);
+        let mut status = facts.status.clone();
+        if silence.is_some() && facts.lost.is_none() {
+            status.trouble = silence;
+            if status.state == State::Connected {
+                (status.state, status.since) = (State::Stale, SystemTime::now());
+            }
+        }
+        status
+    }
+
+    /// Whether the document cannot be followed.
+    pub(super) fn is_lost(&self) -> bool {
+        locked(&self.facts).lost.is_some()
     }
 
     pub(super) fn changed(&self) -> Notified<'_> {

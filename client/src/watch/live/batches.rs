@@ -25,6 +25,8 @@ pub enum ResetReason {
     Restored,
     /// More than 10,000 events waited for the reader, or the map had too many keys.
     Overflow,
+    /// The map has started from the cache, and a member has answered now.
+    Cached,
 }
 
 /// The changes of one or more complete revisions.
@@ -140,19 +142,16 @@ impl Drop for KeyBatches {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use std::sync::Mutex;
-
     use bytes::Bytes;
     use futures::FutureExt as _;
     use meridian_core::kv::KeyValue;
-    use tokio::sync::Notify;
     use tokio_util::sync::CancellationToken;
 
     use super::*;
     use crate::watch::live::Shared;
 
     fn map() -> LiveKeys {
-        let shared = Arc::new(Shared { state: Mutex::default(), changed: Notify::new() });
+        let shared = Arc::new(Shared::default());
         LiveKeys { shared, _stop: Arc::new(CancellationToken::new().drop_guard()) }
     }
 

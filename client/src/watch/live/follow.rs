@@ -4,10 +4,11 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use meridian_api::etcdserverpb as wire;
 
-use crate::connect::Client;
+use crate::connect::{Client, Unreachable};
 use crate::error::{Error, Kind, Result};
 use crate::keys::Keys;
 use crate::retry::{EndedStreams, requested_pause};
@@ -29,10 +30,14 @@ fn restored() -> Error {
 }
 
 impl Source {
-    /// Reads all keys at one revision.
-    pub(super) async fn list(&self) -> Result<KeySnapshot> {
+    /// Reads all keys at one revision. `patience` limits the wait for the first page.
+    pub(super) async fn list(&self, patience: Duration) -> Result<KeySnapshot> {
         let mut pages = self.client.pages(self.keys.clone());
-        let mut page = pages.next().await?;
+        let mut page = tokio::time::timeout(patience, pages.next()).await.map_err(|_| {
+            let text = format!("no member answered within {patience:?}");
+            Error::of(Kind::Unavailable, OPERATION, text)
+        })??;
+        Unreachable::of(&self.client).set(false);
         // The first page determines the revision, and so the history.
         let history = self.history();
         let mut entries = Entries::new();
@@ -65,13 +70,14 @@ impl Source {
         before.generation != now.generation || clusters.is_some_and(|(before, now)| before != now)
     }
 
-    /// Keeps the map current. Never returns.
-    pub(super) async fn follow(&self, shared: &Shared) {
-        let (mut ended, mut reset) = (EndedStreams::default(), None);
+    /// Keeps the map current. `reset`: why the keys have to be read first. Never returns.
+    pub(super) async fn follow(&self, shared: &Shared, mut reset: Option<ResetReason>) {
+        let mut ended = EndedStreams::default();
         loop {
             let Err(error) = self.attempt(shared, &mut reset, &mut ended).await;
             let is_gap = matches!(error.kind(), Kind::Compacted { .. } | Kind::FutureRevision);
             reset = match error.kind() {
+                _ if reset == Some(ResetReason::Cached) => reset,
                 _ if self.has_other_history(shared) => Some(ResetReason::Restored),
                 Kind::FutureRevision => Some(ResetReason::Restored),
                 Kind::Compacted { .. } => reset.or(Some(ResetReason::Compacted)),
@@ -96,14 +102,17 @@ impl Source {
         ended: &mut EndedStreams,
     ) -> Result<Infallible> {
         if let Some(reason) = *reset {
-            shared.replace(self.list().await?, reason);
+            shared.replace(self.list(Duration::MAX).await?, reason);
             *reset = None;
             let why = match reason {
-                ResetReason::Restored => "the cluster was restored from a backup",
-                ResetReason::Compacted => "their changes were compacted",
-                ResetReason::Start | ResetReason::Overflow => "there were too many",
+                ResetReason::Cached => None,
+                ResetReason::Restored => Some("the cluster was restored from a backup"),
+                ResetReason::Compacted => Some("their changes were compacted"),
+                ResetReason::Start | ResetReason::Overflow => Some("there were too many"),
             };
-            tracing::warn!("live keys were read again: {why}");
+            if let Some(why) = why {
+                tracing::warn!("live keys were read again: {why}");
+            }
         }
         let (revision, generation) = {
             let state = shared.state();
@@ -144,6 +153,7 @@ impl Shared {
         self.change(|state| {
             state.snapshot.revision = state.snapshot.revision.max(changes.revision);
             if !changes.events.is_empty() {
+                self.unsaved.notify_one();
                 apply(Arc::make_mut(&mut state.snapshot.entries), &changes.events);
                 for queue in state.queues.values_mut() {
                     queue.push(changes);
@@ -157,6 +167,7 @@ impl Shared {
     pub(super) fn replace(&self, snapshot: KeySnapshot, reason: ResetReason) {
         self.change(|state| {
             state.snapshot = snapshot;
+            self.unsaved.notify_one();
             for queue in state.queues.values_mut() {
                 queue.interrupt(reason);
             }

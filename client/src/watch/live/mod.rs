@@ -6,14 +6,16 @@
 //!     '-- compaction, restore -'
 //! ```
 //!
-//! The map is always the state of one revision. It is changed in place, and copied only while the program holds a snapshot. It is not
-//! cached on disk.
+//! The map is always the state of one revision. It is changed in place, and copied only while the program holds a snapshot. With
+//! a cache, it can start during an outage.
 
 mod batches;
+mod cache;
 mod follow;
 mod snapshot;
 
 use std::collections::HashMap;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -24,13 +26,14 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use batches::Queue;
 pub use batches::{KeyBatch, KeyBatches, ResetReason};
+use cache::KeysCache;
 use follow::Source;
 pub use snapshot::KeySnapshot;
 
-use crate::connect::Client;
+use crate::connect::{Client, START_PATIENCE, Unreachable};
 use crate::error::{Error, Kind, Result};
 use crate::keys::Keys;
-use crate::watch::Mailbox;
+use crate::watch::{Mailbox, Messages};
 
 const OPERATION: &str = "live keys";
 /// The default of [`LiveKeysBuilder::keys_max`].
@@ -50,38 +53,96 @@ impl Client {
     /// # Ok(()) }
     /// ```
     pub fn live_keys(&self, keys: impl Into<Keys>) -> LiveKeysBuilder {
-        LiveKeysBuilder(Source { client: self.clone(), keys: keys.into(), keys_max: KEYS_MAX })
+        LiveKeysBuilder {
+            source: Source { client: self.clone(), keys: keys.into(), keys_max: KEYS_MAX },
+            cache: self.inner().config_defaults.get().and_then(|defaults| defaults.cache.clone()),
+        }
     }
 }
 
-/// A live map that is not open yet. Opening fails if the keys cannot be read, or may not be watched.
+/// A live map that is not open yet. Opening fails if the keys may not be read or watched, and without a cache if no member
+/// answers.
 #[derive(Debug)]
 #[must_use = "nothing is opened before it is awaited"]
-pub struct LiveKeysBuilder(Source);
+pub struct LiveKeysBuilder {
+    source: Source,
+    cache: Option<PathBuf>,
+}
 
 impl LiveKeysBuilder {
     /// Sets the maximum number of keys; by default 100,000. With more, opening fails, and an open map is stale.
     pub fn keys_max(mut self, keys: usize) -> Self {
-        self.0.keys_max = keys;
+        self.source.keys_max = keys;
+        self
+    }
+
+    /// Sets the folder of the [cache](crate::config::Configuration::cache). If no member answers within two seconds, the map then starts
+    /// with the keys that it has stored last, or without keys, and is stale.
+    pub fn cache(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.cache = Some(folder.into());
         self
     }
 
     async fn open(self) -> Result<LiveKeys> {
-        let source = self.0;
-        let snapshot = source.list().await?;
-        let trouble =
-            Some(Error::of(Kind::Unavailable, OPERATION, "no member has opened the watch"));
-        let state = MapState { snapshot, trouble, ..MapState::default() };
-        let shared = Arc::new(Shared { state: Mutex::new(state), changed: Notify::new() });
+        let Self { source, cache } = self;
+        let cache = cache.map(|folder| KeysCache::new(&source.client, &folder, &source.keys));
+        let (state, reset) = first_state(&source, cache.as_ref()).await?;
+        let shared = Arc::new(Shared { state: Mutex::new(state), ..Shared::default() });
         let stop = CancellationToken::new();
+        if let Some(cache) = cache {
+            if reset.is_none() {
+                shared.unsaved.notify_one();
+            }
+            tokio::spawn(cache.keep_current(Arc::clone(&shared), stop.clone()));
+        }
         let (stopped, followed) = (stop.clone(), Arc::clone(&shared));
-        tokio::spawn(async move { stopped.run_until_cancelled(source.follow(&followed)).await });
+        tokio::spawn(async move {
+            stopped.run_until_cancelled(source.follow(&followed, reset)).await;
+        });
         let map = LiveKeys { shared, _stop: Arc::new(stop.drop_guard()) };
         let _ = tokio::time::timeout(WATCH_WAIT, map.shared.first_attempt()).await;
         match map.status().trouble.filter(is_refusal) {
             Some(error) => Err(error),
             None => Ok(map),
         }
+    }
+}
+
+/// Reads the keys from a member, or else from the cache. Also returns why they have to be read again.
+async fn first_state(
+    source: &Source,
+    cache: Option<&KeysCache>,
+) -> Result<(MapState, Option<ResetReason>)> {
+    let unreachable = Unreachable::of(&source.client);
+    let patience = match cache {
+        Some(_) if unreachable.is_known() => Duration::ZERO,
+        Some(_) => START_PATIENCE,
+        None => Duration::MAX,
+    };
+    match (source.list(patience).await, cache) {
+        (Ok(snapshot), _) => {
+            let trouble =
+                Some(Error::of(Kind::Unavailable, OPERATION, "no member has opened the watch"));
+            Ok((MapState { snapshot, trouble, ..MapState::default() }, None))
+        }
+        (Err(error), Some(cache)) if !error.is_permanent() => {
+            // Only a real wait counts. Otherwise each map would extend the time.
+            if !patience.is_zero() {
+                unreachable.set(true);
+            }
+            tracing::warn!(%error, "live keys start from the cache, and are stale");
+            let mut state =
+                MapState { trouble: Some(error), has_tried: true, ..MapState::default() };
+            match cache.read().await {
+                Ok(snapshot) => state.snapshot = snapshot,
+                Err(why) => {
+                    tracing::warn!(%why, "the cached keys are not used");
+                    state.cache_trouble = Some(why);
+                }
+            }
+            Ok((state, Some(ResetReason::Cached)))
+        }
+        (Err(error), _) => Err(error),
     }
 }
 
@@ -117,12 +178,17 @@ pub struct KeysStatus {
     pub revision: i64,
     /// Why the map is stale. `None` while it follows all changes.
     pub trouble: Option<Error>,
+    /// Why the keys could not be written to the cache, or the cached ones were not used. `None` if there was no error.
+    pub cache_trouble: Option<String>,
 }
 
+#[derive(Default)]
 struct Shared {
     state: Mutex<MapState>,
     /// Notified when a queue has something new, and after each attempt to open the watch.
     changed: Notify,
+    /// Has a permit while the cache lacks changes of members.
+    unsaved: Notify,
 }
 
 #[derive(Default)]
@@ -130,6 +196,7 @@ struct MapState {
     snapshot: KeySnapshot,
     /// Why there is no watch.
     trouble: Option<Error>,
+    cache_trouble: Option<String>,
     /// The stream of the watch, which knows about failures that the watch survives.
     stream: Option<Arc<Mailbox>>,
     /// Whether an attempt to open the watch has ended.
@@ -183,9 +250,15 @@ impl LiveKeys {
     pub fn status(&self) -> KeysStatus {
         let state = self.shared.state();
         let stream = state.stream.as_ref();
-        let of_stream = || stream?.with_messages(|messages| messages.stream_error.clone());
-        let trouble = state.trouble.clone().or_else(of_stream);
-        KeysStatus { revision: state.snapshot.revision(), trouble }
+        let of_stream = |messages: &mut Messages| {
+            let silence = || messages.heartbeat.as_ref()?.silence(OPERATION);
+            messages.stream_error.clone().or_else(silence)
+        };
+        KeysStatus {
+            revision: state.snapshot.revision(),
+            trouble: state.trouble.clone().or_else(|| stream?.with_messages(of_stream)),
+            cache_trouble: state.cache_trouble.clone(),
+        }
     }
 
     /// Returns a reader of all changes. Its first batch has the present content.

@@ -6,11 +6,10 @@ use bytes::Bytes;
 use prost::Message;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
-use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 use tonic_prost::ProstCodec;
 
-use super::{AnyMessage, Outgoing, decode};
+use super::{AnyMessage, Channel, Outgoing, decode};
 
 /// Calls methods by their path.
 #[derive(Clone, Debug)]
@@ -18,8 +17,8 @@ pub struct Client(Grpc<Channel>);
 
 impl Client {
     /// A client of the member at the other end of a channel.
-    pub fn new(channel: Channel) -> Self {
-        Self(Grpc::new(channel))
+    pub fn new(channel: impl Into<Channel>) -> Self {
+        Self(Grpc::new(channel.into()))
     }
 
     /// Sets the maximum size of a response, in bytes. The default is 4 MiB.

@@ -8,6 +8,7 @@
 //! `build/services.rs` generates the code that uses this module. tonic generates the servers that receive streams, and
 //! the clients of etcd's services.
 
+mod channel;
 pub mod client;
 pub mod server;
 mod unary;
@@ -19,6 +20,8 @@ use bytes::{Buf, BufMut, Bytes};
 use prost::Message;
 use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+
+pub use self::channel::Channel;
 
 /// All methods of all services. The [descriptors](crate::DESCRIPTORS) have them too, but need several MB of memory.
 pub const METHODS: &[MethodName] = include!(concat!(env!("OUT_DIR"), "/methods.rs"));

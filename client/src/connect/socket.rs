@@ -1,0 +1,134 @@
+//! Opens the sockets of a channel, and notes when they receive data.
+
+use std::io::{self, IoSlice};
+use std::path::PathBuf;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use futures::future::{BoxFuture, poll_fn};
+use http::Uri;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::UnixStream;
+use tonic::codegen::{Service, StdError};
+
+use crate::connect::heartbeat::Traffic;
+use crate::connect::proxy::{self, ProxyConnector};
+use crate::options::Options;
+
+/// The way to an endpoint.
+#[derive(Clone)]
+pub(super) enum Route {
+    Direct(HttpConnector),
+    Proxy(Box<ProxyConnector>),
+    Unix(PathBuf),
+}
+
+impl Route {
+    pub(super) fn to(url: &str, uri: &Uri, options: &Options) -> Self {
+        if let Some(path) = url.strip_prefix("unix://").or_else(|| url.strip_prefix("unix:")) {
+            return Self::Unix(path.into());
+        }
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        // Without this option a call takes 88 ms on loopback: Nagle's algorithm waits for a delayed acknowledgement.
+        tcp.set_nodelay(true);
+        tcp.set_keepalive(Some(options.keepalive_interval * 5));
+        tcp.set_connect_timeout(Some(options.connect_timeout));
+        match proxy::connector(uri, tcp.clone()) {
+            Some(proxy) => Self::Proxy(Box::new(proxy)),
+            None => Self::Direct(tcp),
+        }
+    }
+
+    async fn open(self, uri: Uri) -> Result<Box<dyn Io>, StdError> {
+        Ok(match self {
+            Self::Direct(mut tcp) => {
+                poll_fn(|cx| tcp.poll_ready(cx)).await?;
+                Box::new(tcp.call(uri).await?.into_inner())
+            }
+            Self::Proxy(mut proxy) => {
+                poll_fn(|cx| proxy.poll_ready(cx)).await?;
+                Box::new(proxy.call(uri).await?.into_inner())
+            }
+            Self::Unix(path) => Box::new(UnixStream::connect(path).await?),
+        })
+    }
+}
+
+/// Opens the connections of one channel. tonic adds TLS.
+pub(super) struct Connector {
+    pub(super) route: Route,
+    pub(super) traffic: Arc<Traffic>,
+}
+
+impl Service<Uri> for Connector {
+    type Response = TokioIo<Socket>;
+    type Error = StdError;
+    type Future = BoxFuture<'static, Result<Self::Response, StdError>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), StdError>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        let (route, traffic) = (self.route.clone(), Arc::clone(&self.traffic));
+        Box::pin(async move { Ok(TokioIo::new(Socket { io: route.open(uri).await?, traffic })) })
+    }
+}
+
+trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
+
+pub(super) struct Socket {
+    io: Box<dyn Io>,
+    traffic: Arc<Traffic>,
+}
+
+impl AsyncRead for Socket {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.io).poll_read(cx, buffer))?;
+        if buffer.filled().len() > before {
+            self.traffic.note_data();
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for Socket {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.io).poll_write(cx, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.io).poll_write_vectored(cx, parts)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.io.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_shutdown(cx)
+    }
+}

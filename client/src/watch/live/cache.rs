@@ -1,0 +1,148 @@
+//! The keys of a live map in the cache of live values, so that a program can start while no member answers.
+//!
+//! They are stored like a document of the application `$keys`. Its name is the Base64 of the first key, and its environment that of the
+//! end of the range. Its content is `{"kvs": [..]}`, with entries as in etcd's JSON gateway.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use futures::FutureExt as _;
+use meridian_core::kv::KeyValue;
+use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
+
+use crate::config::live::cache::{CacheEntry, CacheFile, unix_ms};
+use crate::connect::Client;
+use crate::keys::Keys;
+use crate::watch::live::Shared;
+use crate::watch::live::snapshot::{Entries, KeySnapshot};
+
+/// In place of an application, which cannot have this name.
+const KEYS: &str = "$keys";
+/// The pause after a write. Each one contains all keys.
+const WRITE_PAUSE: Duration = Duration::from_secs(1);
+
+/// The cache file of a map.
+pub(super) struct KeysCache(CacheFile);
+
+impl KeysCache {
+    pub(super) fn new(client: &Client, folder: &Path, keys: &Keys) -> Self {
+        let (key, range_end) = keys.to_wire();
+        let tenant = client.inner().options.tenant.as_deref();
+        let names = [KEYS.to_owned(), STANDARD.encode(key), STANDARD.encode(range_end)];
+        Self(CacheFile::named(folder, tenant, names))
+    }
+
+    /// Reads the stored keys; none if there is no file.
+    pub(super) async fn read(&self) -> Result<KeySnapshot, String> {
+        let file = self.0.clone();
+        let read = tokio::task::spawn_blocking(move || {
+            let Some(entry) = file.read()? else {
+                return Ok(KeySnapshot::default());
+            };
+            let entries =
+                decode(&entry.body).ok_or_else(|| file.error("it has no list of keys"))?;
+            let (entries, revision) = (Arc::new(entries), entry.revision);
+            Ok(KeySnapshot { entries, revision, ..KeySnapshot::default() })
+        });
+        read.await.unwrap_or_else(|_| Err("reading the cache was cancelled".into()))
+    }
+
+    /// Stores the keys after changes, and the last ones when the map ends.
+    pub(super) async fn keep_current(self, shared: Arc<Shared>, stop: CancellationToken) {
+        while stop.run_until_cancelled(shared.unsaved.notified()).await.is_some() {
+            self.write(&shared).await;
+            stop.run_until_cancelled(tokio::time::sleep(WRITE_PAUSE)).await;
+        }
+        if shared.unsaved.notified().now_or_never().is_some() {
+            self.write(&shared).await;
+        }
+    }
+
+    async fn write(&self, shared: &Shared) {
+        let (file, snapshot) = (self.0.clone(), shared.state().snapshot.clone());
+        let written = tokio::task::spawn_blocking(move || {
+            let KeySnapshot { entries, revision, history } = snapshot;
+            let body = encode(&entries);
+            // A change would have to copy them.
+            drop(entries);
+            file.write(&CacheEntry {
+                cluster: history.cluster.map_or(0, |(_, id)| id),
+                revision,
+                read_revision: revision,
+                written_ms: unix_ms(),
+                body,
+                binary: Arc::default(),
+            })
+        });
+        let trouble = written.await.ok().and_then(Result::err);
+        let before = std::mem::replace(&mut shared.state().cache_trouble, trouble.clone());
+        if let Some(reason) = trouble.filter(|_| before.is_none()) {
+            tracing::warn!(%reason, "cannot write live keys to the cache");
+        }
+    }
+}
+
+fn encode(entries: &Entries) -> Bytes {
+    let each = entries.values().map(|kv| {
+        let entry = json!({
+            "key": STANDARD.encode(&kv.key),
+            "value": STANDARD.encode(&kv.value),
+            "create_revision": kv.create_revision.to_string(),
+            "mod_revision": kv.mod_revision.to_string(),
+            "version": kv.version.to_string(),
+            "lease": kv.lease.to_string(),
+        });
+        entry.to_string()
+    });
+    format!(r#"{{"kvs":[{}]}}"#, each.collect::<Vec<_>>().join(",")).into()
+}
+
+/// The gateway omits empty fields, and writes numbers as texts.
+fn decode(body: &[u8]) -> Option<Entries> {
+    let content: Value = serde_json::from_slice(body).ok()?;
+    let each = content.as_object()?.get("kvs").and_then(Value::as_array).into_iter().flatten();
+    each.map(|entry| {
+        let bytes = |name: &str| {
+            let text = entry.get(name).and_then(Value::as_str).unwrap_or_default();
+            STANDARD.decode(text).ok().map(Bytes::from)
+        };
+        let number = |name: &str| match entry.get(name) {
+            Some(Value::String(text)) => text.parse().ok(),
+            Some(number) => number.as_i64(),
+            None => Some(0),
+        };
+        let kv = KeyValue {
+            key: bytes("key")?,
+            value: bytes("value")?,
+            create_revision: number("create_revision")?,
+            mod_revision: number("mod_revision")?,
+            version: number("version")?,
+            lease: number("lease")?,
+        };
+        Some((kv.key.clone(), kv))
+    })
+    .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    #[test]
+    fn entries_of_the_gateway_are_read_and_written() {
+        let body =
+            br#"{"kvs": [{"key": "AP8=", "mod_revision": "7", "lease": "9007199254740993"}]}"#;
+        let entries = decode(body).unwrap();
+        let kv = entries.get(&b"\x00\xff"[..]).unwrap();
+        assert_eq!((kv.mod_revision, kv.lease, kv.value.len()), (7, 9_007_199_254_740_993, 0));
+        assert_eq!(decode(&encode(&entries)), Some(entries));
+        assert_eq!(decode(br#"{"kvs": [{"key": "?"}]}"#), None);
+    }
+}
