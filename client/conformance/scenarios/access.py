@@ -52,6 +52,13 @@ def token_replaced(run: Run) -> None:
     attempts = len(adapter.find("log"))
     time.sleep(2.0)
     ensure(len(adapter.find("log")) - attempts < 10, "there are pauses between attempts")
+    expect(adapter.status()["state"], "stale", "state with an expired token")
+    ensure("restore" in adapter.logged(), "the log names a restore as a possible cause")
+    # The file is empty while it is replaced.
+    file.write_text("")
+    ensure("code" in adapter.ask("kv_get", key="a"), "a request without a token fails")
+    file.write_text(token(run, store))
+    adapter.wait_for_state("connected", 9.0)
 
 
 @scenario(26, title="permission `read` lost", seconds=12)

@@ -80,6 +80,8 @@ def restored_cluster(run: Run) -> None:
     keys.write({"changed": "2", "deleted": None, "added": "2"})
     watcher = run.adapter(member.url)
     watch(watcher, keys)
+    own = Keys(cluster.store, "own")
+    watcher.do("register", id="r", key=own.name("service"), value="here", ttl=120)
     cluster.store.put(run.limits, {"max_items": 8})
     old = Member(cluster.program, member.folder, "old", run.clusters.ports)
     adapter = run.adapter(f"{member.url},{old.url}")
@@ -95,6 +97,7 @@ def restored_cluster(run: Run) -> None:
     notices = [one for one in adapter.find("log", level="warning") if "restore" in str(one["text"])]
     expect(len(notices), 1, "warnings in the log that mention the restore")
     expect_reset(watcher, keys, {"changed": "1", "deleted": "1", "added": None})
+    eventually(8.0, "the registration returns before its next renewal", own.content)
     # The member of the earlier epoch returns at another address, and the restored one is not reachable.
     old.name = member.name
     old.flags = member.flags
@@ -145,14 +148,23 @@ def frozen_process(run: Run) -> None:
     relay = run.relay()
     adapter = run.adapter(relay.url, instance="-")
     adapter.open(run.limits)
+    keys = Keys(store, run.application)
+    watch(adapter, keys)
     time.sleep(1.0)
     connections = relay.accepted
     os.killpg(adapter.process.pid, signal.SIGSTOP)
     # Longer than the time after which a silent connection is dead.
     time.sleep(4.0)
-    store.put(run.limits, {"max_items": 2})
+    revision = store.put(run.limits, {"max_items": 2})
+    keys.write({"a": "1"})
     time.sleep(1.0)
+    asked = adapter.send("status", id="a"), adapter.send("keys", id="w")
     os.killpg(adapter.process.pid, signal.SIGCONT)
+    # Old heartbeats wait in the sockets before the changes, and prove nothing.
+    status, live_map = map(adapter.answer, asked)
+    ensure(status["state"] == "stale" or status["revision"] >= revision, f"an old document is not stale: {status}")
+    ensure(live_map["state"] == "stale" or live_map["entries"], f"old keys are not stale: {live_map}")
+    adapter.wait_for_state("connected", 5.0)
     adapter.wait_for("changed", 5.0, value={"max_items": 2, "countries": []})
     time.sleep(0.5)
     # gRPC has pings instead. One that is under way when the process stops has timed out when it continues.

@@ -2,10 +2,11 @@
 
 import time
 
-from adapter import ensure, ensure_fast, eventually, expect
+from adapter import PATIENCE, ensure, ensure_fast, eventually, expect
+from cluster import Store
 from relay import Relay
 from scenario import Run, scenario
-from scenarios.flag_definitions import PRO, Flags, case, define, store_keys
+from scenarios.flag_definitions import PRO, SWITCH, Flags, case, define, store_keys
 
 
 def expect_last_result(run: Run, flags: Flags, relay: Relay, name: str) -> None:
@@ -46,12 +47,55 @@ def stored_keys(run: Run) -> None:
     eventually(3.0, "the new keys apply", lambda: flags.evaluate("vip", True, PRO)["value"] is False)
 
 
-@scenario(73, title="flags without the evaluator", seconds=8)
-def without_evaluator(run: Run) -> None:
-    define(run, run.open_store())
+@scenario(101, title="last results end with their definitions", seconds=8)
+def last_results(run: Run) -> None:
+    store = run.open_store()
+    define(run, store)
+    store_keys(run, store, "ann")
     relay = run.relay()
-    variables = {"MERIDIAN_ENDPOINTS": relay.url, "MERIDIAN_INSTANCE": run.application, "CONFORMANCE_EVALUATOR": "none"}
-    expect_last_result(run, Flags(run, run.start(variables)), relay, "basket")
+    flags = Flags(run, run.adapter(relay.url))
+    flags.adapter.open(run.limits)
+    found = flags.evaluate("vip", False, PRO)
+    expect((found["value"], found["provider"]), (True, "ready"), "the flag and its provider")
+    store_keys(run, store, "bob")
+    wait_for_changes(run, store, flags)
+    relay.stop()
+    eventually(6.0, "the provider is stale", lambda: flags.evaluate("constant", False)["provider"] == "stale")
+    expect(flags.evaluate("vip", False, PRO)["value"], False, "the flag of a user who was removed before the outage")
+    relay.unblock()
+    eventually(8.0, "the provider is ready", lambda: flags.evaluate("constant", False)["provider"] == "ready")
+
+
+@scenario(102, title="killed prerequisite in an outage", seconds=4)
+def killed_prerequisite(run: Run) -> None:
+    store = run.open_store()
+    define(run, store)
+    store_keys(run, store, "ann")
+    for_vips = SWITCH | {"rules": [{"name": "vips", "if": {"segment": "vips"}, "serve": "on"}]}
+    chain = {
+        name: for_vips | {"requires": [{"flag": required, "variants": ["on"]}]}
+        for name, required in (("vip", "risky"), ("lounge", "vip"))
+    }
+    store.put(f"{run.application}/flags", {"flags": chain}, "environment/prod")
+    relay = run.relay()
+    flags = Flags(run, run.adapter(relay.url))
+    flags.adapter.open(run.limits)
+    expect([flags.evaluate(name, False, PRO)["value"] for name in chain], [True, True], "flags before the change")
+    store.run("flag", "off", run.application, "risky", "--everywhere")
+    wait_for_changes(run, store, flags)
+    relay.stop()
+    for name in chain:
+        found = flags.evaluate(name, True, PRO)
+        expect((found["value"], found["error"]), (False, None), f"{name}, whose prerequisite is killed")
+    expect(flags.result("risky", True, PRO), (False, "DISABLED", None), "the killed flag")
+
+
+def wait_for_changes(run: Run, store: Store, flags: Flags) -> None:
+    """Waits until the program has the present definitions, without an evaluation: a later document has arrived."""
+    store.put(run.limits, {"max_items": 2})
+    flags.adapter.wait_for("changed", 3.0, value={"max_items": 2, "countries": []})
+    # A client may load stored keys before it uses their definitions.
+    time.sleep(0.3 * PATIENCE)
 
 
 @scenario(74, title="rate limit", seconds=8)
