@@ -1,12 +1,13 @@
 //! The peer port of a process whose data directory is empty, while it waits to found or join a cluster.
 //!
 //! It answers one question: who it is, and whom it lists. Other empty members need that to choose a founder ([`crate::founding`]), and
-//! a leader to check that the advertised URL reaches this process. Nothing is granted or changed here, so every certificate of the
-//! members' authority may ask.
+//! a leader to check that the advertised URL reaches this process. Nothing is granted here, so every certificate of the
+//! members' authority may ask. A call from a member of a cluster is noted, because it proves that this process must not found one.
 
 use std::convert::Infallible;
 use std::future::pending;
 use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -32,17 +33,23 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// The reason for all other requests.
 const REFUSAL: &str = "its data directory is empty, and it waits to join a cluster";
 
-/// Answers on the listeners until the future is dropped.
+/// Answers on the listeners until the future is dropped. `called_by` gets the id of a cluster whose member calls.
 pub async fn answer_as_empty(
     listeners: &[TcpListener],
     tls: Option<&SharedTls>,
     own: &EmptyMember,
+    called_by: &AtomicU64,
 ) -> Infallible {
-    join_all(listeners.iter().map(|listener| accept(listener, tls, own))).await;
+    join_all(listeners.iter().map(|listener| accept(listener, tls, own, called_by))).await;
     pending().await
 }
 
-async fn accept(listener: &TcpListener, tls: Option<&SharedTls>, own: &EmptyMember) -> Infallible {
+async fn accept(
+    listener: &TcpListener,
+    tls: Option<&SharedTls>,
+    own: &EmptyMember,
+    called_by: &AtomicU64,
+) -> Infallible {
     let mut open = FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -50,7 +57,7 @@ async fn accept(listener: &TcpListener, tls: Option<&SharedTls>, own: &EmptyMemb
             // The other side reports a connection that failed.
             Some(_) = open.next() => {}
             accepted = listener.accept(), if open.len() < CONNECTIONS_MAX => match accepted {
-                Ok((stream, _)) => open.push(timeout(CONNECTION_TIME, answer(stream, tls, own))),
+                Ok((stream, _)) => open.push(timeout(CONNECTION_TIME, answer(stream, tls, own, called_by))),
                 Err(error) => {
                     tracing::debug!(%error, "could not accept a peer connection");
                     sleep(ACCEPT_PAUSE).await;
@@ -60,7 +67,12 @@ async fn accept(listener: &TcpListener, tls: Option<&SharedTls>, own: &EmptyMemb
     }
 }
 
-async fn answer(stream: TcpStream, tls: Option<&SharedTls>, own: &EmptyMember) -> io::Result<()> {
+async fn answer(
+    stream: TcpStream,
+    tls: Option<&SharedTls>,
+    own: &EmptyMember,
+    called_by: &AtomicU64,
+) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let (reader, mut writer): (Reader, Writer) = if let Some(tls) = tls {
         let acceptor = tokio_rustls::TlsAcceptor::from(tls.load().server.clone());
@@ -72,6 +84,9 @@ async fn answer(stream: TcpStream, tls: Option<&SharedTls>, own: &EmptyMember) -
     let mut frames = dial::hello_frames(reader);
     let bytes = frames.next().await.ok_or(io::ErrorKind::UnexpectedEof)??;
     let hello = peer::Hello::decode(bytes).map_err(io::Error::other)?;
+    if hello.cluster_id != 0 {
+        called_by.store(hello.cluster_id, Ordering::Relaxed);
+    }
     let mut reply = peer::HelloReply {
         ok: hello.lane() == Lane::Join,
         protocol: PROTOCOL.min(hello.protocol),

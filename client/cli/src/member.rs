@@ -233,7 +233,7 @@ fn added(
         let location: Vec<String> =
             location.map(|(flag, name)| format!(" --{flag} {}", shell::quote(name))).collect();
         let location = location.concat();
-        out.line("\nStart it with these flags, and with those that all members have, such as certificates:\n")?;
+        out.line("\nRun its install.sh of `meridian init`. Without one, start it with these flags, and those that all members have:\n")?;
         let (keys, next_step) = keys_for(slots);
         out.line(format!(
             "meridian server --name {}{location} --data-dir EMPTY-DIRECTORY --initial-cluster-state existing \\\n  \
@@ -358,7 +358,7 @@ mod tests {
         let placed = text(("eu", ""), &[]);
         assert!(placed.contains("--name b --region eu --data-dir"), "{placed}");
         let plain = "Member b added to cluster c1\n\n\
-             Start it with these flags, and with those that all members have, such as certificates:\n\n\
+             Run its install.sh of `meridian init`. Without one, start it with these flags, and those that all members have:\n\n\
              meridian server --name b --data-dir EMPTY-DIRECTORY --initial-cluster-state existing \\\n  \
              --initial-advertise-peer-urls http://h11:2380 \\\n  \
              --listen-peer-urls http://h11:2380 \\\n  \

@@ -195,7 +195,8 @@ fn create(
     for name in DATA {
         remove(&directory.path().join(name))?;
     }
-    let (ids, member) = identity::recover(settings, directory).map_err(|error| general(&error))?;
+    let (ids, member) =
+        identity::recover(settings, directory, vec![]).map_err(|error| general(&error))?;
     for copy in &mut copies {
         epoch = epoch_after(copy, epoch);
         if !args.leave_archive_open {

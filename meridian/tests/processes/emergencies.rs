@@ -32,6 +32,7 @@ member() {
         --encryption-key-file /etc/meridian/encryption.key --listen-client-urls http://127.0.0.1:0 > $1.log 2>&1 &
     echo $! > $1.pid
 }
+first_start() { mkdir -p /var/lib/meridian; touch /var/lib/meridian/found-cluster; }
 others() { member m2 https://m2.example:2380; member m3 https://m3.example:2380; }
 ready() { for name; do until grep -q 'ready to serve' $name.log; do sleep 0.1; done; done; }
 crash() { for name; do kill -9 $(cat $name.pid); wait $(cat $name.pid) || true; rm $name.pid $name.log; done; }
@@ -83,7 +84,7 @@ const CASES: &[Case] = &[
     Case {
         section: "Lost member or region",
         settings: THREE,
-        before: "others; systemctl start; ready m2 m3; meridian kv put k kept; systemctl stop; rm -r /var/lib/meridian",
+        before: "first_start; others; systemctl start; ready m2 m3; meridian kv put k kept; systemctl stop; rm -r /var/lib/meridian",
         after: "meridian kv get k | grep kept; test $(meridian member list | grep -c ' started ') = 3",
     },
     Case {
@@ -96,7 +97,7 @@ const CASES: &[Case] = &[
     Case {
         section: "Lost majority",
         settings: THREE,
-        before: "others; systemctl start; ready m2 m3; meridian kv put k kept; crash m2 m3; rm -r m2 m3",
+        before: "first_start; others; systemctl start; ready m2 m3; meridian kv put k kept; crash m2 m3; rm -r m2 m3",
         after: "others; ready m2 m3; meridian kv get k | grep kept; meridian kv put k v
             test $(meridian member list | grep -c ' started ') = 3",
     },

@@ -181,6 +181,7 @@ fn the_commands_of_the_first_day_make_a_cluster_that_lasts() {
     site.run_as_root(&blocks("A further host", "sh").concat());
     site.run_as_root(
         "until meridian keys status | grep 'm3, m4'; do sleep 0.2; done
+        sed -i 's/,.m4=[0-9.:]*.//' meridian-setup/recovery.toml; meridian init; . meridian-setup/env
         meridian member remove m4; on m4 stop
         until meridian keys status -o json | grep -F '[\"m1\",\"m2\",\"m3\"]'; do sleep 0.2; done",
     );
@@ -263,6 +264,43 @@ fn an_expired_bootstrap_token_is_not_printed() {
     );
 }
 
+const ONE_HOST: &str = "meridian init --member m1.example --backups /mnt/backups
+    ssh m1.example sudo sh < meridian-setup/m1/install.sh; meridian init finish
+    . meridian-setup/env; printf s3cret | meridian secret put shop/db";
+
+#[test]
+fn a_first_host_that_lost_its_disk_founds_no_second_cluster() {
+    let site = Site::new();
+    site.run(ONE_HOST);
+    // Nobody calls it, and it is installed again with the script of the first day.
+    site.run(
+        "on m1 stop; rm -r m1; ssh m1.example sudo sh < meridian-setup/m1/install.sh
+        until grep -E 'no permission to found|founds a new' m1/log; do sleep 0.2; done
+        test ! -e m1/var/lib/meridian/identity; grep 'no permission to found' m1/log",
+    );
+}
+
+#[test]
+fn a_grown_cluster_renews_all_hosts_and_replaces_the_disk_of_its_first() {
+    let site = Site::new();
+    site.run(ONE_HOST);
+    for host in ["m2", "m3"] {
+        site.run_as_root(&format!(
+            "meridian init member {host}.example
+            until meridian member add {host} --peer-urls https://{host}.example:2380; do sleep 0.5; done
+            ssh {host}.example sudo sh < meridian-setup/{host}/install.sh
+            until grep 'ready to serve' {host}/log; do sleep 0.2; done"
+        ));
+    }
+    site.run_as_root(&format!(
+        "rm -r meridian-setup/m?; meridian init; grep https://m3.example:2379 meridian-setup/env
+        for host in m1 m2 m3; do ssh $host sudo sh < meridian-setup/$host/install.sh; done
+        on m1 stop; rm -r m1/var/lib/meridian m1/log; on m1 start
+        until grep 'ready to serve' m1/log; do sleep 0.2; done
+        export MERIDIAN_ENDPOINTS=https://m1.example:2379; {SECRET_IS_READ}"
+    ));
+}
+
 #[test]
 fn a_setup_that_failed_is_continued() {
     let site = Site::new();
@@ -298,7 +336,7 @@ fn missing_files_are_written_again_and_keys_are_never_replaced() {
         );
         let name = path.file_name().unwrap().to_str().unwrap();
         // Only these cannot be derived.
-        if ["recovery.toml", "tls.key", "tls.crt"].contains(&name) {
+        if ["recovery.toml", ".first-start", "tls.key", "tls.crt"].contains(&name) {
             continue;
         }
         fs::remove_file(path).unwrap();

@@ -7,6 +7,7 @@
 //!     origin         the cluster that the data was restored from    (archive)
 //!     joining        the member has not caught up yet               (joining.rs)
 //!     replaced       another cluster has replaced that of this member  (run/replaced.rs)
+//!     found-cluster  the permission to found a cluster, until it is used  (run/join.rs)
 //!     begun          the log exists; if it is missing, it was lost  (run/recovery)
 //!     purge          what is left of erased data is being removed  (service/subject/purge.rs)
 //!     recovering     the log was lost: the member does not vote until recovery has finished
@@ -50,8 +51,8 @@ use serde::{Deserialize, Serialize};
 
 /// The format of a new identity file, which all versions read.
 const FORMAT: u32 = 1;
-/// The newest format. It has the same fields, and says that the records are at level 4: see [`exclude_earlier_versions`].
-const NEWEST_FORMAT: u32 = 2;
+/// The newest format. It has the same fields, and says that the records are at level 5: see [`exclude_earlier_versions`].
+const NEWEST_FORMAT: u32 = 3;
 /// A valid identity file has a few hundred bytes.
 const IDENTITY_BYTES_MAX: u64 = 64 << 10;
 

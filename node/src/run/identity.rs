@@ -218,10 +218,11 @@ pub fn restore(
 
 /// Determines the identity of the only member of a cluster that is recovered after the loss of a majority, and writes it
 /// to the new directory. All ids are random, so that two recoveries of the same data create two clusters. If an
-/// interrupted recovery left an identity in the directory, its ids are used again.
+/// interrupted recovery left an identity in the directory, its ids are used again. The hosts of `former_urls` may join it.
 pub fn recover(
     settings: &Settings,
     directory: &Directory,
+    former_urls: Vec<String>,
 ) -> Result<(Ids, MemberAddress), DirectoryError> {
     let known = directory.identity()?.and_then(|known| known.ids());
     let ids = known.unwrap_or_else(|| Ids {
@@ -230,7 +231,7 @@ pub fn recover(
         instance: identity::random_id(),
     });
     let peer_urls = settings.advertised_peer_urls().to_vec();
-    write(settings, directory, ids, peer_urls.clone())?;
+    write(settings, directory, ids, [peer_urls.clone(), former_urls].concat())?;
     let member = MemberAddress { id: ids.member, name: settings.name.clone(), peer_urls };
     Ok((ids, member))
 }

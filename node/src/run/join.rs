@@ -3,9 +3,13 @@
 //! [`meridian_raft::founding`] decides each step, and `service::join` is the side of the leader. The identity is the first thing that is
 //! written, and the last step here. So a start that fails or is killed before leaves the directory empty, and one that is killed
 //! afterwards continues like any other member.
+//!
+//! Founding needs a permission: the file [`PERMISSION`] in the data directory, which is deleted when the member has a cluster, or
+//! `--join` as a flag or variable. Even then the member first listens, and founds nothing if a member of a cluster calls it.
 
 use std::io;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,8 +24,8 @@ use meridian_raft::waiting;
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
 
-use crate::directory::{Directory, Ids};
-use crate::run::{Failure, identity, systemd};
+use crate::directory::{Directory, Ids, remove_durably};
+use crate::run::{Failure, identity, replaced, systemd};
 use crate::service::starting::{self, Ports};
 use crate::settings::Settings;
 use crate::status::EtcdError;
@@ -35,6 +39,38 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 const REPORT_GAP: Duration = Duration::from_secs(2);
 /// The same reason is reported again after this time.
 const REPORT_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The file that allows a member to found a cluster once. It is on the disk of the data, so it does not outlive that.
+const PERMISSION: &str = "found-cluster";
+/// A founder listens for this many election timeouts. Members without a leader call their peers after at most two.
+const LISTENING_TIMEOUTS: u32 = 4;
+
+/// Why this member may not found a cluster now, with the next step. `called_by` is zero if no cluster has called it.
+fn obstacle_to_founding(settings: &Settings, called_by: u64, waited: Duration) -> Option<String> {
+    let permission = settings.data_dir().join(PERMISSION);
+    if called_by != 0 {
+        return Some(format!(
+            "all listed peers are empty, but cluster {called_by:x} counts this member as its own. Add the peer URLs of its other \
+             members to `join`, and start this one again"
+        ));
+    }
+    if !settings.cluster.join_may_found && !permission.exists() {
+        return Some(format!(
+            "all listed peers are empty, and this member has no permission to found a cluster. Add the peer URLs of the present \
+             members to `join`, and start it again; if all are lost, run `meridian recover`. Only for the first start of a new \
+             cluster, run `touch {}`",
+            permission.display()
+        ));
+    }
+    (waited < settings.election_timeout() * LISTENING_TIMEOUTS)
+        .then(|| "all listed peers are empty; listening for members of an existing cluster".into())
+}
+
+fn end_permission(directory: &Path) -> Result<(), Failure> {
+    remove_durably(directory, PERMISSION).map_err(|error| {
+        Failure::Directory(format!("removing {PERMISSION} from {}: {error}", directory.display()))
+    })
+}
 
 /// The result of one attempt.
 enum Attempt {
@@ -57,30 +93,38 @@ pub async fn enter(
     let own = EmptyMember {
         name: settings.name.clone(),
         peer_urls: settings.advertised_peer_urls().to_vec(),
-        listed_urls: settings.cluster.join.clone(),
+        listed_urls: [settings.cluster.join.clone(), replaced::former_peers(directory.path())]
+            .concat(),
         learner: settings.cluster.join_as_learner,
         process: random_id(),
     };
     let tls = certificates.map(Certificates::current);
+    let called_by = AtomicU64::new(0);
     let (ids, peer_urls) = tokio::select! {
-        entered = repeat(settings, &own, certificates) => entered?,
-        never = waiting::answer_as_empty(listeners, tls.as_ref(), &own) => match never {},
+        entered = repeat(settings, &own, certificates, &called_by) => entered?,
+        never = waiting::answer_as_empty(listeners, tls.as_ref(), &own, &called_by) => match never {},
         never = starting::serve(ports, axum::Router::new(), || EtcdError::Joining) => match never {},
     };
     identity::begin(settings, directory, ids, peer_urls)?;
-    Ok(())
+    end_permission(directory.path())
 }
 
 async fn repeat(
     settings: &Settings,
     own: &EmptyMember,
     certificates: Option<&Certificates<PeerTls>>,
+    called_by: &AtomicU64,
 ) -> Result<(Ids, Vec<String>), Failure> {
     let tls = certificates.map(Certificates::current);
     let began = Instant::now();
     let (mut reported, mut reported_at) = (String::new(), began);
     loop {
-        let reason = match attempt(settings, own, tls.as_ref()).await? {
+        let obstacle =
+            || obstacle_to_founding(settings, called_by.load(Ordering::Relaxed), began.elapsed());
+        if called_by.load(Ordering::Relaxed) != 0 {
+            end_permission(&settings.data_dir())?;
+        }
+        let reason = match attempt(settings, own, tls.as_ref(), obstacle).await? {
             Attempt::Entered(ids, peer_urls) => {
                 if !reported.is_empty() {
                     systemd::report_status("");
@@ -110,11 +154,15 @@ async fn attempt(
     settings: &Settings,
     own: &EmptyMember,
     tls: Option<&SharedTls>,
+    obstacle: impl FnOnce() -> Option<String>,
 ) -> Result<Attempt, Failure> {
     let answers = founding::survey(own, tls).await;
     match founding::decide(own, &answers) {
         Step::Wait(obstacle) => Ok(Attempt::Waiting(obstacle.to_string())),
         Step::Found => {
+            if let Some(reason) = obstacle() {
+                return Ok(Attempt::Waiting(reason));
+            }
             tracing::info!("all listed peers are empty; this member founds a new cluster");
             Ok(Attempt::Entered(identity::of_founder(), own.peer_urls.clone()))
         }

@@ -292,6 +292,10 @@ impl Member {
                     ));
                 }
                 Some(Expelled::Replaced { cluster, epoch }) => {
+                    let members = self.pipeline.replica.status().members;
+                    let urls: Vec<_> =
+                        members.into_iter().flat_map(|peer| peer.peer_urls).collect();
+                    replaced::remember_peers(self.data_dir(), &urls);
                     return replaced::remember(
                         self.data_dir(),
                         &self.pipeline.settings,

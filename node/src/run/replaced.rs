@@ -17,6 +17,22 @@ use crate::settings::Settings;
 /// The file with the name of the new cluster.
 const FILE: &str = "replaced";
 
+/// The file with the peer URLs of the lost cluster, one on each line. The new cluster has at least one of them.
+const PEERS: &str = "former-peers";
+
+/// Keeps the peer URLs of the lost cluster for the next start. Blocks.
+pub fn remember_peers(data_dir: &Path, urls: &[String]) {
+    if let Err(error) = private_file::replace(&data_dir.join(PEERS), urls.join("\n").as_bytes()) {
+        tracing::warn!(%error, "could not remember the members of the lost cluster; only those in `join` are asked");
+    }
+}
+
+/// The URLs of [`remember_peers`]; empty if this member has had no cluster before. Blocks.
+pub fn former_peers(data_dir: &Path) -> Vec<String> {
+    let text = fs::read_to_string(data_dir.join(PEERS)).unwrap_or_default();
+    text.lines().map(str::to_owned).collect()
+}
+
 /// The cluster that has replaced that of a data directory, for people. Blocks.
 pub fn successor(data_dir: &Path) -> Result<Option<String>, Failure> {
     let path = data_dir.join(FILE);
@@ -35,7 +51,9 @@ pub fn check(directory: &Directory, settings: &Settings) -> Result<(), Failure> 
     if settings.cluster.join.is_empty() {
         return Err(failure(&directory.path().join(FILE), &by));
     }
+    let peers = former_peers(directory.path());
     let files = exchange::set_aside(directory, settings)?;
+    remember_peers(directory.path(), &peers);
     tracing::warn!(
         files = %files.display(),
         "the cluster of this member was replaced by {by}; it keeps its old files, and joins the new cluster"

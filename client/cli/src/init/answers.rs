@@ -118,7 +118,7 @@ impl Answers {
         };
         let (chart, backups) = (file.chart.as_ref(), &file.backups);
         let differences = [
-            ("--member", !self.members.is_empty() && self.members != file.members),
+            ("--member", !file.members.starts_with(&self.members)),
             ("--release", differs(self.release.as_ref(), chart.map(|chart| &chart.release))),
             ("--namespace", differs(self.namespace.as_ref(), chart.map(|chart| &chart.namespace))),
             ("--backups", differs(self.backups.as_ref(), Some(&backups.location))),

@@ -4,6 +4,7 @@ use std::fs::{self, DirBuilder};
 use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use meridian_private_file as private_file;
 use serde::de::DeserializeOwned;
@@ -18,6 +19,10 @@ pub(super) const AUTHORITY: &str = "ca.pem";
 /// The variables for the command line.
 pub(super) const ENV: &str = "env";
 pub(super) const PASSWORD: &str = "root-password";
+
+/// Exists from the first run until the cluster has started. It has the time until which a script may let a member found it.
+const FIRST_START: &str = ".first-start";
+const FIRST_START_TIME: Duration = Duration::from_hours(7 * 24);
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
@@ -55,6 +60,44 @@ pub(super) fn replace(path: &Path, text: &str) -> Result<(), Failure> {
         .map_err(|error| Failure::io(&format!("cannot write {}", path.display()), &error))
 }
 
+/// Replaces the lines of a file that `is_meant` selects, and keeps all other changes of its owner.
+pub(super) fn set_line(path: &Path, is_meant: fn(&str) -> bool, new: &str) -> Result<(), Failure> {
+    let text = read(path)?;
+    let lines: Vec<&str> =
+        text.split('\n').map(|line| if is_meant(line) { new } else { line }).collect();
+    let changed = lines.join("\n");
+    if changed == text { Ok(()) } else { replace(path, &changed) }
+}
+
+/// Allows the scripts of a new directory to found a cluster.
+pub(super) fn begin_first_start(directory: &Path) -> Result<(), Failure> {
+    let end = (SystemTime::now() + FIRST_START_TIME).duration_since(UNIX_EPOCH).unwrap_or_default();
+    replace(&directory.join(FIRST_START), &end.as_secs().to_string())
+}
+
+/// The end of that permission in seconds since 1970; zero if there is none.
+pub(super) fn founds_until(directory: &Path) -> u64 {
+    let text = fs::read_to_string(directory.join(FIRST_START)).unwrap_or_default();
+    text.parse().unwrap_or(0)
+}
+
+/// Ends that permission, also in the scripts, if this is the directory of the cluster.
+pub(super) fn end_first_start(directory: &Path, file: &RecoveryFile) -> Result<(), Failure> {
+    let is_own = read(&directory.join(AUTHORITY)).is_ok_and(|ca| ca == file.authority.certificate);
+    if !is_own || founds_until(directory) == 0 {
+        return Ok(());
+    }
+    for member in &file.members {
+        let script = directory.join(&member.name).join("install.sh");
+        if script.exists() {
+            set_line(&script, |line| line.starts_with("founds_until="), "founds_until=0")?;
+        }
+    }
+    let path = directory.join(FIRST_START);
+    fs::remove_file(&path)
+        .map_err(|error| Failure::io(&format!("cannot remove {}", path.display()), &error))
+}
+
 /// Fails if the directory belongs to a cluster whose recovery file was moved away: new keys would not fit its files.
 pub(super) fn check_unused(directory: &Path) -> Result<(), Failure> {
     if !directory.join(AUTHORITY).exists() {
@@ -90,7 +133,16 @@ pub(super) fn write_login(directory: &Path, file: &RecoveryFile) -> Result<(), F
         ("PASSWORD_FILE", word(absolute.join(PASSWORD))),
     ];
     let lines = variables.map(|(name, value)| format!("export MERIDIAN_{name}={value}\n"));
-    add(&directory.join(ENV), &lines.concat())
+    add(&directory.join(ENV), &lines.concat())?;
+    if file.chart.is_some() {
+        return Ok(());
+    }
+    let [endpoints, ..] = &lines;
+    set_line(
+        &directory.join(ENV),
+        |line| line.starts_with("export MERIDIAN_ENDPOINTS="),
+        endpoints.trim_end(),
+    )
 }
 
 /// Whether a character has no special meaning for a shell or for systemd.

@@ -40,10 +40,16 @@ pub(super) fn write(
         let text = format!("{} is the folder of a member at another address", folder.display());
         return Err(Failure::usage(text).hint("delete it, or choose another name: NAME=HOST"));
     }
+    let is_join = |line: &str| line.starts_with("join = [") && line.ends_with(']');
+    files::set_line(&folder.join(SETTINGS), is_join, &format!("join = {}", peer_urls(file)))?;
     write_certificate(&folder, file, member)?;
     let names = contents.iter().map(|(name, _)| *name).chain([KEY, CERTIFICATE]);
     let path = folder.join("install.sh");
-    files::replace(&path, &script(&folder, names, file, member)?)?;
+    // Among empty members, the one with the smallest name founds the cluster.
+    let is_founder = file.members.iter().all(|other| member.name <= other.name);
+    let founds_until = if is_founder { files::founds_until(directory) } else { 0 };
+    let script = script(&folder, names, file, member)?;
+    files::replace(&path, &script.replace("@FOUNDS_UNTIL@", &founds_until.to_string()))?;
     Ok(format!("ssh {} sudo sh < {}", member.host, files::word(&path)))
 }
 
@@ -64,11 +70,11 @@ fn write_certificate(folder: &Path, file: &RecoveryFile, member: &Member) -> Res
     files::add(&certificate, &issued.certificate)
 }
 
+fn peer_urls(file: &RecoveryFile) -> serde_json::Value {
+    file.members.iter().map(Member::peer_url).collect()
+}
+
 fn settings(file: &RecoveryFile, member: &Member) -> Result<String, Failure> {
-    let mut peers: Vec<String> = file.members.iter().map(Member::peer_url).collect();
-    if !peers.contains(&member.peer_url()) {
-        peers.push(member.peer_url());
-    }
     let [listen_client, listen_peer] = member.listen_urls();
     let path = |content: &Option<String>, name: &str| {
         if content.is_some() { format!("/etc/meridian/{name}") } else { String::new() }
@@ -81,7 +87,7 @@ fn settings(file: &RecoveryFile, member: &Member) -> Result<String, Failure> {
         client = member.client_url(),
         listen_peer = listen_peer,
         peer = member.peer_url(),
-        join = json!(peers),
+        join = peer_urls(file),
         administrator = SETUP_ID,
         jwt_key_hosts = json!(file.jwt_key_hosts()?),
         history = HISTORY_RETENTION,

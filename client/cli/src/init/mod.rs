@@ -5,7 +5,7 @@
 //!                          '------init finish--> administrator, passphrase, backups and rules in the started cluster
 //! ```
 //!
-//! The recovery file has every secret. It is written first and never replaced, and all other files are derived from it. So an
+//! The recovery file has every secret. It is written first, and only its members change. All other files are derived from it. So an
 //! interrupted run continues with the next one, and lost files can be written again. Existing keys and certificates are kept.
 
 mod answers;
@@ -89,7 +89,15 @@ impl Init {
         match &self.verb {
             None => self.write_all(offline, out)?,
             Some(Verb::Member { host }) => self.write_member(host, out)?,
-            Some(Verb::Finish { wait }) => finish::run(&self.read()?, global, *wait, out).await?,
+            Some(Verb::Finish { wait }) => {
+                let file = self.read()?;
+                finish::run(&file, global, *wait, out).await?;
+                files::end_first_start(&self.directory, &file)?;
+                files::end_first_start(
+                    meridian_private_file::folder_of(&self.recovery_path()),
+                    &file,
+                )?;
+            }
         }
         Ok(ExitCode::SUCCESS)
     }
@@ -124,6 +132,7 @@ impl Init {
         files::check_unused(&self.directory)?;
         let choices = answers.ask()?.read()?;
         files::create_folder(&self.directory)?;
+        files::begin_first_start(&self.directory)?;
         RecoveryFile::create(&self.recovery_path(), choices, offline)
     }
 
@@ -142,28 +151,47 @@ impl Init {
             }
             steps.push(format!("meridian init finish --recovery-file {}", files::word(&recovery)));
         }
-        let text = format!(
+        let mut text = format!(
             "{} has all keys and passwords of the cluster. Keep two copies offline: with the backups, it restores everything.",
             recovery.display()
         );
+        if file.chart.is_none() && files::founds_until(directory) == 0 {
+            text.push_str(
+                "\nThese scripts found no cluster. If all data is lost, first install one member with `install.sh --no-start`, and run \
+                 `meridian recover --config /etc/meridian/node.toml --recovery-file FILE` on its host.",
+            );
+        }
         report(out, directory, &text, &steps)
     }
 
     fn write_member(&self, host: &Member, out: &mut Out) -> Result<(), Failure> {
-        let file = self.read()?;
+        let mut file = self.read()?;
         if file.chart.is_some() {
             let failure = Failure::usage("this cluster runs in Kubernetes");
             return Err(failure.hint("raise `replicas` of the chart: a further pod needs no files"));
         }
         // The name alone is enough for a member of the recovery file.
         let is_named = |known: &&Member| *known == host || known.name == host.host;
-        let known = file.members.iter().find(is_named);
-        let member = known.unwrap_or(host);
+        let known = file.members.iter().find(is_named).cloned();
+        let member = known.as_ref().unwrap_or(host);
         files::claim(&self.directory, &file)?;
-        let install = hosts::write(&self.directory, &file, member)?;
-        let add = format!("meridian member add {} --peer-urls {}", member.name, member.peer_url());
-        let steps = if known.is_some() { vec![install] } else { vec![add, install] };
-        let text = format!("The folder {} has the keys of the member.", member.name);
+        if known.is_none() {
+            file.add_member(member)?;
+        }
+        let mut steps = vec![hosts::write(&self.directory, &file, member)?];
+        let mut text = format!("The folder {} has the keys of the member.", member.name);
+        if known.is_none() {
+            file.store_members(&self.recovery_path())?;
+            files::write_login(&self.directory, &file)?;
+            steps.insert(
+                0,
+                format!("meridian member add {} --peer-urls {}", member.name, member.peer_url()),
+            );
+            for other in file.members.iter().filter(|other| *other != member) {
+                steps.push(hosts::write(&self.directory, &file, other)?);
+            }
+            text.push_str(" The recovery file now lists it: replace all copies of that file.");
+        }
         report(out, &self.directory, &text, &steps)
     }
 }

@@ -32,7 +32,7 @@ const HEADER: &str = "\
 #[serde(deny_unknown_fields)]
 pub struct RecoveryFile {
     format: u32,
-    /// The first members, if they run on hosts.
+    /// The members, if they run on hosts.
     #[serde(default)]
     pub(super) members: Vec<Member>,
     /// The text of a file for `meridian access apply`.
@@ -151,6 +151,32 @@ impl RecoveryFile {
         private_file::create(path, format!("{HEADER}{text}").as_bytes())
             .map_err(|error| Failure::io(&format!("cannot create {}", path.display()), &error))?;
         Ok(file)
+    }
+
+    /// Adds a member, in place of one with its name.
+    pub(super) fn add_member(&mut self, member: &Member) -> Result<(), Failure> {
+        self.members.retain(|known| known.name != member.name);
+        self.members.push(member.clone());
+        check_members(&self.members, None)
+    }
+
+    /// Writes the members into the file, and keeps the rest of its text.
+    pub(super) fn store_members(&self, path: &Path) -> Result<(), Failure> {
+        #[derive(Deserialize)]
+        struct Listed {
+            members: toml::Spanned<Vec<String>>,
+        }
+        let path = std::fs::canonicalize(path).map_err(|error| {
+            Failure::io("cannot change the recovery file", &error)
+                .hint("name a writable copy with --recovery-file")
+        })?;
+        let span = files::read_toml::<Listed>(&path)?.members.span();
+        let text = files::read(&path)?;
+        let (Some(before), Some(after)) = (text.get(..span.start), text.get(span.end..)) else {
+            return Err(Failure::general("the recovery file has changed; repeat the command"));
+        };
+        // Lists of texts are the same in JSON and TOML.
+        files::replace(&path, &format!("{before}{}{after}", serde_json::json!(self.members)))
     }
 
     /// The client URLs of the members. For the chart, that of `kubectl port-forward`.

@@ -63,7 +63,12 @@ pub(super) fn replace_member(
     let exchange = exchange.map_err(|error| general(&error))?;
     let kept = exchange.kept(directory.path());
     let mut stage = exchange.stage(directory).map_err(|error| general(&error))?;
-    let (ids, address) = identity::recover(&settings, &stage).map_err(|error| general(&error))?;
+    // A muted cluster replaces no other one yet, so it must not call those hosts.
+    let voters = offline::voters(&comparison.best.membership).unwrap_or_default();
+    let former =
+        voters.into_iter().filter(|_| !args.muted).flat_map(|voter| voter.peer_urls).collect();
+    let (ids, address) =
+        identity::recover(&settings, &stage, former).map_err(|error| general(&error))?;
     exchange.place_log(directory, &stage).map_err(|error| general(&error))?;
     let task =
         Task { args, settings: &settings, ids, address, encrypts, before, kept: kept.as_deref() };

@@ -44,6 +44,10 @@ pub(super) fn survey(settings: &Settings, own: Option<&ClusterCopy>) -> Result<S
         PeerAnswer::Member { .. } => format!(
             "{url} still runs, and may have later writes. To compare, stop it and run this command there with --dry-run."
         ),
+        PeerAnswer::WithoutList { cluster_id, .. } if own.is_some_and(|own| own.cluster != *cluster_id) => format!(
+            "{url} belongs to another cluster, {}. Stop it if that cluster was founded by mistake.",
+            member_id(*cluster_id)
+        ),
         PeerAnswer::WithoutList { reason, .. } => format!("{url} still runs: {reason}"),
         PeerAnswer::Empty(_) => format!("{url} has no data, and waits to join."),
         PeerAnswer::Silent(error) => format!("{url} does not answer: {error}"),

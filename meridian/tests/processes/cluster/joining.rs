@@ -114,6 +114,34 @@ async fn a_cluster_grows_while_its_members_have_older_lists() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_a_cluster_calls_founds_none() {
+    let mut cluster = Cluster::start_with(3, |cluster, i| join(cluster, i, &[0], &[])).await;
+    lose_disk(&mut cluster, 0);
+    join(&mut cluster, 0, &[0], &[]);
+    logs(&cluster, 0, "counts this member as its own").await;
+    assert!(is_empty(&cluster, 0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_joins_a_recovered_one_that_it_does_not_list() {
+    let mut cluster = Cluster::start_with(3, |cluster, i| join(cluster, i, &[0], &[])).await;
+    cluster.kv(1).await.put(put("k", "v")).await.unwrap();
+    cluster.kv(1).await.range(get("k")).await.unwrap();
+    for i in 0..3 {
+        cluster.kill(i);
+    }
+    let recover = format!("recover --yes --data-dir {}", cluster.path("m1"));
+    meridian(&cluster, 1, &recover).await.ok();
+    join(&mut cluster, 1, &[0], &[]);
+    assert!(cluster.ready(1).await);
+    join(&mut cluster, 2, &[0], &[]);
+    assert_eq!(cluster.end(2).await, 1);
+    join(&mut cluster, 2, &[0], &[]);
+    assert!(cluster.ready(2).await);
+    assert_eq!(cluster.kv(2).await.range(get("k")).await.unwrap().into_inner().count, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_lost_disk_is_replaced_without_a_failed_write() {
     let mut cluster = three().await;
     // A cluster without access rules has no audit trail.

@@ -227,8 +227,11 @@ pub struct Handshake {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Cluster {
-    /// The peer URLs of all intended members. A member with an empty data directory joins their cluster, or founds one with them.
+    /// The peer URLs that a member with an empty data directory asks for their cluster.
     pub join: Vec<String>,
+    /// Whether `join` is a flag or a variable, and so a permission to found a cluster. A file is none: it outlives the disk of its member.
+    #[serde(skip)]
+    pub join_may_found: bool,
     /// Whether a member that joins stays without a vote.
     pub join_as_learner: bool,
     /// `name=peer-url` of every initial member, comma separated; empty: only this member.
@@ -387,6 +390,7 @@ impl Default for Cluster {
             join_as_learner: false,
             initial_cluster: String::new(),
             initial_cluster_state: "new".into(),
+            join_may_found: false,
             initial_cluster_token: "meridian-cluster".into(),
             strict_reconfig_check: true,
             max_learners: 8,
@@ -502,6 +506,7 @@ impl Settings {
             .map_err(|error: toml::de::Error| SettingsError::Invalid(error.to_string()))?;
         settings.advertise_localhost();
         check::check(&settings)?;
+        settings.cluster.join_may_found = given.iter().any(|(flag, _)| *flag == "join");
         Ok(settings)
     }
 

@@ -206,7 +206,7 @@ pub const SETTINGS: &[Setting] = &[
     setting(
         "cluster.join",
         "join",
-        "Peer URLs of all intended members; with an empty data directory, join their cluster, or found one if all are empty",
+        "Peer URLs that a member with an empty data directory asks for their cluster; as a flag or variable, it also lets the member found one if all are empty",
     ),
     setting(
         "cluster.join-as-learner",

@@ -1,11 +1,13 @@
 #!/bin/sh
 # Installs the files of the member @NAME@ in /etc/meridian, and starts it unless the argument is --no-start. Run it as root on the host
-# of the member. It replaces the certificate and its key, and keeps all other files that exist. This script contains secrets.
+# of the member. It replaces the certificate and its key and the line `join`, and keeps all else that exists. This script contains secrets.
 set -eu
 
 settings=/etc/meridian
 staged=$settings/.staged
 backup_folder='@BACKUP_FOLDER@'
+# Until this time, a first installation lets the member found the cluster. It is 0 in all other scripts.
+founds_until=@FOUNDS_UNTIL@
 
 fail() {
     echo "install.sh: $1" >&2
@@ -44,6 +46,15 @@ main() {
     fi
     if [ -e "$settings/node.toml" ] && ! grep -q '^name *= *"@NAME@"' "$settings/node.toml"; then
         fail "$settings/node.toml is not for the member @NAME@; nothing was changed"
+    fi
+    if [ ! -e "$settings/node.toml" ] && [ "$founds_until" != 0 ] && [ "$(date +%s)" -lt "$founds_until" ]; then
+        mkdir -p /var/lib/meridian
+        touch /var/lib/meridian/found-cluster
+    fi
+    if [ -e "$settings/node.toml" ] && join=$(grep '^join = \[.*\]$' "$staged/node.toml"); then
+        sed "s|^join = \[.*\]\$|$join|" "$settings/node.toml" > "$staged/.edited"
+        stage .installed < "$staged/.edited"
+        mv "$staged/.installed" "$settings/node.toml"
     fi
     mv "$staged/tls.key" "$staged/tls.crt" "$settings"
     for file in "$staged"/*; do

@@ -156,6 +156,9 @@ env:
   - {name: MERIDIAN_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
   {{- if not (or .Values.settings.join (dig "cluster" "join" "" (.Values.config | default dict))) }}
   - {name: MERIDIAN_JOIN, valueFrom: {configMapKeyRef: {name: {{ include "meridian.name" . }}-members, key: join}}}
+  {{- else if not .Values.settings.join }}
+  # In the settings file alone, the list would not let the first pod found the cluster.
+  - {name: MERIDIAN_JOIN, value: {{ join "," .Values.config.cluster.join | quote }}}
   {{- end }}
   {{- $variables := include "meridian.variables" . | fromYaml }}
   {{- $settings := deepCopy .Values.settings }}
