@@ -15,6 +15,7 @@
 //! without limit. Beyond the limit it gets no more entries, and then the snapshot: see [`LogRetention::serves`].
 //!
 //! The previous snapshot replaces a damaged newest one, together with the entries after it. It is deleted when these are purged.
+//! The only member of a cluster keeps no more than that, because nobody else can need its entries.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -77,6 +78,7 @@ impl LogRetention {
 /// Purges the log until this member stops.
 pub async fn run(raft: Raft, retention: Arc<LogRetention>, snapshots: Snapshots) {
     let (mut requested, mut removed_before) = (0, 0);
+    let (mut previous_snapshot, mut newest_snapshot) = (0, 0);
     loop {
         tokio::time::sleep(INTERVAL).await;
         // Not the position of openraft: the log can keep more for the archive.
@@ -90,7 +92,13 @@ pub async fn run(raft: Raft, retention: Arc<LogRetention>, snapshots: Snapshots)
             let index = |id: &Option<RaftLogId>| type_config::to_domain_or_zero(id.as_ref()).index;
             (index(&data.snapshot), index(&data.purged))
         };
-        let last = retention.purged_up_to(snapshot);
+        if snapshot != newest_snapshot {
+            previous_snapshot = std::mem::replace(&mut newest_snapshot, snapshot);
+        }
+        let is_alone =
+            raft.server_metrics().borrow_watched().membership_config.nodes().count() == 1;
+        let unneeded = if is_alone { previous_snapshot.min(snapshot) } else { 0 };
+        let last = retention.purged_up_to(snapshot).max(unneeded);
         if last <= purged {
             continue;
         }

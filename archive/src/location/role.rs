@@ -78,7 +78,8 @@ fn default_endpoint(bucket: &Bucket) -> Option<String> {
     let is_region = region.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
     // Anybody can own a bucket with the name `sts`, and Amazon S3 serves it at sts.s3.amazonaws.com and similar names.
     let is_region = is_region && region.contains('-') && !region.to_lowercase().starts_with("s3");
-    (bucket.endpoint.is_empty() && is_region).then(|| format!("https://sts.{region}.amazonaws.com"))
+    let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
+    (bucket.endpoint.is_empty() && is_region).then(|| format!("https://sts.{region}.{domain}"))
 }
 
 /// Names the role in errors of the exchange.

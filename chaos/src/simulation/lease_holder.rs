@@ -173,7 +173,9 @@ impl LeaseHolder<'_> {
             };
             let lessor = Arc::clone(&serving.lessor);
             let deadline = Instant::now() + RENEWAL_TIMEOUT;
-            let renewal = async move { lessor.renew(&tenant, id, deadline).await };
+            let renewal = async move {
+                lessor.renew(&tenant, &[id], deadline).await.map(|mut all| all.pop().flatten())
+            };
             let renewal = serving.host.spawn(renewal);
             match tokio::time::timeout(RENEWAL_TIMEOUT, renewal).await {
                 Ok(Ok(Ok(Some(_)))) => lease.renewed = sent,

@@ -3,9 +3,11 @@
 use clap::Args;
 use meridian_client::config::api;
 use meridian_client::{Client, GuardOptions};
+use meridian_domain::level;
 use serde_json::json;
 
 use crate::failure::Failure;
+use crate::older_members;
 use crate::out::Out;
 
 #[derive(Clone, Debug, Default, Args)]
@@ -33,14 +35,23 @@ fn change_name(given: &str) -> Result<String, String> {
 }
 
 impl DirectOptions {
-    /// The client for the write.
-    pub(crate) fn client(&self, client: &Client) -> Client {
+    /// The client for the write, unless a member would ignore one of the options.
+    pub(crate) async fn client(&self, client: &Client) -> Result<Client, Failure> {
+        let given = [
+            ("--propose", self.propose.is_some()),
+            ("--break-glass", self.break_glass),
+            ("--reason", !self.reason.is_empty()),
+            ("--ticket", !self.ticket.is_empty()),
+        ];
+        if let Some((option, _)) = given.iter().find(|(_, is_given)| *is_given) {
+            older_members::require::<{ level::GUARD_RECORDS }>(client, option).await?;
+        }
         let mut options = GuardOptions::default();
         options.reason.clone_from(&self.reason);
         options.ticket.clone_from(&self.ticket);
         options.propose.clone_from(&self.propose);
         options.break_glass = self.break_glass;
-        client.with_guard(options)
+        Ok(client.with_guard(options))
     }
 
     /// Whether the write only becomes a waiting change.

@@ -25,6 +25,7 @@ mod help;
 mod input;
 mod link;
 mod near;
+mod older_members;
 pub mod out;
 mod overview;
 pub mod password;

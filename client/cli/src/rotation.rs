@@ -203,7 +203,7 @@ impl Rotations {
             }
             _ => &DirectOptions::default(),
         };
-        let client = &guard.client(client);
+        let client = &guard.client(client).await?;
         let text = match &self.verb {
             Verb::Set(set) => {
                 let name = set.name.full();

@@ -37,19 +37,36 @@ pub struct Change {
     pub key: Bytes,
     /// `None`: the row is deleted.
     pub value: Option<Bytes>,
-    /// The revision of the present row; zero if there is none.
-    pub revision: Revision,
+    /// The row that the change replaces.
+    pub replaces: RowVersion,
+}
+
+/// Identifies the content of a row; all zero if there is no row. The revision alone does not, because the leader can write a row
+/// several times in one revision ([`meridian_core::level::ALERTS_KEEP_REVISION`]).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RowVersion {
+    revision: Revision,
+    version: i64,
+}
+
+impl RowVersion {
+    pub(crate) fn of(row: Option<&KeyValue>) -> Self {
+        row.map_or_else(Self::default, |row| Self {
+            revision: row.mod_revision,
+            version: row.version,
+        })
+    }
+
+    /// The conditions that the row with this key is still the same.
+    pub(crate) fn guards(self, key: &Bytes) -> [Compare; 2] {
+        [Operand::Mod(self.revision), Operand::Version(self.version)]
+            .map(|operand| Compare::equal(Space::ALERT, KeyRange::single(key.clone()), operand))
+    }
 }
 
 /// The transaction that writes the changes, if the rows are still the same.
 pub(crate) fn transaction(changes: &[Change]) -> Txn {
-    let guards = changes.iter().map(|change| {
-        Compare::equal(
-            Space::ALERT,
-            KeyRange::single(change.key.clone()),
-            Operand::Mod(change.revision),
-        )
-    });
+    let guards = changes.iter().flat_map(|change| change.replaces.guards(&change.key));
     let ops = changes.iter().map(|change| match &change.value {
         Some(value) => Op::put(Space::ALERT, change.key.clone(), value.clone()),
         None => Op::delete(Space::ALERT, KeyRange::single(change.key.clone())),
@@ -67,7 +84,7 @@ pub struct Table<R> {
 
 #[derive(Clone, Debug)]
 struct Entry<R> {
-    revision: Revision,
+    stored: RowVersion,
     /// `None`: deleted.
     row: Option<R>,
     is_changed: bool,
@@ -86,8 +103,11 @@ impl<R: Stored + PartialEq> Table<R> {
         let mut rows = BTreeMap::new();
         for row in Self::rows(view)? {
             let id = rows::id(&row.key).ok_or(AlertRejection::Unreadable)?;
-            let entry =
-                Entry { revision: row.mod_revision, row: R::decode(&row.value), is_changed: false };
+            let entry = Entry {
+                stored: RowVersion::of(Some(&row)),
+                row: R::decode(&row.value),
+                is_changed: false,
+            };
             rows.insert(id, entry);
         }
         Ok(Self { rows, ..Self::default() })
@@ -132,8 +152,11 @@ impl<R: Stored + PartialEq> Table<R> {
         if self.get(id) == row.as_ref() {
             return;
         }
-        let entry =
-            self.rows.entry(id).or_insert(Entry { revision: 0, row: None, is_changed: false });
+        let entry = self.rows.entry(id).or_insert(Entry {
+            stored: RowVersion::default(),
+            row: None,
+            is_changed: false,
+        });
         self.changes += usize::from(!entry.is_changed);
         self.changed_bytes += row.as_ref().map_or(0, |row| row.encode().len());
         entry.row = row;
@@ -152,8 +175,8 @@ impl<R: Stored + PartialEq> Table<R> {
     /// Makes the changes of an earlier state again, except for rows that somebody else has changed since.
     fn repeat(&mut self, earlier: Self) {
         for (id, entry) in earlier.rows {
-            let present = self.rows.get(&id).map_or(0, |present| present.revision);
-            if entry.is_changed && entry.revision == present {
+            let present = self.rows.get(&id).map(|present| present.stored).unwrap_or_default();
+            if entry.is_changed && entry.stored == present {
                 self.set(id, entry.row);
             }
         }
@@ -161,13 +184,13 @@ impl<R: Stored + PartialEq> Table<R> {
 
     fn collect(&self, into: &mut Vec<Change>) {
         let changed = self.rows.iter().filter(|(_, entry)| {
-            let was_never_stored = entry.row.is_none() && entry.revision == 0;
+            let was_never_stored = entry.row.is_none() && entry.stored == RowVersion::default();
             entry.is_changed && !was_never_stored
         });
         into.extend(changed.map(|(id, entry)| Change {
             key: rows::key(R::LETTER, *id),
             value: entry.row.as_ref().map(StoredRow::encode),
-            revision: entry.revision,
+            replaces: entry.stored,
         }));
     }
 }
@@ -279,7 +302,8 @@ mod tests {
     /// Rows as they are stored: the number of the id, the revision and the author.
     fn stored(rows: &[(u8, Revision, &str)]) -> Table<Silence> {
         let rows = rows.iter().map(|(number, revision, by)| {
-            let entry = Entry { revision: *revision, row: Some(silence(by)), is_changed: false };
+            let stored = RowVersion { revision: *revision, version: 1 };
+            let entry = Entry { stored, row: Some(silence(by)), is_changed: false };
             (id(*number), entry)
         });
         Table { rows: rows.collect(), ..Table::default() }

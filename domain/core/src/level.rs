@@ -14,127 +14,176 @@
 /// The record formats of the first version.
 pub const FIRST: u32 = 0;
 
-/// Proposals contain their origin (version 2), and tenants have audit trails.
-pub const AUDIT: u32 = 1;
-
-/// Labels may contain slashes, and waiting changes may revert settings as well as values.
-pub const CONFIGURATION: u32 = 2;
-
-/// Like in etcd, a change of rules or credentials does not change the revision of the tenant's keyspace. Introduced in
-/// the same release as [`CONFIGURATION`], therefore the same level.
-pub const RULES_KEEP_REVISION: u32 = CONFIGURATION;
-
-/// The membership contains the region and zone in which a member must run. Introduced in the same release as [`CONFIGURATION`],
-/// therefore the same level.
-pub const LOCATIONS: u32 = CONFIGURATION;
-
-/// Documents refer to secrets. Older members would serve the text of the reference. Introduced in the same release as
-/// [`CONFIGURATION`], therefore the same level.
-pub const SECRETS: u32 = CONFIGURATION;
-
-/// Members encrypt their files and share a keyring. Introduced in the same release as [`CONFIGURATION`], therefore the same
-/// level.
-pub const ENCRYPTION: u32 = CONFIGURATION;
-
-/// Two tenants can be exchanged. Introduced in the same release as [`CONFIGURATION`], therefore the same level.
-pub const TENANT_SWAP: u32 = CONFIGURATION;
-
-/// Members get the content of log entries from others in their region (`raft/src/network/relay.rs`). Introduced in the same
-/// release as [`CONFIGURATION`], therefore the same level.
-pub const CONTENT_FROM_PEERS: u32 = CONFIGURATION;
-
-/// Automation can be halted. Older members would continue to plan automatic writes. Introduced in the same release as
-/// [`CONFIGURATION`], therefore the same level.
-pub const INCIDENTS: u32 = CONFIGURATION;
-
-/// A full tenant can store access rules and records of configuration changes. Introduced in the same release as
-/// [`CONFIGURATION`], therefore the same level.
-pub const OPERATOR_RESERVE: u32 = CONFIGURATION;
-
 /// Everything that version 0.1.1 writes and earlier versions cannot read. A constant for each format names its reason.
 pub const VERSION_0_1_1: u32 = 3;
 
-/// References to secrets can have an encoding (`${secret:app/name|url}`). Older members would serve their text.
-pub const ENCODED_REFERENCES: u32 = VERSION_0_1_1;
-
-/// Deleted secrets are kept for some days. Older members cannot read their rows.
-pub const DELETED_SECRETS: u32 = VERSION_0_1_1;
-
-/// Matchers of silences can name labels with any characters. Older members could not read the row, and would ignore the silence.
-pub const ALERT_LABEL_NAMES: u32 = VERSION_0_1_1;
-
-/// The order of on-call schedules is stored, so that a change of the team does not replace whoever is on call. Older leaders would
-/// call others.
-pub const ON_CALL_TURNS: u32 = VERSION_0_1_1;
-
-/// Changes name the directory of files that they apply. Earlier versions cannot read such changes and their history.
-pub const CHANGE_OWNERS: u32 = VERSION_0_1_1;
-
-/// The history of a change has the time for which it was scheduled. Earlier versions cannot read it.
-pub const SCHEDULES_IN_HISTORY: u32 = VERSION_0_1_1;
-
-/// Instances report a digest that covers the versions of secrets. Older members would count them as outdated.
-pub const SECRET_VERSIONS_IN_REPORTS: u32 = VERSION_0_1_1;
-
-/// Rollouts are suspended if the person behind them loses the permission. Older members cannot read this state.
-pub const SUSPENDED_ROLLOUTS: u32 = VERSION_0_1_1;
-
-/// The membership contains the names for which members were added. Older members would drop them from their state.
-pub const PLANNED_NAMES: u32 = VERSION_0_1_1;
-
-/// Results of compliance controls, service levels, usage and forecasts are stored. Earlier versions cannot read the answers that
-/// depend on them.
-pub const OPERATING_RECORDS: u32 = VERSION_0_1_1;
-
-/// Everything that version 0.2.0 writes and earlier versions cannot read. A constant for each format names its reason.
+/// Everything that the first release of version 0.2.0 writes and earlier versions cannot read. A constant for each format names its reason.
 pub const VERSION_0_2_0: u32 = 4;
 
-/// Records of the guard: uses of exceptions, refusals, waiting direct writes, and the effect that an approver has seen.
-pub const GUARD_RECORDS: u32 = VERSION_0_2_0;
+/// Something that the cluster can do from a level on.
+#[derive(Clone, Copy, Debug)]
+pub struct Feature {
+    /// The level that it requires.
+    pub level: u32,
+    /// What it is, in the words of users.
+    pub description: &'static str,
+}
 
-/// Proposals contain their operation in words, from which every member derives the same audit record.
-pub const AUDITED_OPERATIONS: u32 = VERSION_0_2_0;
+/// Defines the constant that code compares with, and its row in [`FEATURES`]. So no feature can wait for an upgrade without
+/// appearing in `meridian upgrade status`.
+macro_rules! features {
+    ($($(#[$reason:meta])* $name:ident = $level:expr, $description:literal;)*) => {
+        $($(#[$reason])* pub const $name: u32 = $level;)*
 
-/// Tokens and records name the person behind a credential. Older members cannot read such tokens, and would not recognise authors.
-pub const PERSONS: u32 = VERSION_0_2_0;
+        /// All features that depend on a level, in the order of their levels.
+        pub const FEATURES: &[Feature] = &[$(Feature { level: $name, description: $description }),*];
+    };
+}
 
-/// Built-in roles for one application and for flags only. Older members would allow their holders nothing.
-pub const TEAM_ROLES: u32 = VERSION_0_2_0;
+features! {
+    /// Proposals contain their origin (version 2), and tenants have audit trails.
+    AUDIT = 1, "audit trails";
 
-/// Conditions of flags can test elements of lists, numbers in texts, and times. Older members would reject the definitions.
-pub const CONVERTING_FLAG_TESTS: u32 = VERSION_0_2_0;
+    /// Labels may contain slashes, and waiting changes may revert settings as well as values.
+    CONFIGURATION = 2, "alerts, rollouts, experiments, segments with stored keys, labels with slashes, and reverts of settings";
 
-/// Changes can delete secrets. Older members cannot read such a waiting change.
-pub const REMOVED_SECRETS: u32 = VERSION_0_2_0;
+    /// Like in etcd, a change of rules or credentials does not change the revision of the tenant's keyspace.
+    RULES_KEEP_REVISION = CONFIGURATION, "changes of access rules that do not take a revision";
 
-/// Parts of the names of secrets can begin with a dot or an underscore. Older members cannot read the keys of their rows.
-pub const DOTTED_SECRET_NAMES: u32 = VERSION_0_2_0;
+    /// The membership contains the region and zone in which a member must run.
+    LOCATIONS = CONFIGURATION, "required regions and zones of members";
 
-/// Issuers have rules for their claims. Older members would accept JWTs that the rules exclude.
-pub const ISSUER_RULES: u32 = VERSION_0_2_0;
+    /// Documents refer to secrets. Older members would serve the text of the reference.
+    SECRETS = CONFIGURATION, "secrets";
 
-/// Browsers confirm logins of the command line. Older members would not end them with the sign-in.
-pub const COMMAND_LINE_LOGINS: u32 = VERSION_0_2_0;
+    /// Members encrypt their files and share a keyring.
+    ENCRYPTION = CONFIGURATION, "encryption of files";
 
-/// Objects that clients of Vault write have a record. Older members would answer with other versions and types.
-pub const SECRET_OBJECTS: u32 = VERSION_0_2_0;
+    /// Two tenants can be exchanged.
+    TENANT_SWAP = CONFIGURATION, "exchanges of tenants";
 
-/// Layers have the order of their members and the file from which they were read. Older members cannot read such rows, and
-/// would compute other digests of documents.
-pub const LAYER_SOURCES: u32 = VERSION_0_2_0;
+    /// Members get the content of log entries from others in their region (`raft/src/network/relay.rs`).
+    CONTENT_FROM_PEERS = CONFIGURATION, "one stream of entries for each region";
 
-/// The bills of months that have ended are stored. Older leaders would add late usage to such a month.
-pub const STORED_BILLS: u32 = VERSION_0_2_0;
+    /// Automation can be halted. Older members would continue to plan automatic writes.
+    INCIDENTS = CONFIGURATION, "halts, incidents and runbooks";
 
-/// Objectives and their months have the definition that produced their figures. Older members cannot read such months.
-pub const MEASURED_DEFINITIONS: u32 = VERSION_0_2_0;
+    /// A full tenant can store access rules and records of configuration changes.
+    OPERATOR_RESERVE = CONFIGURATION, "access rules and changes in a full tenant";
 
-/// Records of changes name the environments with scope tags that they have reached, and changes of tags are kept. Older members cannot
-/// read either.
-pub const SCOPE_RECORDS: u32 = VERSION_0_2_0;
+    /// References to secrets can have an encoding (`${secret:app/name|url}`). Older members would serve their text.
+    ENCODED_REFERENCES = VERSION_0_1_1, "references to secrets with an encoding";
+
+    /// Deleted secrets are kept for some days. Older members cannot read their rows.
+    DELETED_SECRETS = VERSION_0_1_1, "restoring deleted secrets";
+
+    /// Matchers of silences can name labels with any characters. Older members could not read the row, and would ignore
+    /// the silence.
+    ALERT_LABEL_NAMES = VERSION_0_1_1, "silences for labels with any characters";
+
+    /// The order of on-call schedules is stored, so that a change of the team does not replace whoever is on call.
+    /// Older leaders would call others.
+    ON_CALL_TURNS = VERSION_0_1_1, "on-call turns that survive a change of the team";
+
+    /// Changes name the directory of files that they apply. Earlier versions cannot read such changes and their
+    /// history.
+    CHANGE_OWNERS = VERSION_0_1_1, "owners of applied directories";
+
+    /// The history of a change has the time for which it was scheduled. Earlier versions cannot read it.
+    SCHEDULES_IN_HISTORY = VERSION_0_1_1, "scheduled times in the history of changes";
+
+    /// Instances report a digest that covers the versions of secrets. Older members would count them as outdated.
+    SECRET_VERSIONS_IN_REPORTS = VERSION_0_1_1, "versions of secrets in the reports of instances";
+
+    /// Rollouts are suspended if the person behind them loses the permission. Older members cannot read this state.
+    SUSPENDED_ROLLOUTS = VERSION_0_1_1, "suspending the rollouts of people who lose their permission";
+
+    /// The membership contains the names for which members were added. Older members would drop them from their state.
+    PLANNED_NAMES = VERSION_0_1_1, "names of members that have not started";
+
+    /// Results of compliance controls, service levels, usage and forecasts are stored. Earlier versions cannot read the
+    /// answers that depend on them.
+    OPERATING_RECORDS = VERSION_0_1_1, "service levels, costs, forecasts and compliance controls";
+
+    /// Waiting changes have comments, and can be declined. Older members cannot read them.
+    CHANGE_COMMENTS = VERSION_0_1_1, "comments on waiting changes, and declining them";
+
+    /// Runs have a time for each violated condition. Older members cannot read such a row.
+    RUN_VIOLATIONS = VERSION_0_1_1, "separate times for the conditions of runs";
+
+    /// Rotations store when a credential was kept. Older members cannot read such a row.
+    KEPT_CREDENTIALS = VERSION_0_1_1, "a new interval after a rotation has kept its credential";
+
+    /// A caller without a tenant gets the one that trusts its credential. Older members would choose another one.
+    CALLER_HOMES = VERSION_0_1_1, "finding the tenant of a caller from a JWT or certificate";
+
+    /// Records of the guard: uses of exceptions, refusals, waiting direct writes, and the effect that an approver has
+    /// seen.
+    GUARD_RECORDS = VERSION_0_2_0, "reviews of exceptions, approvals that are bound to an effect, and waiting changes of secrets, rotations and exchanges of tenants";
+
+    /// Proposals contain their operation in words, from which every member derives the same audit record.
+    AUDITED_OPERATIONS = VERSION_0_2_0, "descriptions of writes in the audit trail";
+
+    /// Tokens and records name the person behind a credential. Older members cannot read such tokens, and would not
+    /// recognise authors.
+    PERSONS = VERSION_0_2_0, "the second person for access rules, and the people behind tokens and JWTs: until then, approvals know only their credentials";
+
+    /// Built-in roles for one application and for flags only. Older members would allow their holders nothing.
+    TEAM_ROLES = VERSION_0_2_0, "the roles meridian:flag-editor and meridian:ROLE/APPLICATION";
+
+    /// Conditions of flags can test elements of lists, numbers in texts, and times. Older members would reject the
+    /// definitions.
+    CONVERTING_FLAG_TESTS = VERSION_0_2_0, "conditions of flags on elements of lists, numbers in texts, and times";
+
+    /// Changes can delete secrets. Older members cannot read such a waiting change.
+    REMOVED_SECRETS = VERSION_0_2_0, "changes that delete secrets";
+
+    /// Parts of the names of secrets can begin with a dot or an underscore. Older members cannot read the keys of their
+    /// rows.
+    DOTTED_SECRET_NAMES = VERSION_0_2_0, "names of secrets with a part that begins with a dot or an underscore";
+
+    /// Issuers have rules for their claims. Older members would accept JWTs that the rules exclude.
+    ISSUER_RULES = VERSION_0_2_0, "rules for the claims of issuers";
+
+    /// Browsers confirm logins of the command line. Older members would not end them with the sign-in.
+    COMMAND_LINE_LOGINS = VERSION_0_2_0, "`meridian login` through a browser";
+
+    /// Objects that clients of Vault write have a record. Older members would answer with other versions and types.
+    SECRET_OBJECTS = VERSION_0_2_0, "writes of Vault's clients";
+
+    /// Layers have the order of their members and the file from which they were read. Older members cannot read such
+    /// rows, and would compute other digests of documents.
+    LAYER_SOURCES = VERSION_0_2_0, "comments and the order of members in documents: until then, only the values are stored";
+
+    /// The bills of months that have ended are stored. Older leaders would add late usage to such a month.
+    STORED_BILLS = VERSION_0_2_0, "stored bills of past months";
+
+    /// Objectives and their months have the definition that produced their figures. Older members cannot read such
+    /// months.
+    MEASURED_DEFINITIONS = VERSION_0_2_0, "the definitions behind the past figures of objectives";
+
+    /// Records of changes name the environments with scope tags that they have reached, and changes of tags are kept.
+    /// Older members cannot read either.
+    SCOPE_RECORDS = VERSION_0_2_0, "the changes of a period in compliance reports";
+
+    /// The state of the files of an owner is stored. Older members cannot read a change that has it.
+    APPLIED_FILES = VERSION_0_2_0, "what `meridian apply` remembers of the files that it has applied";
+
+    /// Notifications can be about changes. Older leaders cannot read them.
+    CHANGE_MESSAGES = VERSION_0_2_0, "messages about changes";
+
+    /// In a tenant without configuration, the leader's updates of alerts keep the revision. Older members would create
+    /// one.
+    ALERTS_KEEP_REVISION = 5, "built-in alerts that do not take a revision from the clients of etcd";
+}
 
 /// The highest level that this program supports.
-pub const NEWEST: u32 = VERSION_0_2_0;
+pub const NEWEST: u32 = 5;
+
+/// The features that a cluster at `level` lacks.
+pub fn waiting_at(level: u32) -> impl Iterator<Item = &'static Feature> {
+    FEATURES.iter().filter(move |feature| feature.level > level)
+}
 
 const METADATA: &str = "level.";
 
@@ -163,6 +212,14 @@ pub fn without_level(version: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn features_wait_until_their_level() {
+        assert!(FEATURES.is_sorted_by_key(|feature| feature.level));
+        assert_eq!(waiting_at(FIRST).count(), FEATURES.len());
+        assert!(waiting_at(NEWEST - 1).all(|feature| feature.level == NEWEST));
+        assert!(waiting_at(NEWEST - 1).count() > 0 && waiting_at(NEWEST).count() == 0);
+    }
 
     #[test]
     fn a_version_without_a_level_has_the_first_one() {

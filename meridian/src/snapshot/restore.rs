@@ -308,6 +308,10 @@ fn show(args: &Restore, out: &mut Out, restored: &Restored) -> Result<(), Failur
         if let Some(next_step) = source.next_step(&args.data_dir) {
             out.line(format!("\n{next_step}."))?;
         }
+        out.line(
+            "\nAccess returns to the state of the backup: tokens that were revoked later are valid again, and newer ones are unknown.\n\
+             After the start, check `meridian access token list`, revoke those tokens again, and issue new ones for your programs.",
+        )?;
         out.line("\nThen start with these flags, and the others that the member had:\n")?;
         Ok(out.line(start_command(args, source))?)
     })

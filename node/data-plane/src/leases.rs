@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!   becomes leader    -> read barrier -> every deadline = now + election timeout + time left at the last checkpoint
-//!   keep-alive        -> deadline = now + granted TTL      (only while a quorum confirms this leader)
+//!   keep-alive        -> deadline = now + granted TTL      (only while a quorum confirms this leader; once for a batch)
 //!   deadline passed   -> LeaseExpire{term} through the log; apply ignores the proposal of an earlier leader
 //! ```
 //!
@@ -29,6 +29,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
+use futures::future::{join_all, try_join_all};
 use meridian_domain::intent::Intent;
 use meridian_domain::kv::LeaseId;
 use meridian_domain::name::TenantId;
@@ -57,8 +58,9 @@ const SWEEP_SHARE: u32 = 20;
 const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(20);
 /// Polling interval of a renewal that waits until an expired lease is removed.
 const EXPIRY_POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Maximum number of expirations at the same time. Limited so that they do not delay client requests.
-const EXPIRIES_AT_ONCE: usize = 32;
+/// Maximum number of expirations at the same time. Limited so that they do not delay client requests, but enough for 2,500 per
+/// second between members that are 100 ms apart.
+const EXPIRIES_AT_ONCE: usize = 256;
 /// Maximum number of expirations per round.
 const EXPIRIES_PER_SWEEP: usize = 1_000;
 /// The interval of checkpoints. A checkpoint replicates the remaining time of leases that last longer than one
@@ -66,6 +68,8 @@ const EXPIRIES_PER_SWEEP: usize = 1_000;
 pub const CHECKPOINT_EVERY: Duration = Duration::from_secs(300);
 /// Maximum number of leases in one write of a checkpoint.
 const CHECKPOINT_LEASES_MAX: usize = 1_000;
+/// Maximum number of these writes at the same time. Renewals wait for one such group, and not for the whole checkpoint.
+const CHECKPOINT_WRITES_AT_ONCE: usize = 16;
 
 metric!(EXPIRED: IntCounter = register_int_counter!(
     "etcd_debugging_server_lease_expired_total",
@@ -105,23 +109,26 @@ impl Lessor {
         Arc::new(Self { pipeline, deadlines, term, checkpoint_lock, checkpoint_every })
     }
 
-    /// Renews a lease. Fails with `NotPrimaryLessor` unless this member is the leader. Returns `None` if the lease does
-    /// not exist. If the lease has expired, this waits until it is removed.
+    /// Renews leases together, with one confirmation by a quorum for all of them. Fails with `NotPrimaryLessor` unless this
+    /// member is the leader. Returns the granted TTL of each lease in seconds, or `None` if it does not exist. If a lease has
+    /// expired, this waits until it is removed.
     pub async fn renew(
         &self,
         tenant: &Arc<Tenant>,
-        id: LeaseId,
+        ids: &[LeaseId],
         deadline: Instant,
-    ) -> Result<Option<RemainingTime>, RequestError> {
+    ) -> Result<Vec<Option<i64>>, RequestError> {
+        let mut renewed = HashMap::with_capacity(ids.len());
+        let mut open = ids.to_vec();
         loop {
             self.wait_until_lessor(deadline).await?;
             let term = *self.term.borrow();
-            if self.find(tenant, id, deadline).await?.is_none() {
-                return Ok(None);
-            }
-            if let Some(left) = self.renew_unless_expired(tenant, id, deadline).await? {
-                self.confirm(term, deadline).await?;
-                return Ok(Some(left));
+            renewed.extend(self.renew_unless_expired(tenant, &open, deadline).await?);
+            self.confirm(term, deadline).await?;
+            // The barrier also confirms that a lease is missing. One that exists has expired, or its grant was not applied before.
+            open.retain(|id| !renewed.contains_key(id) && granted(tenant, *id).is_some());
+            if open.is_empty() {
+                return Ok(ids.iter().map(|id| renewed.get(id).copied()).collect());
             }
             if Instant::now() >= deadline {
                 return Err(Unavailable::TimedOut(Delay::Plain).into());
@@ -145,43 +152,41 @@ impl Lessor {
         }
     }
 
-    /// Renews a lease. Returns `None` if it has expired or was revoked meanwhile.
+    /// Renews those of the leases that exist and have not expired. Returns them with their TTL.
     async fn renew_unless_expired(
         &self,
         tenant: &Tenant,
-        id: LeaseId,
+        ids: &[LeaseId],
         deadline: Instant,
-    ) -> Result<Option<RemainingTime>, RequestError> {
+    ) -> Result<Vec<(LeaseId, i64)>, RequestError> {
         let _no_checkpoint = self.checkpoint_lock.read().await;
         // Read after taking the lock, because a checkpoint may have been replicated while this waited.
-        let Some(lease) = granted(tenant, id) else {
-            return Ok(None);
-        };
-        if self.deadlines.lock().is_expired(lease.grant, Instant::now()) {
-            return Ok(None);
-        }
-        if lease.checkpoint_seconds > 0 {
-            self.clear_checkpoint(lease.grant.lease, deadline).await?;
-        }
+        let mut leases: Vec<LeaseState> =
+            ids.iter().filter_map(|id| granted(tenant, *id)).collect();
+        drop_expired(&mut leases, &self.deadlines.lock(), Instant::now());
+        let with_checkpoint = leases.iter().filter(|lease| lease.checkpoint_seconds > 0);
+        let with_checkpoint: Vec<LeaseId> =
+            with_checkpoint.map(|lease| lease.grant.lease.1).collect();
+        let parts = with_checkpoint.chunks(CHECKPOINT_LEASES_MAX);
+        try_join_all(parts.map(|part| self.clear_checkpoints(tenant.id(), part, deadline))).await?;
+
         let mut deadlines = self.deadlines.lock();
         let now = Instant::now();
-        if deadlines.is_expired(lease.grant, now) {
-            return Ok(None);
-        }
+        drop_expired(&mut leases, &deadlines, now);
         if !mutant::is_on("renewal-not-kept") {
-            deadlines.set(lease.grant, now + seconds(lease.ttl_seconds));
+            for lease in &leases {
+                deadlines.set(lease.grant, now + seconds(lease.ttl_seconds));
+            }
         }
-        RENEWED.inc();
-        Ok(Some(RemainingTime {
-            remaining_seconds: lease.ttl_seconds,
-            granted_seconds: lease.ttl_seconds,
-        }))
+        RENEWED.inc_by(leases.len() as u64);
+        Ok(leases.iter().map(|lease| (lease.grant.lease.1, lease.ttl_seconds)).collect())
     }
 
-    /// Clears the remaining time of a lease in the replicated state, which a checkpoint has set.
-    async fn clear_checkpoint(
+    /// Clears the remaining time of leases in the replicated state, which a checkpoint has set.
+    async fn clear_checkpoints(
         &self,
-        (tenant, id): LeaseKey,
+        tenant: TenantId,
+        ids: &[LeaseId],
         deadline: Instant,
     ) -> Result<(), RequestError> {
         if mutant::is_on("checkpoint-not-cleared") {
@@ -192,7 +197,8 @@ impl Lessor {
         };
         ctx.deadline = deadline;
         let term = *self.term.borrow();
-        let intent = Intent::LeaseCheckpoint { remaining: vec![(id, 0)], term };
+        let remaining = ids.iter().map(|id| (*id, 0)).collect();
+        let intent = Intent::LeaseCheckpoint { remaining, term };
         match self.pipeline.write(&ctx, intent).await {
             Ok(_) => Ok(()),
             // The term has ended, so this member is no longer the lessor.
@@ -423,26 +429,28 @@ impl Lessor {
 
     /// Replicates the remaining time of long leases, so that a new leader does not restart them with the full TTL.
     async fn checkpoint(&self, term: u64) {
-        let _no_renewals = self.checkpoint_lock.write().await;
+        let mut by_tenant: BTreeMap<TenantId, Vec<Grant>> = BTreeMap::new();
         let now = Instant::now();
-        let mut by_tenant: BTreeMap<TenantId, Vec<(Grant, i64)>> = BTreeMap::new();
         for (grant, deadline) in self.deadlines.lock().iter() {
-            let left = deadline.saturating_duration_since(now);
-            if left > self.checkpoint_every {
-                let of_tenant = by_tenant.entry(grant.lease.0).or_default();
-                of_tenant.push((grant, seconds_rounded_up(left)));
+            if deadline.saturating_duration_since(now) > self.checkpoint_every {
+                by_tenant.entry(grant.lease.0).or_default().push(grant);
             }
         }
-        for (tenant, mut remaining) in by_tenant {
-            remaining.sort_unstable();
-            for part in remaining.chunks(CHECKPOINT_LEASES_MAX) {
-                let Some(ctx) = self.system_context(tenant) else {
-                    break;
-                };
-                if let Err(error) = self.replicate_remaining_times(&ctx, part, term).await {
-                    tracing::debug!(code = error.code(), "could not replicate a lease checkpoint");
-                    return;
-                }
+        let mut writes: Vec<(TenantId, &[Grant])> = vec![];
+        for (tenant, grants) in &mut by_tenant {
+            grants.sort_unstable();
+            writes.extend(grants.chunks(CHECKPOINT_LEASES_MAX).map(|part| (*tenant, part)));
+        }
+        for group in writes.chunks(CHECKPOINT_WRITES_AT_ONCE) {
+            let _no_renewals = self.checkpoint_lock.write().await;
+            let mut written = vec![];
+            for (tenant, grants) in group {
+                written.push(self.replicate_remaining_times(*tenant, grants, term));
+            }
+            // All writes must end before renewals continue, also after an error.
+            if let Some(error) = join_all(written).await.into_iter().find_map(Result::err) {
+                tracing::debug!(code = error.code(), "could not replicate a lease checkpoint");
+                return;
             }
         }
     }
@@ -451,10 +459,21 @@ impl Lessor {
     /// cleared again for a lease that was granted again meanwhile.
     async fn replicate_remaining_times(
         &self,
-        ctx: &RequestContext,
-        leases: &[(Grant, i64)],
+        tenant: TenantId,
+        grants: &[Grant],
         term: u64,
     ) -> Result<(), RequestError> {
+        let Some(ctx) = self.system_context(tenant) else {
+            return Ok(());
+        };
+        let leases: Vec<(Grant, i64)> = {
+            let (deadlines, now) = (self.deadlines.lock(), Instant::now());
+            let left = |grant: &Grant| Some(deadlines.get(*grant)?.saturating_duration_since(now));
+            grants
+                .iter()
+                .filter_map(|grant| Some((*grant, seconds_rounded_up(left(grant)?))))
+                .collect()
+        };
         let is_current = |grant: &Grant| {
             let now = self.lease_state(grant.lease);
             now.is_some_and(|lease| lease.grant == *grant)
@@ -463,12 +482,12 @@ impl Lessor {
         let remaining: Vec<_> = current.map(|(grant, left)| (grant.lease.1, *left)).collect();
         if !remaining.is_empty() {
             let intent = Intent::LeaseCheckpoint { remaining, term };
-            self.pipeline.write(ctx, intent).await?;
+            self.pipeline.write(&ctx, intent).await?;
         }
         for (grant, _) in leases.iter().filter(|(grant, _)| !is_current(grant)) {
             let current_lease = self.lease_state(grant.lease);
             if current_lease.is_some_and(|lease| lease.checkpoint_seconds > 0) {
-                self.clear_checkpoint(grant.lease, ctx.deadline).await?;
+                self.clear_checkpoints(tenant, &[grant.lease.1], ctx.deadline).await?;
             }
         }
         Ok(())
@@ -501,6 +520,10 @@ fn granted(tenant: &Tenant, id: LeaseId) -> Option<LeaseState> {
         ttl_seconds: lease.ttl_seconds,
         checkpoint_seconds: lease.checkpoint_seconds,
     })
+}
+
+fn drop_expired(leases: &mut Vec<LeaseState>, deadlines: &Deadlines, now: Instant) {
+    leases.retain(|lease| !deadlines.is_expired(lease.grant, now));
 }
 
 fn grant_of(tenant: TenantId, lease: &Lease) -> Grant {

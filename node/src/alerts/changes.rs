@@ -35,7 +35,7 @@ impl ChangeFeed {
         let since = read.documents.documents.followed_since()?;
         let after = since.max(announced(&read.tables)).max(self.quiet_until);
         // Older members cannot read the messages.
-        if after >= revision || pipeline.store.cluster().level() < level::VERSION_0_2_0 {
+        if after >= revision || pipeline.store.cluster().level() < level::CHANGE_MESSAGES {
             return None;
         }
         let question = ReadMessages { after, documents: Arc::clone(&read.documents), rollouts };

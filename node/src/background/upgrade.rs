@@ -32,26 +32,6 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Pause after a step that failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
-/// What needs which level, in the words of users.
-const FEATURES: &[(u32, &str)] = &[
-    (level::SECRETS, "secrets, encryption, regions of members, halts and exchanges of tenants"),
-    (
-        level::DELETED_SECRETS,
-        "restoring deleted secrets, and references to secrets with an encoding",
-    ),
-    (level::CHANGE_OWNERS, "owners of applied directories"),
-    (level::OPERATING_RECORDS, "service levels, costs, forecasts and compliance controls"),
-    (
-        level::GUARD_RECORDS,
-        "reviews of exceptions, approvals that are bound to an effect, and waiting changes of secrets, rotations and exchanges of tenants",
-    ),
-    (
-        level::PERSONS,
-        "the second person for access rules, and the people behind tokens and JWTs: until then, approvals know only their credentials",
-    ),
-    (level::AUDITED_OPERATIONS, "descriptions of writes in the audit trail"),
-];
-
 rejections! {
     /// Why an upgrade cannot be finished.
     pub enum UpgradeRejection {
@@ -186,11 +166,11 @@ pub fn status(pipeline: &Pipeline) -> UpgradeStatus {
         return finished;
     }
     let note = next_level(pipeline).and_then(|_| Note::read(&note_path(pipeline)));
-    let waiting = FEATURES.iter().filter(|(needed, _)| *needed > current);
+    let waiting = level::waiting_at(current);
     UpgradeStatus {
         older_members: older_members(pipeline),
         finishes_unix_ms: note.and_then(|note| note.ends_ms(pipeline)).unwrap_or(0),
-        waiting_features: waiting.map(|(_, feature)| (*feature).to_owned()).collect(),
+        waiting_features: waiting.map(|feature| feature.description.to_owned()).collect(),
         ..finished
     }
 }

@@ -448,7 +448,7 @@ impl ChangeService for Changes {
             digest,
             revision,
         });
-        let supported = self.pipeline.store.cluster().level() >= level::VERSION_0_2_0;
+        let supported = self.pipeline.store.cluster().level() >= level::APPLIED_FILES;
         Ok(Response::new(v1::ListAppliedFilesResponse { files: files.collect(), supported }))
     }
 

@@ -510,7 +510,8 @@ async fn install(core: &Core, transfer: Transfer) -> Result<peer::Vote, String> 
 /// Avoids installing a snapshot whose last entry is already in the log. Returns `None` if it must be installed.
 ///
 /// If the entry is in the log, this member only needs to know that everything up to it is committed, and a heartbeat is
-/// sufficient for that. openraft would install the snapshot nevertheless and forget the entries after it.
+/// sufficient for that. openraft would install the snapshot nevertheless and forget the entries after it. It would also
+/// confirm a snapshot that it does not install before the log is flushed; the answer to the heartbeat waits for the disk.
 async fn commit_without_snapshot(
     core: &Core,
     vote: Vote,

@@ -12,6 +12,9 @@
 //! require, and watchers of keys do not notice it. A read of rules at this revision returns their last version. This
 //! applies from level [`meridian_domain::level::RULES_KEEP_REVISION`] on; earlier entries create revisions for rules
 //! too.
+//!
+//! The same holds for the alerts that the leader raises by itself in a tenant without configuration, whose clients may know only
+//! etcd's API. With configuration, alerts have revisions, by which messages and timelines order them among the changes.
 
 use std::ops::Bound;
 use std::sync::Arc;

@@ -283,10 +283,24 @@ impl Machine {
         entry: EntryContext<'_>,
         txn: &meridian_domain::txn::Txn,
     ) -> Result<Reply, ReadError> {
-        let keeps_revision =
-            self.cluster.level >= level::RULES_KEEP_REVISION && txn.writes_rules_only();
+        let keeps_revision = self.keeps_revision(entry, txn);
         let reply = self.write(entry, keeps_revision, |work, fetch| txn::run(work, txn, fetch))?;
         Ok(Reply::Txn(reply))
+    }
+
+    /// Whether a transaction appends its rows to the current revision: see [`key_writer`].
+    fn keeps_revision(&self, entry: EntryContext<'_>, txn: &meridian_domain::txn::Txn) -> bool {
+        let level = self.cluster.level;
+        let has_configuration = |tenant: &TenantState| {
+            tenant.keyspace.space(Space::CONFIG).is_some_and(|rows| !rows.is_empty())
+        };
+        let is_builtin_alert = || {
+            txn.writes_alerts_only()
+                && entry.actor == meridian_domain::access::Principal::System.name()
+                && !self.tenants.get(&entry.tenant).is_some_and(has_configuration)
+        };
+        (level >= level::RULES_KEEP_REVISION && txn.writes_rules_only())
+            || (level >= level::ALERTS_KEEP_REVISION && is_builtin_alert())
     }
 
     /// Runs `change`, which writes keys of the entry's tenant, all at the next revision or at the current one, and

@@ -32,6 +32,7 @@ pub(super) struct Changes {
 impl Changes {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         let (standard, controls) = (self.standard.clone(), vec![CONTROL.into()]);
+        self.period.require_members(client).await?;
         let request = api::RunControlsRequest { standard, controls, ..self.period.request() };
         let api::RunControlsResponse { mut changes, from, until, gaps, .. } =
             client.compliance_run(request).await?;

@@ -99,6 +99,15 @@ struct Period {
 }
 
 impl Period {
+    /// Members of earlier versions would answer for the present instead.
+    async fn require_members(&self, client: &Client) -> Result<(), Failure> {
+        const LEVEL: u32 = meridian_domain::level::SCOPE_RECORDS;
+        if self.from.is_empty() && self.until.is_empty() {
+            return Ok(());
+        }
+        crate::older_members::require::<LEVEL>(client, "--from and --until").await
+    }
+
     fn request(&self) -> api::RunControlsRequest {
         let (from, until) = (self.from.clone(), self.until.clone());
         api::RunControlsRequest { from, until, ..Default::default() }

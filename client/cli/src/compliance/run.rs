@@ -65,6 +65,7 @@ impl Run {
     }
 
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
+        self.period.require_members(client).await?;
         let failed = self.write(client, out).await.map_err(|failure| {
             // 2 would mean a failed control.
             if self.exit_code { failure.with_general_code() } else { failure }
@@ -267,6 +268,7 @@ impl Gdpr {
             matches!(by_name, Some(ReportFormat::Html))
         };
         let default = || if is_html() { "html" } else { "json" }.to_owned();
+        self.period.require_members(client).await?;
         let request = api::GdprReportRequest {
             format: self.format.clone().unwrap_or_else(default),
             from: self.period.from.clone(),

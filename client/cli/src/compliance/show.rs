@@ -18,6 +18,7 @@ pub(super) async fn show(
     control: &str,
     period: &Period,
 ) -> Result<(), Failure> {
+    period.require_members(client).await?;
     let request = api::RunControlsRequest { controls: vec![control.into()], ..period.request() };
     let run = client.compliance_run(request).await?;
     let mut found = client.compliance_controls(api::ListControlsRequest::default()).await?;

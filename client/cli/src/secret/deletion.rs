@@ -45,7 +45,7 @@ pub(super) async fn delete(
         }
         confirm_undoable(&what)?;
     }
-    let revision = guard.client(client).secret_delete(&full).await?;
+    let revision = guard.client(client).await?.secret_delete(&full).await?;
     if guard.show_proposal(client, out).await? {
         return Ok(());
     }
@@ -80,7 +80,7 @@ pub(super) async fn destroy(
     if !yes && !guard.proposes() {
         confirm(&format!("this deletes all values of the secret {full}"), &full)?;
     }
-    let revision = guard.client(client).secret_destroy(&full).await?;
+    let revision = guard.client(client).await?.secret_destroy(&full).await?;
     if guard.show_proposal(client, out).await? {
         return Ok(());
     }
@@ -93,7 +93,7 @@ pub(super) async fn restore(
     (name, guard): (&Name, &DirectOptions),
 ) -> Result<(), Failure> {
     let full = name.full();
-    let restored = guard.client(client).secret_undelete(&full).await?;
+    let restored = guard.client(client).await?.secret_undelete(&full).await?;
     if guard.show_proposal(client, out).await? {
         return Ok(());
     }

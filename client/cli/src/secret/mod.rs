@@ -363,7 +363,7 @@ async fn replace(
     (name, guard): (&Name, &DirectOptions),
     how: Replacement,
 ) -> Result<u32, Failure> {
-    let (written, environments) = guard.client(client).secret_replace(how).await?;
+    let (written, environments) = guard.client(client).await?.secret_replace(how).await?;
     if guard.show_proposal(client, out).await? {
         return Ok(0);
     }
@@ -387,7 +387,7 @@ async fn detection(
 ) -> Result<(), Failure> {
     if let Some(mode) = mode {
         let mode = if mode == "default" { "" } else { mode };
-        guard.client(client).secret_detection_set(environment, mode).await?;
+        guard.client(client).await?.secret_detection_set(environment, mode).await?;
         if guard.show_proposal(client, out).await? {
             return Ok(());
         }

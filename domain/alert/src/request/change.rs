@@ -266,7 +266,7 @@ impl FeatureWrite for ResendNotification {
         notification.delivery.next_ms = Some(call.now_ms);
         tables.notifications.set(id, Some(notification));
         let mut txn = transaction(&tables.changes());
-        txn.compares.push(Space::ALERT.unchanged(key, row.map_or(0, |row| row.mod_revision)));
+        txn.compares.extend(crate::table::RowVersion::of(row.as_ref()).guards(&key));
         Ok(txn)
     }
 }

@@ -160,7 +160,7 @@ impl FeatureWrite for AdvanceAlerts {
             let range = Range::of(Space::ALERT, KeyRange::single(change.key.clone()));
             let found = view.range(&range)?.kvs;
             let row = found.first();
-            if row.map_or(0, |row| row.mod_revision) != change.revision {
+            if crate::table::RowVersion::of(row) != change.replaces {
                 return Err(AlertRejection::Moved.into());
             }
             if let Some(row) = row {

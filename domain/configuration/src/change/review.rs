@@ -90,7 +90,7 @@ impl FeatureWrite for AddRemark {
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
-        view.cluster().require_level(level::VERSION_0_1_1)?;
+        view.cluster().require_level(level::CHANGE_COMMENTS)?;
         let reader = RowReader::of(view);
         let (held, mut waiting) = read_waiting_row(&reader, &self.change)?;
         let caller = author(call)?;

@@ -70,7 +70,7 @@ impl Txn {
     /// Whether all writes of both branches change rules, credentials, settings of the cluster or counts that members store every few
     /// seconds. They do not create a revision, so their guards compare versions of rows instead of revisions.
     pub fn writes_rules_only(&self) -> bool {
-        let is_rule = |space| {
+        self.writes_only(|space| {
             matches!(
                 space,
                 Space::ACCESS
@@ -80,11 +80,19 @@ impl Txn {
                     | Space::SERVICE_LEVEL
                     | Space::USAGE
             )
-        };
+        })
+    }
+
+    /// Whether all writes of both branches change alerts.
+    pub fn writes_alerts_only(&self) -> bool {
+        self.writes_only(|space| space == Space::ALERT)
+    }
+
+    fn writes_only(&self, is_allowed: fn(Space) -> bool) -> bool {
         self.success.iter().chain(&self.failure).all(|op| match op {
-            Op::Put(put) => is_rule(put.space),
-            Op::Delete(delete) => is_rule(delete.space),
-            Op::Txn(inner) => inner.writes_rules_only(),
+            Op::Put(put) => is_allowed(put.space),
+            Op::Delete(delete) => is_allowed(delete.space),
+            Op::Txn(inner) => inner.writes_only(is_allowed),
             Op::Range(_) => true,
         })
     }

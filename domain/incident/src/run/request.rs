@@ -641,7 +641,7 @@ impl FeatureWrite for AdvanceRun {
         }
         let (change, transition) = self.change(call, &stored)?;
         let mut next = stored.run.after(&transition, call.now_ms);
-        if view.cluster().level() < level::VERSION_0_1_1 {
+        if view.cluster().level() < level::RUN_VIOLATIONS {
             // Older members could not read the row. They have one time for all conditions.
             next.forget_violations();
         }

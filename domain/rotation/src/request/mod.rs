@@ -295,7 +295,7 @@ impl ChangeRotation {
             Operation::Resume => rotation.pause(false, call.now_ms),
             Operation::Resolve(resolution) => {
                 edit = rotation.resolve(&secret, *resolution, before.labels, call.now_ms)?;
-                if view.cluster().level() < level::VERSION_0_1_1 {
+                if view.cluster().level() < level::KEPT_CREDENTIALS {
                     // Older members could not read the row. They count from the last rotation.
                     rotation.kept_ms = 0;
                 }

@@ -224,6 +224,11 @@ async fn keys_come_from_kubernetes_and_from_hosts_with_a_private_authority() {
         sign(&issuer, &json!({"iat": now - 1_000, "exp": now + 365 * 86_400, "kubernetes.io": pod}))
     };
     let (fresh, old) = (pod(now + 2_600), pod(now - 500));
+    // The replacement also counts if the policy would allow the whole lifetime.
+    let replaced = json!({"namespace": "shop", "warnafter": now - 500});
+    let replaced =
+        sign(&issuer, &json!({"iat": now - 1_000, "exp": now + 600, "kubernetes.io": replaced}));
+    expect(&secured, &[(&replaced, "access whoami", "no")]).await;
     expect(
         &secured,
         &[(&fresh, "access whoami", "ok meridian:reader"), (&old, "access whoami", "no")],

@@ -197,14 +197,15 @@ async fn a_login_returns_a_verified_jwt_as_the_token() {
     );
     assert!(
         (500..=660).contains(&auth["lease_duration"].as_u64().unwrap())
-            && auth["renewable"] == false
+            && auth["renewable"] == true
     );
     root.expect(&[("POST /vault/auth/eu/jwt/login", &login(&foreign), 403, "explain-token")]).await;
     root.expect(&[("POST /v1/auth/approle/login", r#"{"role_id":"a"}"#, 400, "jwt")]).await;
     let (create, lookup) = ("POST /v1/auth/token/create", "GET /v1/auth/token/lookup-self");
     let revoke = "POST /v1/auth/token/revoke-self";
     let steps = [
-        (lookup, "", 200, r#""type":"batch""#),
+        (lookup, "", 200, r#""type":"service""#),
+        ("POST /v1/auth/token/renew-self", "", 200, r#""renewable":true"#),
         (create, r#"{"ttl":"1200s"}"#, 200, "the same token"),
         (create, r#"{"policies":["less"]}"#, 400, "cannot have policies"),
         (revoke, "", 204, ""),

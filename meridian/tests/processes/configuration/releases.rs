@@ -8,6 +8,8 @@
 //! `0.1.1` is commit 26ec1243, at level 3, with authentication. It also has secrets, an emergency change, two waiting changes of which one is
 //! approved, and files with the password of all users, three tokens and a signed tree head. The tokens were issued with a clock that was 50 years
 //! ahead, so that they do not expire.
+//!
+//! `0.2.0` is commit fd9253b3, at level 4. It has the content of 0.1.0, a secret, a layer with a comment, and a waiting write of a secret.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -197,8 +199,29 @@ fn the_backup_of_0_1_1_is_restored() {
 }
 
 #[test]
+fn the_data_directory_of_0_2_0_opens() {
+    let mut member = member();
+    member.flags = &["--encryption"];
+    let archive = sample("0.2.0.tar.gz");
+    let tar = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(member.dir.path()).status();
+    assert!(tar.unwrap().success());
+    member.spawn();
+    assert!(member.run_ok("ann", "upgrade status").contains("from level 4 to 5"));
+    member.run_ok("ann", "upgrade finish --yes");
+    member.kill();
+    member.spawn();
+    has_everything(&member);
+    let does = |arguments: &str| member.run_ok("ann", arguments);
+    assert_eq!(does("-o simple kv get after"), "after\nbackup\n");
+    wait_until("the keys are open", || member.run("ann", &["secret", "get", "checkout/db"]).0);
+    assert_eq!(does("secret get checkout/db").trim_end(), "pw");
+    assert!(does("config layer checkout/notes").contains("# why"));
+    assert!(does("change list").contains("later"));
+}
+
+#[test]
 fn backups_of_all_releases_are_restored() {
-    for release in ["0.1.0.snapshot", "0.1.0-second.snapshot"] {
+    for release in ["0.1.0.snapshot", "0.1.0-second.snapshot", "0.2.0.snapshot"] {
         has_everything(&restore(member(), release));
     }
 }

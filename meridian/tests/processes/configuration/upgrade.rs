@@ -20,10 +20,20 @@ fn identity_format(member: &Member) -> Value {
 fn an_upgrade_waits_for_the_operator() {
     let mut member = member_of_0_1_1();
     member.spawn();
+    std::fs::write(member.dir.path().join("notes.yaml"), "# why\nzz: 1\naa: 2\n").unwrap();
     let needs_level = "env change prod --refuse secret-replacement --propose";
     for (who, line, succeeds, expected) in [
-        ("root", "status", true, "from level 3 to 4 is not finished"),
+        ("root", "status", true, "from level 3 to 5 is not finished"),
         ("root", "upgrade status", true, "people behind tokens"),
+        ("root", "upgrade status", true, "meridian:flag-editor"),
+        ("root", "upgrade status", true, "comments and the order"),
+        (
+            "root",
+            "config set checkout/notes --file notes.yaml --dry-run",
+            true,
+            "are not stored until",
+        ),
+        ("root", "secret delete checkout/db --propose=p", false, "meridian upgrade finish"),
         ("root", needs_level, false, "meridian upgrade finish"),
         ("ann", "upgrade finish --yes", false, "permission"),
         ("root", "upgrade finish", false, "--yes"),
@@ -63,7 +73,7 @@ fn an_upgrade_finishes_by_itself_and_a_restart_does_not_delay_that() {
     member.flags = &["--encryption", "--finish-upgrade-after", "1ms"];
     member.spawn();
     wait_until("the upgrade is finished", || status(&member)["finished"] == true);
-    wait_until("earlier versions are excluded", || identity_format(&member) == 2);
+    wait_until("earlier versions are excluded", || identity_format(&member) == 3);
     assert!(!member.dir.path().join("m/upgraded").exists());
     member.kill();
     member.spawn();
@@ -73,7 +83,7 @@ fn an_upgrade_finishes_by_itself_and_a_restart_does_not_delay_that() {
 fn the_time_begins_again_after_the_earlier_version_has_run() {
     let mut member = member_of_the_second_release();
     // As if this version had run long ago, before the earlier one wrote the directory.
-    std::fs::write(member.dir.path().join("m/upgraded"), "4 1000\n").unwrap();
+    std::fs::write(member.dir.path().join("m/upgraded"), "5 1000\n").unwrap();
     member.spawn();
     wait_until("the end has a time", || status(&member)["finishes"].is_string());
     let status = status(&member);

@@ -128,6 +128,7 @@ struct Feed {
     changed: BTreeSet<Topic>,
     audit_size: u64,
     rules_revision: u64,
+    builtin_alerts: (usize, i64),
     cluster: ClusterState,
     last_response: Option<Instant>,
 }
@@ -149,6 +150,17 @@ fn settings_version(store: &Store) -> i64 {
     let found = store.tenant_named(TenantName::DEFAULT);
     let found = found.and_then(|tenant| tenant.view().range(&settings).ok());
     found.map_or(0, |found| found.kvs.iter().map(|row| row.version).sum())
+}
+
+/// The number of rows of alerts and the sum of their versions, in a tenant without configuration. There, the leader's updates create
+/// no revision, so watches do not report them.
+fn builtin_alerts(tenant: &Arc<Tenant>) -> (usize, i64) {
+    if tenant.root().space(Space::CONFIG).is_some_and(|rows| !rows.is_empty()) {
+        return (0, 0);
+    }
+    let rows = Range { keys_only: true, ..Range::of(Space::ALERT, KeyRange::all()) };
+    let rows = tenant.view().range(&rows).map(|found| found.kvs).unwrap_or_default();
+    (rows.len(), rows.iter().map(|row| row.version).sum())
 }
 
 /// A read that everybody may send who can list a key.
@@ -179,6 +191,7 @@ impl Feed {
             changed: BTreeSet::new(),
             audit_size: 0,
             rules_revision: 0,
+            builtin_alerts: (0, 0),
             cluster: ClusterState::default(),
             last_response: None,
         };
@@ -285,6 +298,10 @@ impl Feed {
         if std::mem::replace(&mut self.rules_revision, rules_revision) != rules_revision {
             // The caller may see more or less of each topic.
             self.changed.extend(&self.visible);
+        }
+        let alerts = builtin_alerts(&self.tenant);
+        if std::mem::replace(&mut self.builtin_alerts, alerts) != alerts {
+            self.changed.insert(Topic::Changes);
         }
         let facts = pipeline.store.cluster();
         let leadership = pipeline.leadership.borrow();

@@ -240,7 +240,7 @@ impl Authn {
             return false;
         };
         // During an upgrade, all members send a caller to the same tenant.
-        if view.cluster().level() < level::VERSION_0_1_1
+        if view.cluster().level() < level::CALLER_HOMES
             || jwt.is_some_and(|jwt| self.homes.issuers(&self.store, jwt, None).is_empty())
         {
             return false;

@@ -166,8 +166,8 @@ impl Authn {
         }
         let is_allowed =
             |end_s: &u64| end_s.saturating_sub(claims.from_s) <= policy.token_ttl_seconds_max;
-        let end_s =
-            [Some(claims.until_s), jwt.replaced_by_s()].into_iter().flatten().find(is_allowed);
+        let end_s = claims.until_s.min(jwt.replaced_by_s().unwrap_or(u64::MAX));
+        let end_s = Some(end_s).filter(is_allowed);
         let end_s = end_s.ok_or(JwtError::Lifetime)?.saturating_add(issuer.skew_seconds.into());
         let until_ms = end_s.saturating_mul(1000);
         if now_ms >= until_ms {

@@ -4,11 +4,13 @@
 //! that the copies do not expose them.
 
 use bytes::Bytes;
+use meridian_domain::change::set::Edit;
 use meridian_domain::change::transfer::{ExpandTransfers, Expansion};
 use meridian_domain::config::rejection::ConfigRejection;
-use meridian_domain::limits;
 use meridian_domain::secret::read::ReadValue;
 use meridian_domain::secret::{Selector, VALUE_BYTES_MAX};
+use meridian_domain::view::ClusterView as _;
+use meridian_domain::{level, limits};
 use meridian_proto::api::{transfer, v1};
 
 use super::change::ReceivedChange;
@@ -28,7 +30,7 @@ pub enum Purpose {
 }
 
 impl Pipeline {
-    /// Parses the change of a request. Also returns the warnings about its transfers.
+    /// Parses the change of a request. Also returns the warnings about its files and transfers.
     pub async fn receive_change(
         &self,
         ctx: &RequestContext,
@@ -37,8 +39,9 @@ impl Pipeline {
     ) -> Result<(ReceivedChange, Vec<String>), RequestError> {
         let transfers = set.as_mut().map(transfer::take).transpose()?.unwrap_or_default();
         let mut change = ReceivedChange::read(set.as_ref(), &ctx.generated_change_id()?)?;
+        let mut warnings = Vec::from_iter(self.warning_about_files(&change));
         if transfers.is_empty() {
-            return Ok((change, vec![]));
+            return Ok((change, warnings));
         }
         let read = ExpandTransfers(transfers);
         let expansion = self.read(ctx, &read, Consistency::Linearizable).await?.content;
@@ -53,7 +56,18 @@ impl Pipeline {
             change.set.reason = reason(&expansion.summaries, &change.set.reason).into();
         }
         change.set.edits.extend(expansion.edits);
-        Ok((change, expansion.warnings))
+        warnings.extend(expansion.warnings);
+        Ok((change, warnings))
+    }
+
+    /// During an upgrade, a file loses everything but its values.
+    fn warning_about_files(&self, change: &ReceivedChange) -> Option<String> {
+        let is_file = |edit: &Edit| matches!(edit, Edit::SetContent { source: Some(_), .. });
+        let is_lost = self.store.cluster().level() < level::LAYER_SOURCES
+            && change.set.edits.iter().any(is_file);
+        is_lost.then(|| {
+            "comments and the order of members are not stored until `meridian upgrade finish`; write the file again afterwards".into()
+        })
     }
 
     async fn copied_values(

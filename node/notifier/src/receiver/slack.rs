@@ -11,6 +11,8 @@ use crate::Failure;
 const SECTION_CHARS_MAX: usize = 2_900;
 /// The maximum number of alerts that are shown. A message can have 50 blocks.
 const ALERTS_MAX: usize = 40;
+/// The maximum size of the blocks of a message, in bytes. Slack refuses some messages from about 13,000 on, and a refusal is final.
+const BYTES_MAX: usize = 12_000;
 
 /// Text is markup in Slack: these three characters are its beginning.
 fn escape(text: &str) -> String {
@@ -28,11 +30,18 @@ fn body(sending: &Sending<'_>) -> Json {
     let title = notification.title();
     let mut blocks = vec![section(&title)];
     blocks.extend(about_change(notification).iter().map(|text| section(text)));
+    let mut bytes: usize = blocks.iter().map(|block| block.to_string().len()).sum();
+    let mut shown = 0;
     for alert in notification.alerts.iter().take(ALERTS_MAX) {
         let text = format!("{}\n{}", headline(alert), details(alert).join("\n"));
-        blocks.push(section(&text));
+        let block = section(&text);
+        bytes += block.to_string().len();
+        if bytes > BYTES_MAX && shown > 0 {
+            break;
+        }
+        shown += 1;
+        blocks.push(block);
     }
-    let shown = notification.alerts.len().min(ALERTS_MAX);
     let omitted = notification.alerts.len() - shown + notification.omitted as usize;
     if omitted > 0 {
         blocks.push(section(&format!("and {omitted} more")));

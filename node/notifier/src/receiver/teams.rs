@@ -12,8 +12,8 @@ use crate::Failure;
 /// The largest message is 28 KB. JSON needs up to six bytes for a character.
 const BYTES_MAX: usize = 24_000;
 const TEXT_CHARS_MAX: usize = 1_000;
-/// The maximum number of lines about a change.
-const LINES_MAX: usize = 40;
+/// The maximum size of the reason of a change, and that of its effect.
+const ABOUT_BYTES_MAX: usize = 8_000;
 
 fn paragraph(text: &str, is_title: bool) -> Json {
     let text = shorten(text, TEXT_CHARS_MAX);
@@ -21,18 +21,30 @@ fn paragraph(text: &str, is_title: bool) -> Json {
     json!({"type": "RichTextBlock", "inlines": [{"type": "TextRun", "text": text, "weight": weight}]})
 }
 
+/// A paragraph for each line, and the number of the lines that do not fit.
+fn paragraphs(text: &str) -> Vec<Json> {
+    let mut bytes = 0;
+    let all = text.lines().map(|line| paragraph(line, false));
+    let mut shown: Vec<Json> = all
+        .take_while(|block| {
+            bytes += block.to_string().len();
+            bytes <= ABOUT_BYTES_MAX
+        })
+        .collect();
+    let omitted = text.lines().count() - shown.len();
+    if omitted > 0 {
+        shown.push(paragraph(&format!("and {omitted} more lines"), false));
+    }
+    shown
+}
+
 fn body(sending: &Sending<'_>) -> Json {
     let notification = sending.notification;
     let mut blocks = vec![paragraph(&notification.title(), true)];
-    let about = about_change(notification);
-    blocks.extend(
-        about
-            .iter()
-            .flat_map(|text| text.lines())
-            .take(LINES_MAX)
-            .map(|line| paragraph(line, false)),
-    );
-    let (mut bytes, mut shown) = (0, 0);
+    // The reason and the effect have a share each, so that neither displaces the other.
+    blocks.extend(about_change(notification).iter().flat_map(|text| paragraphs(text)));
+    let mut bytes: usize = blocks.iter().map(|block| block.to_string().len()).sum();
+    let mut shown = 0;
     for alert in &notification.alerts {
         let title = paragraph(&headline(alert), notification.event == Event::Firing);
         let text = paragraph(&details(alert).join("\n"), false);
@@ -77,4 +89,16 @@ pub async fn send(sending: &Sending<'_>) -> Result<Attempt, Failure> {
         return Ok(failed(problem, &response));
     }
     Ok(attempt)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_that_do_not_fit_are_counted() {
+        assert_eq!(paragraphs(&"a reason\n".repeat(41)).len(), 41);
+        let long = paragraphs(&format!("{}\n", "x".repeat(900)).repeat(20));
+        assert_eq!(long.last(), Some(&paragraph("and 12 more lines", false)));
+    }
 }

@@ -78,11 +78,18 @@ impl Answer {
             StatusCode::CONFLICT => StatusCode::SERVICE_UNAVAILABLE,
             other => other,
         };
+        let message = match &*problem.code {
+            // Vault's words, after which its agent logs in again.
+            "INVALID_TOKEN" if problem.message.starts_with("etcdserver") => {
+                "permission denied: invalid token"
+            }
+            _ => problem.message.trim_start_matches("etcdserver: "),
+        };
         let errors = match hint {
             // Clients recognise a missing secret by an empty list.
             _ if status == StatusCode::NOT_FOUND => vec![],
-            Some(hint) => vec![format!("{}; {hint}", problem.message)],
-            None => vec![problem.message.clone()],
+            Some(hint) => vec![format!("{message}; {hint}")],
+            None => vec![message.to_owned()],
         };
         Self { status, body: json!({"errors": errors}) }
     }

@@ -1,7 +1,8 @@
 //! Logins and tokens of Vault's clients. A login verifies the JWT and returns it as the token, so it needs no state and no write.
 //!
-//! Such a token cannot be renewed or revoked, which Vault calls a batch token. Its permissions are those of the bindings: the role
-//! that a client names has no effect.
+//! Such a token cannot be extended or revoked. It is declared as renewable nevertheless, like a token of Vault at its maximum
+//! lifetime: Spring Vault logs in again only after a renewal has shown that its token is about to end. Its permissions are those of
+//! the bindings: the role that a client names has no effect.
 
 use axum::body::Body;
 use http::request::Parts;
@@ -87,11 +88,11 @@ impl Vault {
             ("lookup-self", _) => Ok(Answer::data(&token)),
             // For clients that renew in any case. Vault answers like this after the maximum lifetime of a token.
             ("renew-self", true) => Ok(auth_answer(&token).with_warning(
-                "the end of the token does not change: tokens of Meridian cannot be renewed",
+                "the end of the token does not change: tokens of Meridian cannot be extended",
             )),
             ("revoke-self", true) => {
                 let id = token.get("accessor").and_then(Json::as_str).filter(|id| !id.is_empty());
-                // Clients also send this for batch tokens when they end.
+                // Clients also send this for the tokens of logins when they end.
                 if let Some(id) = id {
                     self.pipeline.reject_on_learner()?;
                     let change = AccessChange::TokenRevoke { id: id.into() };
@@ -162,6 +163,7 @@ impl Vault {
             None => self.pipeline.authn.until_ms(&view, &ctx.requester),
         };
         let token = token.filter(|_| matches!(presented(ctx), Some(PresentedToken::Token(_))));
+        let is_of_login = matches!(presented(ctx), Some(PresentedToken::Jwt(_)));
         let now_ms = unix_ms();
         let issued_ms = token.as_ref().map_or(now_ms, |token| token.issued_ms);
         // Zero would mean that the token never ends.
@@ -190,9 +192,9 @@ impl Vault {
             "orphan": true,
             "path": "auth/token/create",
             "policies": roles.collect::<Vec<_>>(),
-            "renewable": false,
+            "renewable": is_of_login,
             "ttl": seconds_from(now_ms),
-            "type": if token.is_some() || identity.is_none() { "service" } else { "batch" },
+            "type": if token.is_some() || identity.is_none() || is_of_login { "service" } else { "batch" },
         }))
     }
 }
@@ -207,7 +209,7 @@ fn auth_answer(token: &Json) -> Answer {
         "token_policies": member("policies"),
         "metadata": {"name": member("display_name")},
         "lease_duration": member("ttl"),
-        "renewable": false,
+        "renewable": member("renewable"),
         "entity_id": "",
         "token_type": member("type"),
         "orphan": true,

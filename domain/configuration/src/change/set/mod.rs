@@ -270,7 +270,7 @@ impl ChangeSet {
             .iter()
             .map(|edit| if waits { edit.level_for_proposal() } else { edit.level_for_commit() });
         let owner = if self.owner.is_empty() { level::FIRST } else { level::CHANGE_OWNERS };
-        let owner = if self.files.is_empty() { owner } else { level::VERSION_0_2_0 };
+        let owner = if self.files.is_empty() { owner } else { level::APPLIED_FILES };
         let needed = needed.max().unwrap_or(level::FIRST).max(owner);
         if level < needed {
             return Err(Rejection::LevelTooLow { level, needed });

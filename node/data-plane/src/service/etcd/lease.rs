@@ -2,12 +2,16 @@
 //!
 //! Grants and revocations go through the log. Only the leader knows the remaining times and renews leases; other
 //! members ask it over the peer port.
+//!
+//! etcd's clients send the renewals of all their leases through one stream. All that wait are renewed together, so their rate does not
+//! depend on the distance between the members.
 
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::try_join_all;
 use futures::{Stream, StreamExt};
 use meridian_domain::access::Action;
 use meridian_domain::intent::Intent;
@@ -28,8 +32,9 @@ use prost::Message;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::batches::in_batches;
 use crate::authn::{Requester, unix_ms};
-use crate::leases::{Lessor, RemainingTime};
+use crate::leases::Lessor;
 use crate::metering::RequestKind;
 use crate::metrics::metric;
 use crate::pipeline::{Consistency, Pipeline};
@@ -37,10 +42,16 @@ use crate::request::RequestContext;
 use crate::service::Answer;
 use crate::status::RequestError;
 
-/// The peer method that renews a lease on the leader: [`LeaseQuestion`] to [`LeaseAnswer`].
+/// The peer method that renews leases on the leader: [`LeaseQuestion`] to [`LeaseAnswer`].
 pub const ASK_RENEW: u16 = 1;
 /// The peer method that returns the remaining time of a lease, with the same messages.
 pub const ASK_REMAINING_TIME: u16 = 2;
+
+/// The maximum number of renewals of a stream that are confirmed together. As many more can wait; beyond that, the flow control of
+/// the transport stops the client.
+const RENEWALS_AT_ONCE: usize = 8_192;
+/// The maximum number of concurrent renewals at a leader that does not know batches.
+const SINGLE_RENEWALS_AT_ONCE: usize = 256;
 
 /// Pause between attempts while there is no lessor.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -82,15 +93,13 @@ impl Lease {
         if self.pipeline.store.tenant(id).is_none() {
             self.pipeline.replica.read_barrier(deadline).await?;
         }
-        let left = match self.pipeline.store.tenant(id) {
-            None => None,
-            Some(tenant) => self.ask_here(method, &tenant, question.id, deadline).await?,
+        let answer = match self.pipeline.store.tenant(id) {
+            None => LeaseAnswer {
+                more_granted_seconds: vec![0; question.more_ids.len()],
+                ..LeaseAnswer::default()
+            },
+            Some(tenant) => self.ask_here(method, &tenant, &question, deadline).await?,
         };
-        let answer = left.map_or_else(LeaseAnswer::default, |left| LeaseAnswer {
-            found: true,
-            left_seconds: left.remaining_seconds,
-            granted_seconds: left.granted_seconds,
-        });
         Ok(answer.encode_to_vec().into())
     }
 
@@ -99,14 +108,15 @@ impl Lease {
         &self,
         method: u16,
         tenant: &Arc<Tenant>,
-        id: i64,
+        (id, more_ids): (i64, &[i64]),
         deadline: Instant,
-    ) -> Result<Option<RemainingTime>, RequestError> {
+    ) -> Result<LeaseAnswer, RequestError> {
+        let question = LeaseQuestion { tenant: tenant.id().0, id, more_ids: more_ids.to_vec() };
         loop {
             let requested = if self.pipeline.leadership.borrow().is_leader {
-                self.ask_here(method, tenant, id, deadline).await
+                self.ask_here(method, tenant, &question, deadline).await
             } else {
-                self.ask_leader(method, tenant, id, deadline).await
+                self.ask_leader(method, &question, deadline).await
             };
             let again = Instant::now() + RETRY_PAUSE;
             match requested {
@@ -122,32 +132,66 @@ impl Lease {
         &self,
         method: u16,
         tenant: &Arc<Tenant>,
-        id: i64,
+        question: &LeaseQuestion,
         deadline: Instant,
-    ) -> Result<Option<RemainingTime>, RequestError> {
-        if method == ASK_RENEW {
-            self.lessor.renew(tenant, id, deadline).await
-        } else {
-            self.lessor.remaining_time(tenant, id, deadline).await
+    ) -> Result<LeaseAnswer, RequestError> {
+        if method != ASK_RENEW {
+            let left = self.lessor.remaining_time(tenant, question.id, deadline).await?;
+            return Ok(left.map_or_else(LeaseAnswer::default, |left| LeaseAnswer {
+                found: true,
+                left_seconds: left.remaining_seconds,
+                granted_seconds: left.granted_seconds,
+                more_granted_seconds: vec![],
+            }));
         }
+        let ids = [&[question.id], question.more_ids.as_slice()].concat();
+        let renewed = self.lessor.renew(tenant, &ids, deadline).await?;
+        let mut seconds = renewed.into_iter().map(Option::unwrap_or_default);
+        let first = seconds.next().unwrap_or_default();
+        Ok(LeaseAnswer {
+            found: first > 0,
+            left_seconds: first,
+            granted_seconds: first,
+            more_granted_seconds: seconds.collect(),
+        })
     }
 
     async fn ask_leader(
         &self,
         method: u16,
-        tenant: &Arc<Tenant>,
-        id: i64,
+        question: &LeaseQuestion,
         deadline: Instant,
-    ) -> Result<Option<RemainingTime>, RequestError> {
-        let question = LeaseQuestion { tenant: tenant.id().0, id };
+    ) -> Result<LeaseAnswer, RequestError> {
         let body = question.encode_to_vec().into();
         let answer = self.pipeline.replica.request_leader(method, body, deadline).await?;
-        let answer =
-            LeaseAnswer::decode(answer).map_err(|_| RequestError::from(Unavailable::NotCapable))?;
-        Ok(answer.found.then_some(RemainingTime {
-            remaining_seconds: answer.left_seconds,
-            granted_seconds: answer.granted_seconds,
-        }))
+        LeaseAnswer::decode(answer).map_err(|_| Unavailable::NotCapable.into())
+    }
+
+    /// Renews leases together. Returns the granted TTL of each in seconds; zero if it does not exist.
+    async fn renew_at_leader(
+        &self,
+        tenant: &Arc<Tenant>,
+        ids: &[i64],
+    ) -> Result<Vec<i64>, RequestError> {
+        let Some((first, more)) = ids.split_first() else {
+            return Ok(vec![]);
+        };
+        let deadline = || Instant::now() + self.pipeline.settings.request_timeout();
+        let answer = self.ask(ASK_RENEW, tenant, (*first, more), deadline()).await?;
+        let mut seconds = vec![answer.granted_seconds];
+        if answer.more_granted_seconds.len() == more.len() {
+            seconds.extend(answer.more_granted_seconds);
+            return Ok(seconds);
+        }
+        // A leader of an earlier version has renewed only the first lease. Its concurrent renewals share their confirmations.
+        for part in more.chunks(SINGLE_RENEWALS_AT_ONCE) {
+            let mut asked = vec![];
+            for id in part {
+                asked.push(self.ask(ASK_RENEW, tenant, (*id, &[]), deadline()));
+            }
+            seconds.extend(try_join_all(asked).await?.iter().map(|answer| answer.granted_seconds));
+        }
+        Ok(seconds)
     }
 
     /// Waits until the caller's credentials are no longer valid, and returns the error. So idle streams end, too.
@@ -176,21 +220,53 @@ impl Lease {
         }
     }
 
+    /// Answers the renewals that were waiting on a stream, in their order. An error is the last answer.
     async fn renew(
-        &self,
-        ctx: &RequestContext,
-        id: i64,
-    ) -> Result<LeaseKeepAliveResponse, RequestError> {
-        let tenant = self.pipeline.tenant(ctx).await?;
-        // Checked for each renewal, so that revoked permissions end the stream.
-        self.pipeline.permit(ctx, &tenant, Action::KeepAlive(id)).await?;
-        // A rejected renewal would end the leases and locks of all programs because one of them sends too many requests.
-        self.pipeline.count_always(&tenant, RequestKind::Read);
+        self,
+        ctx: RequestContext,
+        requests: Vec<Result<LeaseKeepAliveRequest, Status>>,
+    ) -> Vec<Result<LeaseKeepAliveResponse, Status>> {
+        let tenant = match self.pipeline.tenant(&ctx).await {
+            Ok(tenant) => tenant,
+            Err(error) => return vec![Err(error.into())],
+        };
+        let (mut ids, mut end) = (Vec::with_capacity(requests.len()), None);
+        for request in requests {
+            match self.admit_renewal(&ctx, &tenant, request).await {
+                Ok(id) => ids.push(id),
+                Err(status) => {
+                    end = Some(Err(status));
+                    break;
+                }
+            }
+        }
         // Read before the renewal: a response must not report a renewal at a revision after the end of the lease.
         let header = self.pipeline.header(tenant.root().revision());
-        let deadline = Instant::now() + self.pipeline.settings.request_timeout();
-        let left = self.ask(ASK_RENEW, &tenant, id, deadline).await?;
-        Ok(wire::kept_alive(header, id, left.map(|left| left.granted_seconds)))
+        let seconds = match self.renew_at_leader(&tenant, &ids).await {
+            Ok(seconds) => seconds,
+            Err(error) => return vec![Err(error.into())],
+        };
+        let answers = ids.into_iter().zip(seconds);
+        let answers =
+            answers.map(|(id, ttl)| Ok(wire::kept_alive(header, id, (ttl > 0).then_some(ttl))));
+        answers.chain(end).collect()
+    }
+
+    /// Checks and counts one renewal. Returns its lease.
+    async fn admit_renewal(
+        &self,
+        ctx: &RequestContext,
+        tenant: &Arc<Tenant>,
+        request: Result<LeaseKeepAliveRequest, Status>,
+    ) -> Result<i64, Status> {
+        let id = request?.id;
+        // A batch is long, and must not delay the other requests of this thread.
+        tokio::task::coop::consume_budget().await;
+        // Checked for each renewal, so that revoked permissions end the stream.
+        self.pipeline.permit(ctx, tenant, Action::KeepAlive(id)).await?;
+        // A rejected renewal would end the leases and locks of all programs because one of them sends too many requests.
+        self.pipeline.count_always(tenant, RequestKind::Read);
+        Ok(id)
     }
 }
 
@@ -261,13 +337,8 @@ impl lease_server::Lease for Lease {
         self.pipeline.authenticate_for_stream(&mut ctx);
         let (service, requests) = (self.clone(), request.into_inner());
         let over = service.clone().wait_until_unauthenticated(ctx.clone());
-        // Sequentially, in order. The flow control of the transport limits waiting requests.
-        let answers = requests.then(move |next| {
-            let (service, ctx) = (service.clone(), ctx.clone());
-            async move {
-                let id = next?.id;
-                service.renew(&ctx, id).await.map_err(Status::from)
-            }
+        let answers = in_batches(requests, RENEWALS_AT_ONCE, move |batch| {
+            service.clone().renew(ctx.clone(), batch)
         });
         let over = futures::stream::once(over).map(Err);
         let answers =
@@ -290,9 +361,9 @@ impl lease_server::Lease for Lease {
             return Ok(Response::new(wire::time_to_live(header, id, None)));
         };
         let tenant = self.pipeline.known_tenant(&ctx)?;
-        let left = self.ask(ASK_REMAINING_TIME, &tenant, id, ctx.deadline).await?;
-        let remaining = left.map(|left| wire::Remaining {
-            seconds: left.remaining_seconds,
+        let left = self.ask(ASK_REMAINING_TIME, &tenant, (id, &[]), ctx.deadline).await?;
+        let remaining = left.found.then_some(wire::Remaining {
+            seconds: left.left_seconds,
             granted_seconds: left.granted_seconds,
             keys,
         });

@@ -2,6 +2,7 @@
 
 pub mod alarms;
 pub mod auth;
+mod batches;
 pub mod cluster;
 pub mod election;
 pub mod kv;

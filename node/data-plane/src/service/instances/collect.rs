@@ -10,6 +10,8 @@
 //! processes has the reports of all that have a stream at some member. Its newest report always counts, so that it does not disappear
 //! when it crashes.
 //!
+//! A process whose token was replaced has reports under two identities. Only the later one counts.
+//!
 //! Servers replace their workers from time to time. A worker that says so with a last report, while others go on, is no restart.
 
 use std::collections::BTreeMap;
@@ -124,8 +126,11 @@ pub async fn page(pipeline: &Pipeline, question: &peer::InstanceQuestion) -> Pag
     merge(ask_members(pipeline, ASK_INSTANCES, question, deadline).await)
 }
 
+/// The processes of instances, by the key of the instance and the number of the process.
+type Processes = BTreeMap<String, BTreeMap<u64, peer::InstanceEntry>>;
+
 fn merge(answers: Vec<(String, Option<peer::InstanceAnswer>)>) -> Page {
-    let mut instances: BTreeMap<String, BTreeMap<u64, peer::InstanceEntry>> = BTreeMap::new();
+    let mut instances = Processes::new();
     let mut page = Page::default();
     for (member, answer) in answers {
         let Some(answer) = answer else {
@@ -149,6 +154,7 @@ fn merge(answers: Vec<(String, Option<peer::InstanceAnswer>)>) -> Page {
             known.is_connected = is_connected;
         }
     }
+    follow_identities(&mut instances);
     for (key, processes) in instances {
         if page.next.as_ref().is_some_and(|next| key > *next) {
             break;
@@ -157,6 +163,37 @@ fn merge(answers: Vec<(String, Option<peer::InstanceAnswer>)>) -> Page {
         page.instances.extend(combine(key, processes.into_values().collect()));
     }
     page
+}
+
+/// Keeps each process only under the identity of its latest report.
+///
+/// The number of a process is random, and no API shows it, so a caller cannot hide the report of another one. That is not so for small
+/// numbers, which a program may have chosen itself.
+fn follow_identities(instances: &mut Processes) {
+    let mut identities: BTreeMap<(&str, u64), Vec<(&String, &peer::InstanceEntry)>> =
+        BTreeMap::new();
+    for (key, processes) in &*instances {
+        let instance = key.match_indices('/').nth(1).and_then(|(at, _)| key.get(..at));
+        for (process, entry) in processes.range(u64::from(u32::MAX)..) {
+            identities.entry((instance.unwrap_or(key), *process)).or_default().push((key, entry));
+        }
+    }
+    let mut moves = vec![];
+    for ((_, process), all) in identities.into_iter().filter(|(_, all)| all.len() > 1) {
+        let reported = all.iter().filter(|(_, entry)| !entry.report.is_empty());
+        if let Some((latest, _)) = reported.min_by_key(|(_, entry)| entry.age_ms) {
+            let others = all.iter().filter(|(key, _)| key != latest);
+            moves.extend(others.map(|(key, _)| (process, (*key).clone(), (*latest).clone())));
+        }
+    }
+    for (process, from, to) in moves {
+        let earlier = instances.get_mut(&from).and_then(|processes| processes.remove(&process));
+        let latest = instances.get_mut(&to).and_then(|processes| processes.get_mut(&process));
+        if let Some((earlier, latest)) = earlier.zip(latest) {
+            // A stream keeps the token with which it was opened.
+            latest.is_connected |= earlier.is_connected;
+        }
+    }
 }
 
 /// The instance of some processes. `None` if all have ended, or none has reported.
@@ -260,6 +297,26 @@ mod tests {
         assert_eq!(revision(&[(1, old), (2, new), (2, None)], &[1]), old);
         assert_eq!(revision(&[(1, old), (2, new), (2, None)], &[]), None);
         assert_eq!(revision(&[], &[1]), None);
+    }
+
+    #[test]
+    fn a_process_with_a_replaced_token_is_listed_once_and_hides_no_other() {
+        let listed = |processes: [u64; 2]| {
+            let reports = [("old", 9_000, true), ("new", 5, false)].into_iter().zip(processes);
+            let instances = reports.map(|((who, age_ms, is_connected), process)| {
+                let key = format!("shop/web/token:{who}");
+                let report = entry("web", 1, Some(1));
+                peer::InstanceEntry { key, process, age_ms, is_connected, ..report }
+            });
+            let answer = peer::InstanceAnswer { instances: instances.collect(), more: false };
+            let page = merge(vec![("a".into(), Some(answer))]);
+            assert_eq!(page.sound, 1);
+            page.instances.iter().map(Instance::who).collect::<Vec<_>>().join(" ")
+        };
+        let random = 0x5eed_1234_5678_9abc;
+        assert_eq!(listed([random, random]), "token:new");
+        assert_eq!(listed([random, random + 1]), "token:new token:old");
+        assert_eq!(listed([1, 1]), "token:new token:old");
     }
 
     #[test]

@@ -189,6 +189,24 @@ impl<M: Member> Stream<M> {
 
     /// Takes a turn. Returns true if another turn should follow immediately.
     fn turn(&mut self, cx: &mut Context<'_>) -> bool {
+        let more = self.serve(cx);
+        // Checked after the waker is registered, because the stop wakes the stream.
+        if !self.shared.background.is_stopped() {
+            return more;
+        }
+        // A last progress notification lets the watcher of a quiet key continue elsewhere, although its last event is compacted.
+        let watches: Vec<_> = self.session.each().collect();
+        for (slot, _, notes) in watches {
+            self.session.set_notes(slot, notes & !QUIET);
+        }
+        self.ticked = true;
+        self.serve(cx);
+        self.end = Some(Unavailable::Stopped.into());
+        true
+    }
+
+    /// The four steps of a turn.
+    fn serve(&mut self, cx: &mut Context<'_>) -> bool {
         let mut more = self.handle_requests(cx);
         self.ticked |= self.ticker.as_mut().is_some_and(|ticker| ticker.tick(cx));
         let mut current_at = None;
@@ -282,9 +300,6 @@ impl<M: Member> Stream<M> {
     }
 
     fn reason_to_end(&self) -> Option<RequestError> {
-        if self.shared.background.is_stopped() {
-            return Some(Unavailable::Stopped.into());
-        }
         if self.session.hub().is_closed() {
             let name = self.source.tenant().to_string();
             return Some(Rejection::TenantNotFound { name }.into());

@@ -50,6 +50,19 @@ async fn a_member_that_stops_ends_every_stream() {
 }
 
 #[tokio::test]
+async fn a_member_that_stops_tells_watchers_of_quiet_keys_how_far_they_are() {
+    let fixture = World::new().await;
+    let mut client = fixture.stream().await;
+    client.created(WatchCreateRequest { progress_notify: true, ..on("quiet") }).await;
+    fixture.put("other", "1");
+    fixture.put("other", "2");
+    fixture.watches.stop();
+    let last = client.try_next().await.unwrap().unwrap();
+    assert_eq!((last.header.unwrap().revision, last.events.len()), (3, 0));
+    ends_with(client.try_next().await, Code::Unavailable, "etcdserver: server stopped");
+}
+
+#[tokio::test]
 async fn a_tenant_that_is_removed_ends_its_streams() {
     let fixture = World::new().await;
     let (name, quota) = (tenant("gone"), meridian_domain::tenant::Quota::default());

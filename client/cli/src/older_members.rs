@@ -1,0 +1,56 @@
+//! Options that members of earlier versions would ignore.
+//!
+//! A member skips fields and headers that it does not know, and executes the rest of the request: it would write a secret at once that
+//! was only to be proposed. So a command with such an option first asks the members at its endpoints, and sends nothing if one is too old.
+
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use meridian_client::config::api;
+use meridian_client::{Client, Kind};
+use meridian_domain::level;
+
+use crate::failure::Failure;
+
+/// How long the question waits for members that do not answer. The command will not use them either.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Fails if the member at an endpoint would ignore `option`, which came with the features of the level `LEVEL`.
+pub(crate) async fn require<const LEVEL: u32>(
+    client: &Client,
+    option: &str,
+) -> Result<(), Failure> {
+    // The status of the cluster needs a permission that few callers have. But exactly the members that know this level have the
+    // method for applied files, and others say so to every caller.
+    const { assert!(LEVEL == level::APPLIED_FILES, "another level needs another question") };
+    let ask = |endpoint: String| async move {
+        let answer = match client.with_endpoints([endpoint.clone()]) {
+            Ok(member) => {
+                member.change_applied_files(api::ListAppliedFilesRequest::default()).await
+            }
+            Err(error) => Err(error),
+        };
+        (endpoint, answer)
+    };
+    let mut answers: FuturesUnordered<_> = client.endpoints().into_iter().map(ask).collect();
+    let older = async {
+        while let Some((endpoint, answer)) = answers.next().await {
+            match answer {
+                // The cluster has the level, so all members know it.
+                Ok(answer) if answer.supported => break,
+                Err(error) if *error.kind() == Kind::Unsupported => return Some(endpoint),
+                // A member that knows the option honours it or refuses it. The command itself reports all other errors.
+                _ => {}
+            }
+        }
+        None
+    };
+    match tokio::time::timeout(TIMEOUT, older).await {
+        Ok(Some(endpoint)) => Err(Failure::general(format!(
+            "the member at {endpoint} has an earlier version, which would ignore {option}; nothing was sent"
+        ))
+        .hint("name only upgraded members in --endpoints, or upgrade all and run `meridian upgrade finish`")),
+        _ => Ok(()),
+    }
+}
