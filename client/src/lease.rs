@@ -148,9 +148,11 @@ impl Lease {
             let renewals =
                 Request::from_parts(metadata, extensions, futures::stream::iter([renewal]));
             let answers = LeaseClient::new(channel).lease_keep_alive(renewals).await?;
-            let answer = answers.into_inner().message().await?;
+            // The headers name the cluster. Without them, the answer would count as one of a cluster before its recovery.
+            let (headers, mut answers, extensions) = answers.into_parts();
+            let answer = answers.message().await?;
             let answer = answer.ok_or_else(|| Status::unavailable("no answer to a renewal"))?;
-            Ok(Response::new(answer))
+            Ok(Response::from_parts(headers, answer, extensions))
         };
         let call = Call::read("lease keep-alive").to(Destination::Leader).within(limit).urgent();
         let answer = self.client.call(call, request, send).await?;

@@ -86,6 +86,11 @@ pub const CHECKS: &[Check] = &[
         next_step: "run `meridian member update` before you remove --initial-cluster from the settings",
     },
     Check {
+        name: "join",
+        find: join,
+        next_step: "add them to `join`; on hosts, run `meridian init` and then each install.sh",
+    },
+    Check {
         name: "history-retention",
         find: history_retention,
         next_step: "start members with --auto-compaction-retention 72h, unless a client such as Kubernetes compacts",
@@ -232,6 +237,18 @@ fn peer_url(pipeline: &Pipeline) -> Option<String> {
     (!is_known).then(|| {
         format!("the peer URL is {}, but the membership has {}", own.join(","), known.join(","))
     })
+}
+
+/// After a lost disk, a member finds its cluster only through `join`.
+fn join(pipeline: &Pipeline) -> Option<String> {
+    let (listed, status) = (pipeline.settings.next_join()?, pipeline.replica.status());
+    let others = status.members.iter().filter(|member| member.voter && member.id != status.id);
+    let missing: Vec<&str> = others
+        .filter(|member| !member.peer_urls.iter().any(|url| listed.contains(url)))
+        .filter_map(|member| member.peer_urls.first().map(String::as_str))
+        .collect();
+    (!listed.is_empty() && !missing.is_empty())
+        .then(|| format!("`join` lacks the voters at {}", missing.join(", ")))
 }
 
 fn history_retention(pipeline: &Pipeline) -> Option<String> {

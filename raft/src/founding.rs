@@ -1,6 +1,6 @@
 //! Whether a member with an empty data directory joins a cluster, founds one, or waits.
 //!
-//! It asks the peers that it lists, and those that the empty ones among them list.
+//! It asks the peers that it lists, and those that the empty ones among them list. With `--join`:
 //!
 //! ```text
 //!   one cluster among them has a leader                                      join it
@@ -12,6 +12,16 @@
 //! the greater name finds the other empty, in a cluster or silent, and founds in none of these cases. Only lists without any connection
 //! give two clusters.
 //!
+//! With etcd's flags `--initial-*`, the ids follow from the list, and only an operator adds members:
+//!
+//! ```text
+//!   a cluster among them lists this member as added                          take that entry
+//!   the state is `existing`, or one of them belongs to another cluster       end with an error
+//!   one of them has begun the cluster of the list                            take part in it
+//!   one of them does not answer                                              wait
+//!   all are empty                                                            found the cluster of the list
+//! ```
+//!
 //! Deliberately absent: a majority or a timeout. The peer that does not answer may be the only one with data.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +30,7 @@ use std::io;
 use meridian_domain::limits::MEMBERS_MAX;
 use meridian_proto::peer::EmptyMember;
 
-use crate::join::{self, ExistingCluster, PeerAnswer};
+use crate::join::{self, AddedMember, ExistingCluster, JoinError, PeerAnswer};
 use crate::network::dial::DialError;
 use crate::network::tls::SharedTls;
 
@@ -30,13 +40,30 @@ const URLS_MAX: usize = 4 * MEMBERS_MAX;
 /// The answers of the peers, by URL.
 pub type Answers = BTreeMap<String, PeerAnswer>;
 
+/// How the settings of an empty member let it become part of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Way {
+    /// `--join`: the leader admits it.
+    Asking,
+    /// `--initial-cluster-state new`, with the ids that follow from the list.
+    Initial { cluster_id: u64, id: u64 },
+    /// `--initial-cluster-state existing`: an operator has added it.
+    Added,
+}
+
 /// The next step of an empty member.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step {
     /// Ask the leader of this cluster for admission.
     Join { cluster: ExistingCluster, leader_urls: Vec<String> },
-    /// Found a cluster alone.
+    /// Take the entry that an operator has added.
+    Added(AddedMember),
+    /// Take part in the cluster that other initial members have begun.
+    Follow,
+    /// Found a cluster: alone, or with the other initial members.
     Found,
+    /// End the start: waiting would not help.
+    Fail(JoinError),
     /// Ask again later.
     Wait(Obstacle),
 }
@@ -56,7 +83,7 @@ pub enum Obstacle {
     #[error("{url} belongs to cluster {cluster_id:x}, but names no leader: {reason}")]
     WithoutList { url: String, cluster_id: u64, reason: String },
     #[error(
-        "no listed peer has a cluster, and a new one is founded only when all answer: {0}. Start these members, or correct --join"
+        "no listed peer has a cluster, and a new one is founded only when all answer: {0}. Start these members, or correct their list"
     )]
     Silent(String),
     #[error(
@@ -108,7 +135,76 @@ fn empty_peers<'a>(own: &EmptyMember, answers: &'a Answers) -> Vec<&'a EmptyMemb
 }
 
 /// Decides the next step from the answers of a [`survey`].
-pub fn decide(own: &EmptyMember, answers: &Answers) -> Step {
+pub fn decide(own: &EmptyMember, way: Way, answers: &Answers) -> Step {
+    match way {
+        Way::Asking => decide_asking(own, answers),
+        Way::Initial { cluster_id, id } => decide_initial(own, cluster_id, id, answers),
+        Way::Added => find_entry(&own.peer_urls, answers).map_or_else(Step::Fail, Step::Added),
+    }
+}
+
+fn decide_initial(own: &EmptyMember, own_cluster: u64, id: u64, answers: &Answers) -> Step {
+    let (mut has_begun, mut other) = (false, None);
+    for (url, answer) in answers {
+        match answer {
+            PeerAnswer::Member { cluster, .. } if !cluster.contains(own_cluster, id) => {
+                if let Some(added) = cluster.added_with_urls(&own.peer_urls) {
+                    return Step::Added(added);
+                }
+                other = Some((url, cluster.cluster_id));
+            }
+            PeerAnswer::WithoutList { cluster_id, .. } if *cluster_id != own_cluster => {
+                other = Some((url, *cluster_id));
+            }
+            PeerAnswer::Member { .. } | PeerAnswer::WithoutList { .. } => has_begun = true,
+            PeerAnswer::Empty(_) | PeerAnswer::Silent(_) => {}
+        }
+    }
+    if let Some((url, cluster_id)) = other {
+        let (url, name, urls) = (url.clone(), own.name.clone(), own.peer_urls.join(","));
+        return Step::Fail(JoinError::Unexpected { url, cluster_id, name, urls });
+    }
+    if has_begun {
+        return Step::Follow;
+    }
+    check_all_empty(own, answers).map_or_else(Step::Wait, |()| Step::Found)
+}
+
+/// Finds the cluster that lists the member with the URLs `own`.
+///
+/// A member of another cluster may answer at one of the addresses, for example one that was left running when the cluster was
+/// restored from a backup. Its answer does not count if a cluster with a leader lists the new member, too.
+fn find_entry(own: &[String], answers: &Answers) -> Result<AddedMember, JoinError> {
+    let mut missing = JoinError::NoAnswer("no peer URLs were given".into());
+    let mut found: Vec<AddedMember> = vec![];
+    for (url, answer) in answers {
+        let is_silent_so_far = matches!(missing, JoinError::NoAnswer(_));
+        let cluster = match answer.cluster() {
+            Ok(cluster) => cluster,
+            Err(reason) => {
+                if is_silent_so_far {
+                    missing = JoinError::NoAnswer(format!("{url}: {reason}"));
+                }
+                continue;
+            }
+        };
+        match cluster.member_with_urls(own) {
+            Ok(member) if cluster.leader.is_some() => return Ok(cluster.added(member.id)),
+            Ok(member) => found.push(cluster.added(member.id)),
+            // The cluster with a leader is the one that the operator adds members to.
+            Err(error) if is_silent_so_far || cluster.leader.is_some() => missing = error,
+            Err(_) => {}
+        }
+    }
+    let mut found = found.into_iter();
+    let first = found.next().ok_or(missing)?;
+    match found.find(|other| other.cluster_id != first.cluster_id) {
+        Some(other) => Err(JoinError::Ambiguous(first.cluster_id, other.cluster_id)),
+        None => Ok(first),
+    }
+}
+
+fn decide_asking(own: &EmptyMember, answers: &Answers) -> Step {
     let mut led: BTreeMap<u64, (&ExistingCluster, Vec<String>)> = BTreeMap::new();
     for (url, answer) in answers {
         let PeerAnswer::Member { id, cluster } = answer else {
@@ -217,7 +313,10 @@ mod tests {
     }
 
     fn founders(running: &[EmptyMember]) -> Vec<&EmptyMember> {
-        running.iter().filter(|own| decide(own, &answers(own, running)) == Step::Found).collect()
+        running
+            .iter()
+            .filter(|own| decide_asking(own, &answers(own, running)) == Step::Found)
+            .collect()
     }
 
     fn member(cluster_id: u64, id: u64, leader: Option<u64>) -> PeerAnswer {
@@ -267,8 +366,9 @@ mod tests {
     #[test]
     fn a_member_joins_the_only_cluster_with_a_leader() {
         let own = empty(0, &[0, 1, 2]);
-        let step =
-            |first, second| decide(&own, &Answers::from([(url(1), first), (url(2), second)]));
+        let step = |first, second| {
+            decide_asking(&own, &Answers::from([(url(1), first), (url(2), second)]))
+        };
         let joined = step(member(7, 1, None), member(8, 2, Some(3)));
         assert!(
             matches!(&joined, Step::Join { cluster, leader_urls } if cluster.cluster_id == 8 && *leader_urls == [url(3)]),
@@ -278,5 +378,44 @@ mod tests {
         assert_eq!(two, Step::Wait(Obstacle::TwoClusters(7, 8)));
         let lost = step(PeerAnswer::Empty(empty(1, &[0, 1, 2])), member(7, 2, None));
         assert_eq!(lost, Step::Wait(Obstacle::NoLeader { url: url(2), cluster_id: 7 }));
+    }
+
+    #[test]
+    fn initial_members_found_their_cluster_only_when_all_answer() {
+        let own = empty(3, &[1, 2, 3]);
+        let step = |first, second| {
+            let answers = Answers::from([(url(1), first), (url(2), second)]);
+            decide(&own, Way::Initial { cluster_id: 7, id: 3 }, &answers)
+        };
+        let waiting = |number| PeerAnswer::Empty(empty(number, &[]));
+        let silent = || PeerAnswer::Silent(DialError::NotListening(url(2)));
+        assert_eq!(step(waiting(1), waiting(2)), Step::Found);
+        assert!(matches!(step(waiting(1), silent()), Step::Wait(Obstacle::Silent(_))));
+        assert_eq!(step(member(7, 1, None), silent()), Step::Follow);
+        let other = step(member(7, 1, None), member(8, 2, None));
+        assert!(matches!(other, Step::Fail(JoinError::Unexpected { cluster_id: 8, .. })));
+    }
+
+    #[test]
+    fn an_added_member_joins_the_only_cluster_that_lists_it() {
+        let step = |own, first, second| {
+            let answers = Answers::from([(url(1), first), (url(2), second)]);
+            match decide(&empty(own, &[1, 2]), Way::Added, &answers) {
+                Step::Added(added) => Ok((added.cluster_id, added.id)),
+                Step::Fail(error) => Err(error),
+                other => panic!("{other:?}"),
+            }
+        };
+        let silent = || PeerAnswer::Silent(DialError::NotListening(url(2)));
+        assert_eq!(step(3, member(7, 1, None), silent()), Ok((7, 3)));
+        assert_eq!(step(3, member(7, 1, None), member(7, 2, None)), Ok((7, 3)));
+        assert_eq!(step(3, member(7, 1, None), member(8, 2, Some(2))), Ok((8, 3)));
+        assert_eq!(
+            step(3, member(7, 1, None), member(8, 2, None)),
+            Err(JoinError::Ambiguous(7, 8))
+        );
+        let not_added = step(4, member(7, 1, None), silent());
+        assert!(matches!(not_added, Err(JoinError::NotAdded { cluster_id: 7, .. })));
+        assert!(matches!(step(3, silent(), silent()), Err(JoinError::NoAnswer(_))));
     }
 }

@@ -1,10 +1,7 @@
 //! The questions of a process that is not a member yet: what is at a peer URL, and whether the leader admits it.
 //!
 //! A member gets its id from the cluster in one of two ways. The operator adds it (`member add`), and it finds itself in the member
-//! list by its peer URLs ([`find_own`]). Or it asks the leader itself ([`request_admission`]), after [`crate::founding`] has found one.
-//!
-//! A member of another cluster may answer at one of these addresses, for example one that was left running when the
-//! cluster was restored from a backup. Its answer does not count if a cluster with a leader lists the new member, too.
+//! list by its peer URLs. Or it asks the leader itself ([`request_admission`]). [`crate::founding`] chooses between them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -48,6 +45,18 @@ pub enum PeerAnswer {
     Silent(DialError),
 }
 
+impl PeerAnswer {
+    /// The cluster of a member, or why the answer has none.
+    pub(crate) fn cluster(&self) -> Result<&ExistingCluster, String> {
+        match self {
+            Self::Member { cluster, .. } => Ok(cluster),
+            Self::WithoutList { reason, .. } => Err(reason.clone()),
+            Self::Empty(_) => Err("its data directory is empty".into()),
+            Self::Silent(error) => Err(error.to_string()),
+        }
+    }
+}
+
 /// Why the leader has not decided about an admission.
 #[derive(Debug, thiserror::Error)]
 pub enum AdmissionError {
@@ -84,7 +93,7 @@ pub struct AddedMember {
 }
 
 /// Why a cluster cannot be joined.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JoinError {
     /// No member answered; with the last error.
     #[error(
@@ -108,11 +117,19 @@ pub enum JoinError {
          the members of the other cluster from initial-cluster"
     )]
     Ambiguous(u64, u64),
+    /// An initial member has a peer in a cluster that does not list it.
+    #[error(
+        "{url} belongs to cluster {cluster_id:x}, which does not expect this member, so it would found a second cluster. Nothing was \
+         written. To join that cluster, use --join instead of --initial-cluster, or first run `meridian member add {name} --peer-urls \
+         {urls}`. For a new cluster, give all members the same --initial-cluster and --initial-cluster-token, and empty data \
+         directories"
+    )]
+    Unexpected { url: String, cluster_id: u64, name: String, urls: String },
 }
 
 impl ExistingCluster {
     /// The entry of the member with this id.
-    fn added(&self, id: u64) -> AddedMember {
+    pub(crate) fn added(&self, id: u64) -> AddedMember {
         AddedMember {
             cluster_id: self.cluster_id,
             id,
@@ -153,8 +170,8 @@ pub async fn discover(
 ) -> Result<ExistingCluster, JoinError> {
     let mut last = "no peer URLs were given".to_owned();
     for url in peer_urls {
-        match ask_member(cluster, url, tls).await {
-            Ok(existing) if existing.cluster_id == cluster => return Ok(existing),
+        match ask_as(cluster, url, tls).await.cluster() {
+            Ok(existing) if existing.cluster_id == cluster => return Ok(existing.clone()),
             Ok(existing) => {
                 let other = existing.cluster_id;
                 last =
@@ -164,32 +181,6 @@ pub async fn discover(
         }
     }
     Err(JoinError::NoAnswer(last))
-}
-
-/// Asks members, one after the other, for the cluster that the member with the URLs `own` was added to.
-pub async fn find_own(
-    peer_urls: &[String],
-    own: &[String],
-    tls: Option<&SharedTls>,
-) -> Result<AddedMember, JoinError> {
-    let mut last = "no peer URLs were given".to_owned();
-    let mut answers = vec![];
-    for url in peer_urls {
-        match ask_member(NO_CLUSTER, url, tls).await {
-            Ok(existing) => {
-                let leads = existing.leader.is_some();
-                if let (true, Ok(member)) = (leads, existing.member_with_urls(own)) {
-                    return Ok(existing.added(member.id));
-                }
-                answers.push(existing);
-            }
-            Err(reason) => last = format!("{url}: {reason}"),
-        }
-    }
-    if answers.is_empty() {
-        return Err(JoinError::NoAnswer(last));
-    }
-    choose(&answers, own)
 }
 
 /// Asks all members at once whether they reject the new data directory of this member because it published another one before,
@@ -214,41 +205,6 @@ pub async fn rejects_new_directory(
         }
     }
     None
-}
-
-/// Finds the only cluster that lists a member. None of the clusters has a leader.
-fn choose(answers: &[ExistingCluster], own: &[String]) -> Result<AddedMember, JoinError> {
-    let mut found: Option<AddedMember> = None;
-    let mut missing = None;
-    for existing in answers {
-        let earlier = found.as_ref().map(|added| added.cluster_id);
-        match (existing.member_with_urls(own), earlier) {
-            (Ok(_), Some(cluster)) if cluster != existing.cluster_id => {
-                return Err(JoinError::Ambiguous(cluster, existing.cluster_id));
-            }
-            (Ok(member), _) => found = Some(existing.added(member.id)),
-            // The cluster with a leader is the one that the operator adds members to.
-            (Err(error), _) if missing.is_none() || existing.leader.is_some() => {
-                missing = Some(error);
-            }
-            (Err(_), _) => {}
-        }
-    }
-    let missing = missing.unwrap_or_else(|| JoinError::NoAnswer(String::new()));
-    found.ok_or(missing)
-}
-
-async fn ask_member(
-    own_cluster: u64,
-    url: &str,
-    tls: Option<&SharedTls>,
-) -> Result<ExistingCluster, String> {
-    match ask_as(own_cluster, url, tls).await {
-        PeerAnswer::Member { cluster, .. } => Ok(cluster),
-        PeerAnswer::WithoutList { reason, .. } => Err(reason),
-        PeerAnswer::Empty(_) => Err("its data directory is empty".into()),
-        PeerAnswer::Silent(error) => Err(error.to_string()),
-    }
 }
 
 /// Asks what is at a peer URL.
@@ -358,36 +314,4 @@ pub(crate) fn parse_member_list(answer: Body) -> Result<ExistingCluster, String>
         voters: membership.voter_ids().collect(),
         leader: Some(list.leader_id).filter(|id| *id != 0),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-    use super::*;
-
-    #[test]
-    fn a_member_joins_the_only_cluster_that_lists_it() {
-        let own = ["http://new:1".to_owned()];
-        let cluster = |cluster_id, url: &str| ExistingCluster {
-            cluster_id,
-            members: vec![MemberAddress {
-                id: 7,
-                name: String::new(),
-                peer_urls: vec![url.to_owned()],
-            }],
-            locations: BTreeMap::new(),
-            voters: BTreeSet::new(),
-            leader: None,
-        };
-        let ids = |added: AddedMember| (added.cluster_id, added.id);
-        let (lists, other) = (cluster(1, "http://new:1"), cluster(2, "http://old:1"));
-        let both = [other.clone(), lists.clone()];
-        assert_eq!(ids(choose(&both, &own).unwrap()), (1, 7));
-        let twice = [lists.clone(), lists.clone()];
-        assert_eq!(ids(choose(&twice, &own).unwrap()), (1, 7));
-        let error = choose(&[lists, cluster(2, "http://new:1")], &own).unwrap_err();
-        assert!(matches!(error, JoinError::Ambiguous(1, 2)));
-        let error = choose(&[other], &own).unwrap_err();
-        assert!(matches!(error, JoinError::NotAdded { cluster_id: 2, .. }));
-    }
 }

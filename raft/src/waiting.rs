@@ -33,14 +33,33 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// The reason for all other requests.
 const REFUSAL: &str = "its data directory is empty, and it waits to join a cluster";
 
-/// Answers on the listeners until the future is dropped. `called_by` gets the id of a cluster whose member calls.
+/// Notes the cluster of a member that calls.
+pub struct Calls {
+    /// The ids of the other initial members, whose calls belong to the founding.
+    expected: Vec<u64>,
+    cluster_id: AtomicU64,
+}
+
+impl Calls {
+    /// Ignores the calls of the members with these ids.
+    pub fn except(expected: Vec<u64>) -> Self {
+        Self { expected, cluster_id: AtomicU64::new(0) }
+    }
+
+    /// The id of the cluster, if a member has called.
+    pub fn cluster_id(&self) -> Option<u64> {
+        Some(self.cluster_id.load(Ordering::Relaxed)).filter(|id| *id != 0)
+    }
+}
+
+/// Answers on the listeners until the future is dropped.
 pub async fn answer_as_empty(
     listeners: &[TcpListener],
     tls: Option<&SharedTls>,
     own: &EmptyMember,
-    called_by: &AtomicU64,
+    calls: &Calls,
 ) -> Infallible {
-    join_all(listeners.iter().map(|listener| accept(listener, tls, own, called_by))).await;
+    join_all(listeners.iter().map(|listener| accept(listener, tls, own, calls))).await;
     pending().await
 }
 
@@ -48,7 +67,7 @@ async fn accept(
     listener: &TcpListener,
     tls: Option<&SharedTls>,
     own: &EmptyMember,
-    called_by: &AtomicU64,
+    calls: &Calls,
 ) -> Infallible {
     let mut open = FuturesUnordered::new();
     loop {
@@ -57,7 +76,7 @@ async fn accept(
             // The other side reports a connection that failed.
             Some(_) = open.next() => {}
             accepted = listener.accept(), if open.len() < CONNECTIONS_MAX => match accepted {
-                Ok((stream, _)) => open.push(timeout(CONNECTION_TIME, answer(stream, tls, own, called_by))),
+                Ok((stream, _)) => open.push(timeout(CONNECTION_TIME, answer(stream, tls, own, calls))),
                 Err(error) => {
                     tracing::debug!(%error, "could not accept a peer connection");
                     sleep(ACCEPT_PAUSE).await;
@@ -71,7 +90,7 @@ async fn answer(
     stream: TcpStream,
     tls: Option<&SharedTls>,
     own: &EmptyMember,
-    called_by: &AtomicU64,
+    calls: &Calls,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let (reader, mut writer): (Reader, Writer) = if let Some(tls) = tls {
@@ -84,8 +103,8 @@ async fn answer(
     let mut frames = dial::hello_frames(reader);
     let bytes = frames.next().await.ok_or(io::ErrorKind::UnexpectedEof)??;
     let hello = peer::Hello::decode(bytes).map_err(io::Error::other)?;
-    if hello.cluster_id != 0 {
-        called_by.store(hello.cluster_id, Ordering::Relaxed);
+    if hello.cluster_id != 0 && !calls.expected.contains(&hello.member_id) {
+        calls.cluster_id.store(hello.cluster_id, Ordering::Relaxed);
     }
     let mut reply = peer::HelloReply {
         ok: hello.lane() == Lane::Join,

@@ -659,7 +659,7 @@ impl Commands {
             Self::Incident(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Runbook(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Chaos(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
-            Self::Status(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
+            Self::Status(c) => c.own.run(&c.global, &mut c.global.out()).await,
             Self::Upgrade(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Alert(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,
             Self::Alarm(c) => c.own.run(&c.global.client()?, &mut c.global.out()).await,

@@ -45,6 +45,12 @@ impl<'a> Readiness<'a> {
         all
     }
 
+    /// Adds a finding about the files on this computer.
+    pub(super) fn with(mut self, found: Option<&'a MissingForProduction>) -> Self {
+        self.missing.extend(found.map(|found| (found, vec![])));
+        self
+    }
+
     /// Adds its fields to the JSON of the command.
     pub(super) fn add_to(&self, mut json: Value) -> Value {
         let Some(fields) = json.as_object_mut().filter(|_| self.members > 0) else {
@@ -89,7 +95,7 @@ impl<'a> Readiness<'a> {
         }
         for (found, names) in &self.missing {
             let MissingForProduction { check, problem, next_step } = found;
-            let only = if names.len() < self.members {
+            let only = if (1..self.members).contains(&names.len()) {
                 format!(" ({})", names.join(", "))
             } else {
                 String::new()

@@ -7,10 +7,13 @@ use clap::Args;
 use futures::future::join_all;
 use meridian_client::{
     Client, ClusterStatusResponse, ConnectionProblem, Error, Member, MemberStatus, MeridianStatus,
+    MissingForProduction,
 };
 use serde_json::{Value, json};
 
 use super::failure::{Failure, NO_LOGIN};
+use super::global_options::GlobalOptions;
+use super::init::outdated_files;
 use super::out::{Out, member_id, size};
 use super::readiness::Readiness;
 
@@ -36,12 +39,20 @@ struct Answer {
 }
 
 impl Status {
-    pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
-        let mut unlisted = None;
+    pub(super) async fn run(
+        &self,
+        global: &GlobalOptions,
+        out: &mut Out,
+    ) -> Result<ExitCode, Failure> {
+        let client = &global.client()?;
+        let (mut unlisted, mut files) = (None, None);
         let client = match self.cluster.then(|| client.members()) {
             None => client.clone(),
             Some(members) => match members.await {
-                Ok(found) => with_started(client, found.members)?,
+                Ok(found) => {
+                    files = global.cacert().and_then(|ca| outdated_files(ca, &found.members));
+                    with_started(client, found.members)?
+                }
                 Err(error) if error.is_retryable() => {
                     eprintln!(
                         "meridian: only a majority of the members knows all of them; these are the given endpoints"
@@ -73,7 +84,7 @@ impl Status {
             }
         }))
         .await;
-        show(out, &answers)?;
+        show(out, &answers, files.as_ref())?;
         let mut found = answers.iter().filter_map(|answer| answer.status.as_ref().ok()).peekable();
         let some_answer = found.peek().is_some();
         let has_leader = found.any(|(status, _)| status.leader_id != 0);
@@ -144,9 +155,14 @@ fn with_urls_of(client: &Client, members: Vec<Member>) -> Result<Client, Failure
     Ok(client.with_endpoints(urls)?)
 }
 
-fn show(out: &mut Out, answers: &[Answer]) -> Result<(), Failure> {
+fn show(
+    out: &mut Out,
+    answers: &[Answer],
+    files: Option<&MissingForProduction>,
+) -> Result<(), Failure> {
     let endpoints: Vec<_> = answers.iter().map(to_json).collect();
-    let readiness = Readiness::of(answers.iter().filter_map(|answer| answer.whole.as_ref()));
+    let readiness =
+        Readiness::of(answers.iter().filter_map(|answer| answer.whole.as_ref())).with(files);
     let json = readiness.add_to(json!({"endpoints": endpoints}));
     let lines = answers.iter().map(|answer| cells(answer).join(", "));
     let row = |answer| {
@@ -305,7 +321,7 @@ mod tests {
 
     #[test]
     fn a_row_contains_role_and_log_position() {
-        let text = printed(OutputFormat::Simple, |out| show(out, &answers()));
+        let text = printed(OutputFormat::Simple, |out| show(out, &answers(), None));
         assert_eq!(text, "http://a:2379, a1, , etcd 3.5.21, 2.00 KiB, leader, 3, 17, 16, \n");
     }
 
@@ -320,13 +336,13 @@ mod tests {
             };
             *own = Some((status, None));
         }
-        let text = printed(OutputFormat::Table, |out| show(out, &answers));
+        let text = printed(OutputFormat::Table, |out| show(out, &answers, None));
         assert!(text.contains("eu/b"), "{text}");
     }
 
     #[test]
     fn programs_get_numbers_and_hexadecimal_ids() {
-        let text = printed(OutputFormat::Json, |out| show(out, &answers()));
+        let text = printed(OutputFormat::Json, |out| show(out, &answers(), None));
         let value: Value = serde_json::from_str(&text).expect("json");
         let first = &value["endpoints"][0];
         assert_eq!((&first["role"], &first["db_size"]), (&json!("leader"), &json!(2048)));

@@ -134,7 +134,7 @@ impl Store {
             RegistrationState::Taken => "taken",
             _ => "waiting",
         };
-        json!({"state": state})
+        json!({"state": state, "trouble": registration.trouble().map(|error| error.to_string())})
     }
 
     fn keep(&mut self, id: String, lease: Lease) -> Value {

@@ -179,11 +179,16 @@ fn the_commands_of_the_first_day_make_a_cluster_that_lasts() {
     );
 
     site.run_as_root(&blocks("A further host", "sh").concat());
+    site.run_as_root("until meridian keys status | grep 'm3, m4'; do sleep 0.2; done");
+    site.expect_error("meridian init member m4 --retire", 2, "still a member");
+    // The member that receives its own removal cannot delete its record.
     site.run_as_root(
-        "until meridian keys status | grep 'm3, m4'; do sleep 0.2; done
-        sed -i 's/,.m4=[0-9.:]*.//' meridian-setup/recovery.toml; meridian init; . meridian-setup/env
-        meridian member remove m4; on m4 stop
-        until meridian keys status -o json | grep -F '[\"m1\",\"m2\",\"m3\"]'; do sleep 0.2; done",
+        "meridian member remove m4 --endpoints https://m4.example:2379; on m4 stop
+        until meridian keys status -o json | grep -F '[\"m1\",\"m2\",\"m3\"]'; do sleep 0.2; done
+        meridian status --cluster | grep 'setup-files: .* have https://m4.example:2379'
+        meridian init member m4 --retire
+        test -z \"$(grep -l https://m4.example:2380 meridian-setup/m[123]/node.toml)\"
+        test -z \"$(meridian status --cluster | grep setup-files)\"",
     );
     the_passphrase_replaces_a_key_file(&site);
     the_recovery_file_and_the_backups_restore_everything(&site);
@@ -284,6 +289,7 @@ fn a_first_host_that_lost_its_disk_founds_no_second_cluster() {
 fn a_grown_cluster_renews_all_hosts_and_replaces_the_disk_of_its_first() {
     let site = Site::new();
     site.run(ONE_HOST);
+    site.run("cp meridian-setup/recovery.toml meridian-setup/env .");
     for host in ["m2", "m3"] {
         site.run_as_root(&format!(
             "meridian init member {host}.example
@@ -292,9 +298,18 @@ fn a_grown_cluster_renews_all_hosts_and_replaces_the_disk_of_its_first() {
             until grep 'ready to serve' {host}/log; do sleep 0.2; done"
         ));
     }
+    // The first host and the files of the first day know no other member.
+    let status = site.run_as_root(
+        "cp recovery.toml env meridian-setup
+        until meridian status --cluster | grep -q 'join (m1.*https://m3.example:2380'; do sleep 0.2; done
+        meridian status --cluster",
+    );
+    assert!(status.contains(&site.map("lack https://m3.example:2379")), "{status}");
     site.run_as_root(&format!(
         "rm -r meridian-setup/m?; meridian init; grep https://m3.example:2379 meridian-setup/env
+        grep m3.example meridian-setup/recovery.toml
         for host in m1 m2 m3; do ssh $host sudo sh < meridian-setup/$host/install.sh; done
+        meridian status --cluster > status; test -z \"$(grep -E 'setup-files|join' status)\"
         on m1 stop; rm -r m1/var/lib/meridian m1/log; on m1 start
         until grep 'ready to serve' m1/log; do sleep 0.2; done
         export MERIDIAN_ENDPOINTS=https://m1.example:2379; {SECRET_IS_READ}"

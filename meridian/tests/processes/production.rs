@@ -145,3 +145,20 @@ fn old_versions_without_a_retention_get_the_day_on_which_they_fill_the_quota() {
     assert!(metrics(&cluster).contains("meridian_quota_full_in_seconds{space=\"quota\"}"));
     wait_until("the log warns", || cluster.log_text(0).contains("fill the quota"));
 }
+
+#[test]
+fn a_built_in_alert_takes_no_revision_from_a_tenant_that_has_only_keys() {
+    let cluster = Processes::start(1);
+    let value = "v".repeat(100_000);
+    let put = || {
+        let printed = cluster.meridian(0, &["kv", "put", "key", &value, "-o", "json"]);
+        serde_json::from_str::<Value>(&printed).unwrap()["revision"].as_i64().unwrap()
+    };
+    let mut last = put();
+    wait_until("the alert is raised", || {
+        let is_raised = cluster.meridian(0, &["alert", "list"]).contains("ClusterFillsUp");
+        last += 1;
+        assert_eq!(put(), last);
+        is_raised
+    });
+}

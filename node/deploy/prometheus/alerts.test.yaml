@@ -221,6 +221,16 @@ tests:
         eval_time: 2h
         exp_samples:
           - {labels: '{alertname="MeridianPeerUrlDiffers"}', value: 1}
+  - name: the check join fails
+    interval: 1h
+    input_series:
+      - {series: 'meridian_node_build_info{job="m", instance="a"}', values: 1x3}
+      - {series: 'meridian_production_missing{job="m", instance="a", check="join"}', values: 1x3}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="MeridianJoinLacksVoters"}', value: 1}
   - name: the check authority fails
     interval: 1h
     input_series:

@@ -444,6 +444,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has another peer URL than the membership says"
           description: "The others may not reach it after their next start. Run `meridian member update`."
+      - alert: MeridianJoinLacksVoters
+        expr: meridian_production_missing{check="join"} == 1
+        for: 1h
+        labels:
+          severity: info
+        annotations:
+          summary: "The settings of {{ $labels.instance }} do not list all voters"
+          description: "After a lost disk, it may not find the cluster. `meridian status` names the URLs that `join` lacks."
       - alert: MeridianAuthorityExpires
         expr: max by (job, namespace) (meridian_production_missing{check="authority"}) == 1
         for: 1h

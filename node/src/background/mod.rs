@@ -13,6 +13,7 @@
 //!   runs        executes the steps of runbooks and chaos experiments
 //!   level       gives a new cluster its level of the record formats
 //!   upgrade     raises the level some days after an upgrade
+//!   departed    deletes the published records of removed members
 //!   growth      measures how fast data and audit trails grow (on every member; proposes nothing)
 //!   journal     replicates the audit journal of this member (on every member)
 //!   encryption  shares the keyring, and encrypts existing data (on every member)
@@ -23,6 +24,7 @@
 
 pub mod checkpoint;
 pub mod compactor;
+pub mod departed;
 pub mod encryption;
 pub mod growth;
 pub mod halt;
@@ -77,6 +79,7 @@ pub fn start(
     spawn(Box::pin(writers::count(Arc::clone(pipeline))));
     spawn(Box::pin(level::raise(Arc::clone(pipeline))));
     spawn(Box::pin(upgrade::finish_when_due(Arc::clone(pipeline))));
+    spawn(Box::pin(departed::forget(Arc::clone(pipeline))));
     spawn(Box::pin(growth::measure(Arc::clone(pipeline))));
     spawn(Box::pin(journal::send(Arc::clone(pipeline))));
     spawn(Box::pin(Arc::clone(controller).run()));

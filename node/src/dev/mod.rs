@@ -88,6 +88,11 @@ pub fn run(matches: &ArgMatches) -> ExitCode {
         }
     };
     let plan = ports::plan(nodes, port, directory.path());
+    if let Err(error) = plan.iter().try_for_each(|member| run::join::permit_founding(&member.data))
+    {
+        eprintln!("meridian dev: {error}");
+        return error.exit_code();
+    }
     // The members start at the same time, so none of them can create the key that they share.
     if let Some(path) = plan.first().map(|member| &member.key_file)
         && !path.exists()

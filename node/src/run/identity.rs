@@ -4,21 +4,20 @@
 //! ```text
 //!   data directory with an identity   the identity is used, also without any --initial-* flag; settings of another cluster or
 //!                                     member are rejected
-//!   new directory, state new          ids are hashes of the initial members' URLs: every initial member computes the same.
-//!                                     If a peer has another cluster, or knows this member with other data, it does not start
+//!   new directory, state new          ids are hashes of the initial members' URLs: every initial member computes the same
 //!   new directory, state existing     the other members are asked; the operator added this member before
-//!   new directory, --join             the leader assigns the id, or the member founds a cluster with random ids (`run::join`)
+//!   new directory, --join             the leader assigns the id, or the member founds a cluster with random ids
 //!   restored from a backup            as state new, but the hash of the backup is part of the ids
 //!   recovered without a majority      random ids: the new cluster begins with this member alone
 //! ```
 //!
-//! [`meridian_raft::identity`] explains why a restored cluster gets new ids, and how its members compute the same ones.
+//! `run::join` asks the peers before a new directory gets its identity. [`meridian_raft::identity`] explains why a restored cluster
+//! gets new ids, and how its members compute the same ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_raft::identity;
-use meridian_raft::join::{self, AddedMember, PeerAnswer};
-use meridian_raft::network::dial::{self, DialError};
+use meridian_raft::join::{self, AddedMember};
 use meridian_raft::network::tls::SharedTls;
 use meridian_raft::roster;
 use meridian_raft::settings::{MemberAddress, Start};
@@ -27,9 +26,6 @@ use crate::directory::{Directory, DirectoryError, Identity, Ids};
 use crate::pipeline::{Phase, joining};
 use crate::run::Failure;
 use crate::settings::{Cluster, Settings, check};
-
-/// How often an initial member asks a peer that listens but does not answer. Each time takes three seconds.
-const BUSY_PEER_ATTEMPTS: usize = 5;
 
 /// The identity of this member, and how it starts if its log is empty.
 pub struct StartIdentity {
@@ -41,53 +37,38 @@ pub struct StartIdentity {
     pub other_peer_urls: BTreeSet<String>,
 }
 
-/// Reads the identity from the data directory; in a new directory, determines it and writes it.
-pub async fn determine_identity(
-    settings: &Settings,
-    directory: &Directory,
-    tls: Option<&SharedTls>,
-) -> Result<StartIdentity, Failure> {
+/// Reads the identity from the data directory.
+pub fn read(settings: &Settings, directory: &Directory) -> Result<StartIdentity, Failure> {
     let members = check::initial_cluster(settings)?;
-    let token = &settings.cluster.initial_cluster_token;
-    let is_new = settings.cluster.initial_cluster_state == "new";
-    let others = check::listed_peer_urls(settings)?;
-    if let Some(known) = directory.identity()? {
-        let ids = known.ids().ok_or_else(|| DirectoryError::Damaged {
-            path: directory.path().to_owned(),
-            what: "the file `identity` contains invalid ids".into(),
-        })?;
-        check_owner(settings, directory, &known, &members)?;
-        // If the cluster does not exist yet, this member may only create the one to which it belongs. The settings may name other
-        // initial members than before, or none.
-        let initial_members = initial_members(&members, &known.token);
-        let all: Vec<u64> = initial_members.iter().map(|member| member.id).collect();
-        let creates_own = all.contains(&ids.member) && identity::cluster_id(&all) == ids.cluster;
-        let start = if is_new && creates_own {
-            Start::NewCluster(initial_members)
-        } else if is_founding(directory, ids) {
-            let peer_urls = settings.advertised_peer_urls().to_vec();
-            let own = MemberAddress { id: ids.member, name: settings.name.clone(), peer_urls };
-            Start::NewCluster(vec![own])
-        } else {
-            Start::Join
-        };
-        let known = known.peer_urls.into_iter().chain(others);
-        return Ok(StartIdentity { ids, start, other_peer_urls: without_own(settings, known) });
-    }
-    let (initial_ids, initial_members) = compute_ids(settings, &members, token);
-    let added = if is_new {
-        check_peers(settings, initial_ids, &others, tls).await?
+    let damaged = || DirectoryError::Damaged {
+        path: directory.path().to_owned(),
+        what: "the file `identity` contains invalid ids".into(),
+    };
+    let known = directory.identity()?.ok_or_else(damaged)?;
+    let ids = known.ids().ok_or_else(damaged)?;
+    check_owner(settings, directory, &known, &members)?;
+    // If the cluster does not exist yet, this member may only create the one to which it belongs. The settings may name other
+    // initial members than before, or none.
+    let initial_members = initial_members(&members, &known.token);
+    let all: Vec<u64> = initial_members.iter().map(|member| member.id).collect();
+    let creates_own = all.contains(&ids.member) && identity::cluster_id(&all) == ids.cluster;
+    let start = if settings.cluster.initial_cluster_state == "new" && creates_own {
+        Start::NewCluster(initial_members)
+    } else if is_founding(directory, ids) {
+        let peer_urls = settings.advertised_peer_urls().to_vec();
+        let own = MemberAddress { id: ids.member, name: settings.name.clone(), peer_urls };
+        Start::NewCluster(vec![own])
     } else {
-        let added = join::find_own(&others, settings.advertised_peer_urls(), tls).await;
-        Some(added.map_err(|error| Failure::Start(error.to_string()))?)
+        Start::Join
     };
-    let (ids, start) = match added {
-        Some(added) => (of_added(settings, &added)?, Start::Join),
-        None => (initial_ids, Start::NewCluster(initial_members)),
-    };
-    check_directory(settings, &ids, &others, tls).await?;
-    begin(settings, directory, ids, members.into_values().flatten().collect())?;
-    Ok(StartIdentity { ids, start, other_peer_urls: others.into_iter().collect() })
+    let known = known.peer_urls.into_iter().chain(check::listed_peer_urls(settings)?);
+    Ok(StartIdentity { ids, start, other_peer_urls: without_own(settings, known) })
+}
+
+/// The ids of this member in the cluster of `--initial-cluster`, and all its members.
+pub(super) fn of_initial(settings: &Settings) -> Result<(Ids, Vec<MemberAddress>), Failure> {
+    let members = check::initial_cluster(settings)?;
+    Ok(compute_ids(settings, &members, &settings.cluster.initial_cluster_token))
 }
 
 /// New ids for a member that founds a cluster alone.
@@ -126,60 +107,6 @@ pub(super) fn begin(
         source: error,
     })?;
     write(settings, directory, ids, peer_urls)
-}
-
-/// Keeps an initial member from founding a cluster beside the one of its peers. Returns its entry if that cluster expects it. Peers that
-/// are down do not count, because a majority of the initial members is enough to start.
-async fn check_peers(
-    settings: &Settings,
-    ids: Ids,
-    others: &[String],
-    tls: Option<&SharedTls>,
-) -> Result<Option<AddedMember>, Failure> {
-    let own_urls = settings.advertised_peer_urls();
-    let mut running = None;
-    for (url, answer) in ask_patiently(others, tls).await {
-        match answer {
-            PeerAnswer::Member { cluster, .. } if !cluster.contains(ids.cluster, ids.member) => {
-                if let Some(added) = cluster.added_with_urls(own_urls) {
-                    return Ok(Some(added));
-                }
-                running = Some((url, cluster.cluster_id));
-            }
-            PeerAnswer::WithoutList { cluster_id, .. } if cluster_id != ids.cluster => {
-                running = Some((url, cluster_id));
-            }
-            _ => {}
-        }
-    }
-    let Some((url, cluster_id)) = running else {
-        return Ok(None);
-    };
-    Err(Failure::Start(format!(
-        "{url} belongs to cluster {cluster_id:x}, which does not expect this member, so it would found a second cluster. Nothing was \
-         written. To join that cluster, use --join instead of --initial-cluster, or first run `meridian member add {} --peer-urls {}`. \
-         For a new cluster, give all members the same --initial-cluster and --initial-cluster-token, and empty data directories",
-        settings.name,
-        own_urls.join(",")
-    )))
-}
-
-/// Asks all peers, and waits some time for those that listen but do not answer: they may be loading their data.
-async fn ask_patiently(urls: &[String], tls: Option<&SharedTls>) -> Vec<(String, PeerAnswer)> {
-    let (mut answers, mut urls) = (vec![], urls.to_vec());
-    for _ in 0..BUSY_PEER_ATTEMPTS {
-        let asked = join::ask_all(&urls, tls).await;
-        urls.clear();
-        for (url, answer) in asked {
-            let is_late = matches!(answer, PeerAnswer::Silent(DialError::TimedOut(_)));
-            if is_late && dial::is_listening(&url).await {
-                urls.push(url);
-            } else {
-                answers.push((url, answer));
-            }
-        }
-    }
-    answers
 }
 
 /// Rejects a new data directory if this member already started with another one. Otherwise a majority of members that lost their
@@ -332,10 +259,20 @@ mod tests {
         Settings::load(None, &given).unwrap()
     }
 
+    /// A start at which no peer objects.
+    fn start(settings: &Settings, directory: &Directory) -> Result<StartIdentity, Failure> {
+        if directory.identity()?.is_none() {
+            let (ids, members) = of_initial(settings)?;
+            let peer_urls = members.into_iter().flat_map(|member| member.peer_urls).collect();
+            begin(settings, directory, ids, peer_urls)?;
+        }
+        read(settings, directory)
+    }
+
     const THREE: &str = "a=http://127.0.0.1:1,b=http://127.0.0.1:2,c=http://127.0.0.1:3";
 
-    #[tokio::test]
-    async fn initial_members_compute_the_same_cluster_id_and_different_member_ids() {
+    #[test]
+    fn initial_members_compute_the_same_cluster_id_and_different_member_ids() {
         let mut seen = vec![];
         for (name, port) in [("a", 1), ("b", 2)] {
             let dir = tempfile::tempdir().unwrap();
@@ -343,8 +280,8 @@ mod tests {
             let url = format!("http://127.0.0.1:{port}");
             let settings =
                 settings(&[("name", name), ("initial-cluster", THREE), ("listen-peer-urls", &url)]);
-            let first = determine_identity(&settings, &directory, None).await.unwrap();
-            let again = determine_identity(&settings, &directory, None).await.unwrap();
+            let first = start(&settings, &directory).unwrap();
+            let again = start(&settings, &directory).unwrap();
             assert_eq!(first.ids, again.ids);
             assert_eq!(first.start, again.start);
             seen.push(first.ids);
@@ -354,25 +291,25 @@ mod tests {
         assert_ne!(seen[0].instance, seen[1].instance);
     }
 
-    #[tokio::test]
-    async fn a_directory_of_another_member_or_cluster_is_rejected_but_new_members_are_allowed() {
+    #[test]
+    fn a_directory_of_another_member_or_cluster_is_rejected_but_new_members_are_allowed() {
         let dir = tempfile::tempdir().unwrap();
         let directory = Directory::open(dir.path()).unwrap();
         let a = ("listen-peer-urls", "http://127.0.0.1:1");
         let first = settings(&[("name", "a"), ("initial-cluster", THREE), a]);
-        determine_identity(&first, &directory, None).await.unwrap();
+        start(&first, &directory).unwrap();
 
         let grown = format!("{THREE},d=http://127.0.0.1:4");
         let grown = settings(&[("name", "a"), ("initial-cluster", &grown), a]);
-        determine_identity(&grown, &directory, None).await.unwrap();
+        start(&grown, &directory).unwrap();
 
         let moved = ("initial-cluster", "a=http://127.0.0.1:5,b=http://127.0.0.1:6");
         let moved = settings(&[("name", "a"), moved, ("listen-peer-urls", "http://127.0.0.1:5")]);
-        determine_identity(&moved, &directory, None).await.unwrap();
+        start(&moved, &directory).unwrap();
 
         let renamed = "x=http://127.0.0.1:1,b=http://127.0.0.1:2";
         let renamed = settings(&[("name", "x"), ("initial-cluster", renamed), a]);
-        determine_identity(&renamed, &directory, None).await.unwrap();
+        start(&renamed, &directory).unwrap();
 
         let other = "x=http://127.0.0.1:8,y=http://127.0.0.1:9";
         let other = settings(&[
@@ -380,9 +317,7 @@ mod tests {
             ("initial-cluster", other),
             ("listen-peer-urls", "http://127.0.0.1:8"),
         ]);
-        let Err(error) = determine_identity(&other, &directory, None).await else {
-            panic!("taken over")
-        };
+        let Err(error) = start(&other, &directory) else { panic!("taken over") };
         assert!(error.to_string().contains("a cluster founded from"), "{error}");
 
         // The copied directory of `a`, started as `b`.
@@ -391,9 +326,7 @@ mod tests {
             ("initial-cluster", THREE),
             ("listen-peer-urls", "http://127.0.0.1:2"),
         ]);
-        let Err(error) = determine_identity(&other, &directory, None).await else {
-            panic!("taken over")
-        };
+        let Err(error) = start(&other, &directory) else { panic!("taken over") };
         let text = error.to_string();
         assert!(text.contains("belongs to the member \"a\""), "{text}");
         assert!(text.contains("meridian member add"), "{text}");
@@ -405,11 +338,11 @@ mod tests {
             a,
             ("initial-cluster-token", "t2"),
         ]);
-        assert!(determine_identity(&token, &directory, None).await.is_err());
+        assert!(start(&token, &directory).is_err());
     }
 
-    #[tokio::test]
-    async fn a_member_starts_again_without_the_flags_for_its_first_start() {
+    #[test]
+    fn a_member_starts_again_without_the_flags_for_its_first_start() {
         let url = ("listen-peer-urls", "http://127.0.0.1:1");
         let token = ("initial-cluster-token", "t1");
         let founded: [&[(&'static str, &str)]; 4] = [
@@ -421,7 +354,7 @@ mod tests {
         for flags in founded {
             let dir = tempfile::tempdir().unwrap();
             let directory = Directory::open(dir.path()).unwrap();
-            let first = determine_identity(&settings(flags), &directory, None).await.unwrap();
+            let first = start(&settings(flags), &directory).unwrap();
             let later: [&[(&'static str, &str)]; 4] = [
                 flags,
                 &[("name", "a"), url],
@@ -431,7 +364,7 @@ mod tests {
             for again in later {
                 let again =
                     settings(&[again, &[("data-dir", dir.path().to_str().unwrap())]].concat());
-                let found = determine_identity(&again, &directory, None).await.unwrap();
+                let found = start(&again, &directory).unwrap();
                 assert_eq!(found.ids, first.ids, "{flags:?}");
                 if let Start::NewCluster(members) = &found.start {
                     // Alone, it must not create a cluster that belongs to three members.
@@ -440,7 +373,7 @@ mod tests {
                 }
             }
             let other = settings(&[("name", "a"), url, ("initial-cluster-token", "t2")]);
-            let Err(error) = determine_identity(&other, &directory, None).await else {
+            let Err(error) = start(&other, &directory) else {
                 panic!("another token was accepted")
             };
             assert!(error.to_string().contains("--initial-cluster-token \"t2\""), "{error}");

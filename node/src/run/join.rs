@@ -1,33 +1,35 @@
-//! The start of a member with an empty data directory and `--join`: it waits until a cluster admits it, or until it is the founder.
+//! The start of a member with an empty data directory: it waits until a cluster admits it, or until it may found one.
 //!
 //! [`meridian_raft::founding`] decides each step, and `service::join` is the side of the leader. The identity is the first thing that is
 //! written, and the last step here. So a start that fails or is killed before leaves the directory empty, and one that is killed
 //! afterwards continues like any other member.
 //!
 //! Founding needs a permission: the file [`PERMISSION`] in the data directory, which is deleted when the member has a cluster, or
-//! `--join` as a flag or variable. Even then the member first listens, and founds nothing if a member of a cluster calls it.
+//! flags: `--join` or `--initial-*`. Even then the member first listens, and founds nothing if a member of a cluster calls it.
+//! With both the file and `--initial-*`, the operator vouches that the cluster is new: it is founded at once, as in etcd.
 
+use std::fs::{self, DirBuilder};
 use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use meridian_domain::level;
 use meridian_keyring::slot::file::{self, KeyFileError};
 use meridian_proto::peer::{EmptyMember, JoinRequest};
-use meridian_raft::founding::{self, Step};
+use meridian_raft::founding::{self, Step, Way};
 use meridian_raft::identity::random_id;
 use meridian_raft::join::{self, AdmissionError, ExistingCluster};
 use meridian_raft::network::tls::{PeerTls, SharedTls};
-use meridian_raft::waiting;
+use meridian_raft::waiting::{self, Calls};
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
 
 use crate::directory::{Directory, Ids, remove_durably};
 use crate::run::{Failure, identity, replaced, systemd};
 use crate::service::starting::{self, Ports};
-use crate::settings::Settings;
+use crate::settings::{Settings, check};
 use crate::status::EtcdError;
 use crate::tls::Certificates;
 
@@ -42,19 +44,31 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The file that allows a member to found a cluster once. It is on the disk of the data, so it does not outlive that.
 const PERMISSION: &str = "found-cluster";
-/// A founder listens for this many election timeouts. Members without a leader call their peers after at most two.
-const LISTENING_TIMEOUTS: u32 = 4;
 
-/// Why this member may not found a cluster now, with the next step. `called_by` is zero if no cluster has called it.
-fn obstacle_to_founding(settings: &Settings, called_by: u64, waited: Duration) -> Option<String> {
+/// How long a member listens before it founds a cluster. Members without a leader call their peers after at most two election
+/// timeouts, and a leader calls sooner.
+fn listening_time(settings: &Settings, way: Way) -> Duration {
+    let is_reachable =
+        !settings.cluster.initial_cluster.is_empty() || !settings.peer.advertise_urls.is_empty();
+    let timeouts = match way {
+        Way::Asking => 4,
+        // Programs that were written for etcd do not wait long for its first start.
+        Way::Initial { .. } if is_reachable => 2,
+        Way::Initial { .. } | Way::Added => 0,
+    };
+    settings.election_timeout() * timeouts
+}
+
+/// Why this member may not found a cluster now, with the next step.
+fn obstacle_to_founding(settings: &Settings, newcomer: &Newcomer) -> Option<String> {
     let permission = settings.data_dir().join(PERMISSION);
-    if called_by != 0 {
+    if let Some(cluster_id) = newcomer.calls.cluster_id() {
         return Some(format!(
-            "all listed peers are empty, but cluster {called_by:x} counts this member as its own. Add the peer URLs of its other \
-             members to `join`, and start this one again"
+            "all listed peers are empty, but cluster {cluster_id:x} counts this member as its own. Name the peer URLs of its other \
+             members in `join`, and start this one again"
         ));
     }
-    if !settings.cluster.join_may_found && !permission.exists() {
+    if newcomer.way == Way::Asking && settings.cluster.join_file.is_some() && !permission.exists() {
         return Some(format!(
             "all listed peers are empty, and this member has no permission to found a cluster. Add the peer URLs of the present \
              members to `join`, and start it again; if all are lost, run `meridian recover`. Only for the first start of a new \
@@ -62,14 +76,58 @@ fn obstacle_to_founding(settings: &Settings, called_by: u64, waited: Duration) -
             permission.display()
         ));
     }
-    (waited < settings.election_timeout() * LISTENING_TIMEOUTS)
+    (newcomer.began.elapsed() < listening_time(settings, newcomer.way))
         .then(|| "all listed peers are empty; listening for members of an existing cluster".into())
 }
 
-fn end_permission(directory: &Path) -> Result<(), Failure> {
+/// Lets the member with this data directory found a cluster.
+pub fn permit_founding(directory: &Path) -> Result<(), Failure> {
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(directory);
+    created.and_then(|()| fs::write(directory.join(PERMISSION), "")).map_err(|error| {
+        Failure::Directory(format!("writing {PERMISSION} to {}: {error}", directory.display()))
+    })
+}
+
+/// Deletes the permission to found a cluster.
+pub fn end_permission(directory: &Path) -> Result<(), Failure> {
+    if !directory.join(PERMISSION).exists() {
+        return Ok(());
+    }
     remove_durably(directory, PERMISSION).map_err(|error| {
         Failure::Directory(format!("removing {PERMISSION} from {}: {error}", directory.display()))
     })
+}
+
+/// A member without an identity.
+struct Newcomer {
+    own: EmptyMember,
+    way: Way,
+    calls: Calls,
+    began: Instant,
+}
+
+impl Newcomer {
+    fn new(settings: &Settings, directory: &Directory) -> Result<Self, Failure> {
+        let (way, expected, listed_urls) = if !settings.cluster.join.is_empty() {
+            let former = replaced::former_peers(directory.path());
+            (Way::Asking, vec![], [settings.cluster.join.clone(), former].concat())
+        } else if settings.cluster.initial_cluster_state == "new" {
+            let (ids, members) = identity::of_initial(settings)?;
+            let way = Way::Initial { cluster_id: ids.cluster, id: ids.member };
+            let expected = members.iter().map(|member| member.id).collect();
+            (way, expected, check::listed_peer_urls(settings)?)
+        } else {
+            (Way::Added, vec![], check::listed_peer_urls(settings)?)
+        };
+        let own = EmptyMember {
+            name: settings.name.clone(),
+            peer_urls: settings.advertised_peer_urls().to_vec(),
+            listed_urls,
+            learner: settings.cluster.join_as_learner,
+            process: random_id(),
+        };
+        Ok(Self { own, way, calls: Calls::except(expected), began: Instant::now() })
+    }
 }
 
 /// The result of one attempt.
@@ -88,43 +146,46 @@ pub async fn enter(
     certificates: Option<&Certificates<PeerTls>>,
     ports: Ports<'_>,
 ) -> Result<(), Failure> {
-    // A founder must not learn only after it has an identity that its key file is damaged.
-    key_id(settings)?;
-    let own = EmptyMember {
-        name: settings.name.clone(),
-        peer_urls: settings.advertised_peer_urls().to_vec(),
-        listed_urls: [settings.cluster.join.clone(), replaced::former_peers(directory.path())]
-            .concat(),
-        learner: settings.cluster.join_as_learner,
-        process: random_id(),
-    };
+    let newcomer = Newcomer::new(settings, directory)?;
+    let mut shown = newcomer.own.clone();
+    let mut silent_time = Duration::ZERO;
+    if newcomer.way == Way::Asking {
+        // A founder must not learn only after it has an identity that its key file is damaged.
+        key_id(settings)?;
+    } else {
+        // A member with `--join` founds no cluster beside an empty peer that does not list it.
+        shown.listed_urls.clear();
+        // As with etcd, a client that connects during a usual first start waits for its answer.
+        silent_time = listening_time(settings, newcomer.way) + REPORT_GAP;
+    }
     let tls = certificates.map(Certificates::current);
-    let called_by = AtomicU64::new(0);
-    let (ids, peer_urls) = tokio::select! {
-        entered = repeat(settings, &own, certificates, &called_by) => entered?,
-        never = waiting::answer_as_empty(listeners, tls.as_ref(), &own, &called_by) => match never {},
-        never = starting::serve(ports, axum::Router::new(), || EtcdError::Joining) => match never {},
+    let refuse_clients = async {
+        sleep(silent_time).await;
+        starting::serve(ports, axum::Router::new(), || EtcdError::Joining).await
     };
-    identity::begin(settings, directory, ids, peer_urls)?;
-    end_permission(directory.path())
+    let (ids, peer_urls) = tokio::select! {
+        biased;
+        entered = repeat(settings, &newcomer, certificates) => entered?,
+        never = waiting::answer_as_empty(listeners, tls.as_ref(), &shown, &newcomer.calls) => match never {},
+        never = refuse_clients => match never {},
+    };
+    Ok(identity::begin(settings, directory, ids, peer_urls)?)
 }
 
 async fn repeat(
     settings: &Settings,
-    own: &EmptyMember,
+    newcomer: &Newcomer,
     certificates: Option<&Certificates<PeerTls>>,
-    called_by: &AtomicU64,
 ) -> Result<(Ids, Vec<String>), Failure> {
     let tls = certificates.map(Certificates::current);
-    let began = Instant::now();
-    let (mut reported, mut reported_at) = (String::new(), began);
+    let began = newcomer.began;
+    let (mut reported, mut reported_at) =
+        (String::new(), began + listening_time(settings, newcomer.way) / 2);
     loop {
-        let obstacle =
-            || obstacle_to_founding(settings, called_by.load(Ordering::Relaxed), began.elapsed());
-        if called_by.load(Ordering::Relaxed) != 0 {
+        if newcomer.calls.cluster_id().is_some() {
             end_permission(&settings.data_dir())?;
         }
-        let reason = match attempt(settings, own, tls.as_ref(), obstacle).await? {
+        let reason = match attempt(settings, newcomer, tls.as_ref()).await? {
             Attempt::Entered(ids, peer_urls) => {
                 if !reported.is_empty() {
                     systemd::report_status("");
@@ -152,19 +213,36 @@ async fn repeat(
 
 async fn attempt(
     settings: &Settings,
-    own: &EmptyMember,
+    newcomer: &Newcomer,
     tls: Option<&SharedTls>,
-    obstacle: impl FnOnce() -> Option<String>,
 ) -> Result<Attempt, Failure> {
+    let Newcomer { own, way, .. } = newcomer;
     let answers = founding::survey(own, tls).await;
-    match founding::decide(own, &answers) {
-        Step::Wait(obstacle) => Ok(Attempt::Waiting(obstacle.to_string())),
+    let is_initial = matches!(way, Way::Initial { .. });
+    let permission = settings.data_dir().join(PERMISSION);
+    let ids = match founding::decide(own, *way, &answers) {
+        Step::Fail(error) => return Err(Failure::Start(error.to_string())),
+        Step::Added(added) => identity::of_added(settings, &added)?,
+        Step::Follow => identity::of_initial(settings)?.0,
+        Step::Found | Step::Wait(_) if is_initial && permission.exists() => {
+            identity::of_initial(settings)?.0
+        }
+        Step::Wait(obstacle) if is_initial => {
+            return Ok(Attempt::Waiting(format!(
+                "{obstacle}. Only if that cluster has never existed, `touch {}` founds it without them",
+                permission.display()
+            )));
+        }
+        Step::Wait(obstacle) => return Ok(Attempt::Waiting(obstacle.to_string())),
         Step::Found => {
-            if let Some(reason) = obstacle() {
+            if let Some(reason) = obstacle_to_founding(settings, newcomer) {
                 return Ok(Attempt::Waiting(reason));
             }
-            tracing::info!("all listed peers are empty; this member founds a new cluster");
-            Ok(Attempt::Entered(identity::of_founder(), own.peer_urls.clone()))
+            if !is_initial {
+                tracing::info!("all listed peers are empty; this member founds a new cluster");
+                return Ok(Attempt::Entered(identity::of_founder(), own.peer_urls.clone()));
+            }
+            identity::of_initial(settings)?.0
         }
         Step::Join { cluster, leader_urls } => {
             let request = JoinRequest {
@@ -176,9 +254,12 @@ async fn attempt(
                 key_id: key_id(settings)?,
                 has_key_service: !settings.encryption.kms_socket.is_empty(),
             };
-            ask_leader(settings, &request, &cluster, &leader_urls, tls).await
+            return ask_leader(settings, &request, &cluster, &leader_urls, tls).await;
         }
-    }
+    };
+    identity::check_directory(settings, &ids, &own.listed_urls, tls).await?;
+    let listed = check::initial_cluster(settings)?.into_values().flatten();
+    Ok(Attempt::Entered(ids, listed.collect()))
 }
 
 async fn ask_leader(

@@ -405,16 +405,13 @@ async fn find_identity(
         checked = unused::set_aside(settings, directory, tls) => checked?,
         never = close_connections(&peers.listeners) => match never {},
     }
-    if !settings.cluster.join.is_empty() && directory.identity()?.is_none() {
+    if directory.identity()?.is_none() {
         let ports = client_ports(sockets, certificates);
         join::enter(settings, directory, &peers.listeners, certificates.peer.as_ref(), ports)
             .await?;
     }
-    tokio::select! {
-        biased;
-        identity = identity::determine_identity(settings, directory, tls) => identity,
-        never = close_connections(&peers.listeners) => match never {},
-    }
+    join::end_permission(directory.path())?;
+    identity::read(settings, directory)
 }
 
 /// The ports on which a member answers while it waits at its start.

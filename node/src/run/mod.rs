@@ -22,7 +22,7 @@
 pub mod administrator;
 pub mod boot;
 pub mod identity;
-mod join;
+pub(crate) mod join;
 pub mod member;
 pub mod own_files;
 pub mod recovery;

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use meridian_raft::Unavailable;
-use meridian_raft::{Expelled, MembershipError, join};
+use meridian_proto::peer::EmptyMember;
+use meridian_raft::founding::{self, Step, Way};
+use meridian_raft::{Expelled, MembershipError, Unavailable};
 use tokio::time::Instant;
 
 use crate::harness::{Cluster, eventually, soon, url};
@@ -16,8 +17,10 @@ async fn a_cluster_grows_from_one_member_to_three() {
         let at = cluster.add_home().await;
         let (id, urls) = (cluster.homes[at].id, vec![url(cluster.homes[at].addr)]);
         cluster.replica(0).add_voter(id, urls.clone(), soon()).await.unwrap();
-        let known = [url(cluster.homes[0].addr)];
-        let found = join::find_own(&known, &urls, None).await.unwrap();
+        let listed_urls = vec![url(cluster.homes[0].addr)];
+        let own = EmptyMember { peer_urls: urls, listed_urls, ..EmptyMember::default() };
+        let step = founding::decide(&own, Way::Added, &founding::survey(&own, None).await);
+        let Step::Added(found) = step else { panic!("{step:?}") };
         assert_eq!((found.cluster_id, found.id), (cluster.id, id));
         cluster.start_member(at).await;
         eventually("the new member to vote", || {

@@ -57,6 +57,20 @@ async fn a_single_member_restarts_from_its_snapshot_and_the_log_behind_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_single_member_keeps_only_the_log_behind_its_previous_snapshot() {
+    let cluster = Cluster::start(1).await;
+    let purges = async {
+        while cluster.replica(0).status().purged == LogId::default() {
+            cluster.member(0).put("k", "v").await.unwrap();
+            cluster.replica(0).snapshot().await.unwrap();
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    };
+    assert!(tokio::time::timeout(Duration::from_secs(60), purges).await.is_ok(), "the log stays");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn few_large_entries_are_purged_beyond_their_maximum_size() {
     let mut cluster = Cluster::unstarted(1).await;
     cluster.tune = Box::new(|settings| {

@@ -12,7 +12,7 @@ use super::recovery_file::Release;
 use super::{AUDIT_RETENTION, HISTORY_RETENTION, RecoveryFile, SETUP_ID, files};
 use crate::failure::Failure;
 
-const VALUES: &str = "values.yaml";
+pub(super) const VALUES: &str = "values.yaml";
 const SECRETS: &str = "secrets.yaml";
 /// The certificate names this many pods, because a wildcard needs two further labels.
 const PODS_MAX: usize = 9;

@@ -18,6 +18,7 @@ pub(super) const RECOVERY: &str = "recovery.toml";
 pub(super) const AUTHORITY: &str = "ca.pem";
 /// The variables for the command line.
 pub(super) const ENV: &str = "env";
+const ENDPOINTS_LINE: &str = "export MERIDIAN_ENDPOINTS=";
 pub(super) const PASSWORD: &str = "root-password";
 
 /// Exists from the first run until the cluster has started. It has the time until which a script may let a member found it.
@@ -138,11 +139,14 @@ pub(super) fn write_login(directory: &Path, file: &RecoveryFile) -> Result<(), F
         return Ok(());
     }
     let [endpoints, ..] = &lines;
-    set_line(
-        &directory.join(ENV),
-        |line| line.starts_with("export MERIDIAN_ENDPOINTS="),
-        endpoints.trim_end(),
-    )
+    set_line(&directory.join(ENV), |line| line.starts_with(ENDPOINTS_LINE), endpoints.trim_end())
+}
+
+/// The endpoints that [`write_login`] has written to a directory.
+pub(super) fn endpoints(directory: &Path) -> Option<Vec<String>> {
+    let text = read(&directory.join(ENV)).ok()?;
+    let list = text.lines().find_map(|line| line.strip_prefix(ENDPOINTS_LINE))?;
+    Some(list.trim_matches('\'').split(',').map(str::to_owned).collect())
 }
 
 /// Whether a character has no special meaning for a shell or for systemd.

@@ -80,22 +80,33 @@ fn clients(file: &RecoveryFile, global: &GlobalOptions) -> Result<(Client, Clien
         let failure = Failure::usage(format!("the endpoint {plain} does not begin with https://"));
         return Err(failure.hint("correct or remove --endpoints and MERIDIAN_ENDPOINTS"));
     }
-    let client = |identity| {
-        let ca = file.authority.certificate.clone().into_bytes();
-        let tls = Some(Tls { ca, identity, server_name: None });
-        let options = Options {
-            tls,
-            connections: 1,
-            timeout: REQUEST_TIME,
-            attempt_timeout: REQUEST_TIME,
-            ..Options::default()
-        };
-        Client::lazy(&endpoints, options)
-    };
     let issued = file.authority.issue_for_a_day(SETUP_ID)?;
-    let setup = client(Some((issued.certificate.into_bytes(), issued.key.into_bytes())))?;
+    let identity = (issued.certificate.into_bytes(), issued.key.into_bytes());
+    let setup = client(file, &endpoints, Some(identity), REQUEST_TIME)?;
+    Ok((setup, administrator(file, &endpoints, REQUEST_TIME)?))
+}
+
+/// A client that logs in with the password of the recovery file.
+pub(super) fn administrator(
+    file: &RecoveryFile,
+    endpoints: &[String],
+    timeout: Duration,
+) -> Result<Client, Error> {
     let (user, password) = (file.administrator.user.clone(), file.administrator.password.clone());
-    Ok((setup, client(None)?.with_login(Login { user, password })?))
+    client(file, endpoints, None, timeout)?.with_login(Login { user, password })
+}
+
+fn client(
+    file: &RecoveryFile,
+    endpoints: &[String],
+    identity: Option<(Vec<u8>, Vec<u8>)>,
+    timeout: Duration,
+) -> Result<Client, Error> {
+    let ca = file.authority.certificate.clone().into_bytes();
+    let tls = Some(Tls { ca, identity, server_name: None });
+    let options =
+        Options { tls, connections: 1, timeout, attempt_timeout: timeout, ..Options::default() };
+    Client::lazy(endpoints, options)
 }
 
 /// Creates the administrator if that is necessary, and reads the bindings as that user.

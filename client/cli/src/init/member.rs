@@ -20,6 +20,17 @@ pub(super) struct Member {
 }
 
 impl Member {
+    /// The member with this peer URL, if it can be written as a host.
+    pub(super) fn at_peer_url(name: &str, url: &str) -> Option<Self> {
+        let (host, port) = host_and_port(url.strip_prefix("https://")?)?;
+        let address = address(&host, port.checked_sub(1)?);
+        if name.is_empty() {
+            address.parse().ok()
+        } else {
+            format!("{name}={address}").parse().ok()
+        }
+    }
+
     pub(super) fn client_url(&self) -> String {
         url(&self.host, self.port)
     }
@@ -37,6 +48,11 @@ impl Member {
             _ => "0.0.0.0",
         };
         [url(host, self.port), url(host, self.port + 1)]
+    }
+
+    /// Whether one of the hosts has its address.
+    pub(super) fn is_among(&self, hosts: &[Self]) -> bool {
+        hosts.iter().any(|host| host.peer_url() == self.peer_url())
     }
 
     /// Whether both have the same name, or would use the same port of a host.
@@ -140,6 +156,10 @@ mod tests {
             let member: Member = text.parse().unwrap();
             assert_eq!(member.to_string(), whole);
             assert_eq!(member.listen_urls()[1], listens);
+            assert_eq!(
+                Member::at_peer_url(&member.name, &member.peer_url()).as_ref(),
+                Some(&member)
+            );
             assert_eq!(whole.parse::<Member>(), Ok(member));
         }
     }

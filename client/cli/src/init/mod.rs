@@ -14,6 +14,7 @@ mod files;
 mod finish;
 mod hosts;
 mod member;
+mod membership;
 mod recovery_file;
 
 use std::path::{Path, PathBuf};
@@ -25,6 +26,7 @@ use serde_json::json;
 
 use self::answers::Answers;
 use self::member::Member;
+pub(super) use self::membership::outdated_files;
 pub use self::recovery_file::RecoveryFile;
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
@@ -72,6 +74,9 @@ enum Verb {
         /// Its host, as for --member
         #[arg(value_name = "[NAME=]HOST[:PORT]")]
         host: Member,
+        /// Take the host out of the recovery file and of all settings, after `member remove`
+        #[arg(long)]
+        retire: bool,
     },
 }
 
@@ -87,8 +92,11 @@ impl Init {
             return Err(failure.hint("give them to `meridian init` without a further command"));
         }
         match &self.verb {
-            None => self.write_all(offline, out)?,
-            Some(Verb::Member { host }) => self.write_member(host, out)?,
+            None => self.write_all(global, offline, out).await?,
+            Some(Verb::Member { host, retire: false }) => {
+                self.write_member(host, global, out).await?;
+            }
+            Some(Verb::Member { host, retire: true }) => self.retire(host, global, out).await?,
             Some(Verb::Finish { wait }) => {
                 let file = self.read()?;
                 finish::run(&file, global, *wait, out).await?;
@@ -136,10 +144,48 @@ impl Init {
         RecoveryFile::create(&self.recovery_path(), choices, offline)
     }
 
-    fn write_all(&self, offline: RunOffline, out: &mut Out) -> Result<(), Failure> {
-        let file = self.read_or_create(offline)?;
+    /// Claims the directory, and adds the hosts that only the cluster knows to `file`. Returns those of the cluster if it answers, and
+    /// whether any was added.
+    async fn catch_up(
+        &self,
+        file: &mut RecoveryFile,
+        global: &GlobalOptions,
+    ) -> Result<(Option<Vec<Member>>, bool), Failure> {
+        files::claim(&self.directory, file)?;
+        // Before `init finish`, the cluster has no administrator who could ask.
+        if file.chart.is_some() || files::founds_until(&self.directory) != 0 {
+            return Ok((None, false));
+        }
+        let hosts = membership::ask(file, global).await;
+        let added = membership::add_missing(file, hosts.as_deref().unwrap_or_default())?;
+        if !added.is_empty() {
+            let next = match file.store_members(&self.recovery_path()) {
+                Ok(()) => "It lists them now: replace all its copies",
+                Err(_) => "It cannot be changed: add them to `members` in all its copies",
+            };
+            eprintln!(
+                "warning: the recovery file lacked the members {}. {next}.",
+                added.join(", ")
+            );
+        }
+        Ok((hosts, !added.is_empty()))
+    }
+
+    async fn write_all(
+        &self,
+        global: &GlobalOptions,
+        offline: RunOffline,
+        out: &mut Out,
+    ) -> Result<(), Failure> {
+        let mut file = self.read_or_create(offline)?;
         let (directory, recovery) = (&self.directory, self.recovery_path());
-        files::claim(directory, &file)?;
+        let (hosts, _) = self.catch_up(&mut file, global).await?;
+        let is_absent = |known: &&Member| hosts.as_ref().is_some_and(|it| !known.is_among(it));
+        for Member { name, .. } in file.members.iter().filter(is_absent) {
+            eprintln!(
+                "warning: {name} is no member of the cluster. If it was retired, run `meridian init member {name} --retire`."
+            );
+        }
         files::write_login(directory, &file)?;
         let mut steps = vec![];
         if let Some(release) = &file.chart {
@@ -149,13 +195,18 @@ impl Init {
             for member in &file.members {
                 steps.push(hosts::write(directory, &file, member)?);
             }
-            steps.push(format!("meridian init finish --recovery-file {}", files::word(&recovery)));
+            if hosts.is_none() {
+                steps.push(format!(
+                    "meridian init finish --recovery-file {}",
+                    files::word(&recovery)
+                ));
+            }
         }
         let mut text = format!(
             "{} has all keys and passwords of the cluster. Keep two copies offline: with the backups, it restores everything.",
             recovery.display()
         );
-        if file.chart.is_none() && files::founds_until(directory) == 0 {
+        if file.chart.is_none() && files::founds_until(directory) == 0 && hosts.is_none() {
             text.push_str(
                 "\nThese scripts found no cluster. If all data is lost, first install one member with `install.sh --no-start`, and run \
                  `meridian recover --config /etc/meridian/node.toml --recovery-file FILE` on its host.",
@@ -164,35 +215,82 @@ impl Init {
         report(out, directory, &text, &steps)
     }
 
-    fn write_member(&self, host: &Member, out: &mut Out) -> Result<(), Failure> {
-        let mut file = self.read()?;
+    fn read_of_hosts(&self) -> Result<RecoveryFile, Failure> {
+        let file = self.read()?;
         if file.chart.is_some() {
             let failure = Failure::usage("this cluster runs in Kubernetes");
             return Err(failure.hint("raise `replicas` of the chart: a further pod needs no files"));
         }
-        // The name alone is enough for a member of the recovery file.
-        let is_named = |known: &&Member| *known == host || known.name == host.host;
-        let known = file.members.iter().find(is_named).cloned();
+        Ok(file)
+    }
+
+    async fn write_member(
+        &self,
+        host: &Member,
+        global: &GlobalOptions,
+        out: &mut Out,
+    ) -> Result<(), Failure> {
+        let mut file = self.read_of_hosts()?;
+        let (_, has_grown) = self.catch_up(&mut file, global).await?;
+        let known = file.find_member(host).cloned();
         let member = known.as_ref().unwrap_or(host);
-        files::claim(&self.directory, &file)?;
+        let mut text = format!("The folder {} has the keys of the member.", member.name);
         if known.is_none() {
             file.add_member(member)?;
         }
         let mut steps = vec![hosts::write(&self.directory, &file, member)?];
-        let mut text = format!("The folder {} has the keys of the member.", member.name);
         if known.is_none() {
             file.store_members(&self.recovery_path())?;
-            files::write_login(&self.directory, &file)?;
-            steps.insert(
-                0,
-                format!("meridian member add {} --peer-urls {}", member.name, member.peer_url()),
-            );
-            for other in file.members.iter().filter(|other| *other != member) {
-                steps.push(hosts::write(&self.directory, &file, other)?);
-            }
+            let add =
+                format!("meridian member add {} --peer-urls {}", member.name, member.peer_url());
+            steps.insert(0, add);
             text.push_str(" The recovery file now lists it: replace all copies of that file.");
         }
+        if known.is_none() || has_grown {
+            steps.extend(self.update_others(&file, member)?);
+        }
         report(out, &self.directory, &text, &steps)
+    }
+
+    async fn retire(
+        &self,
+        host: &Member,
+        global: &GlobalOptions,
+        out: &mut Out,
+    ) -> Result<(), Failure> {
+        let mut file = self.read_of_hosts()?;
+        let (hosts, _) = self.catch_up(&mut file, global).await?;
+        // An interrupted run may have taken it out of the file already.
+        let member = file
+            .find_member(host)
+            .cloned()
+            .or_else(|| self.directory.join(&host.name).is_dir().then(|| host.clone()));
+        let member = member.ok_or_else(|| {
+            let names: Vec<&str> = file.members.iter().map(|known| known.name.as_str()).collect();
+            Failure::not_found(format!("the recovery file has no member {}", host.name))
+                .hint(format!("its members are {}", names.join(", ")))
+        })?;
+        if hosts.is_some_and(|hosts| member.is_among(&hosts)) {
+            let failure =
+                Failure::usage(format!("{} is still a member of the cluster", member.name));
+            return Err(failure.hint(format!("first run `meridian member remove {}`", member.name)));
+        }
+        file.remove_member(&member)?;
+        file.store_members(&self.recovery_path())?;
+        let steps = self.update_others(&file, &member)?;
+        let text = format!(
+            "The recovery file no longer lists {0}: replace all copies of that file. Delete the folder {0}, and /etc/meridian on its \
+             host: both have the encryption key.",
+            member.name
+        );
+        report(out, &self.directory, &text, &steps)
+    }
+
+    /// Gives `env` and the folders of all other members the present list. Returns the commands that install them.
+    fn update_others(&self, file: &RecoveryFile, member: &Member) -> Result<Vec<String>, Failure> {
+        files::write_login(&self.directory, file)?;
+        let others = file.members.iter().filter(|other| *other != member);
+        others.map(|other| hosts::write(&self.directory, file, other)).collect()
     }
 }
 

@@ -160,6 +160,19 @@ impl RecoveryFile {
         check_members(&self.members, None)
     }
 
+    /// The member that the operator means; its name alone is enough.
+    pub(super) fn find_member(&self, given: &Member) -> Option<&Member> {
+        self.members.iter().find(|known| *known == given || known.name == given.host)
+    }
+
+    pub(super) fn remove_member(&mut self, member: &Member) -> Result<(), Failure> {
+        if self.members == std::slice::from_ref(member) {
+            return Err(Failure::usage(format!("{} is the only member", member.name)));
+        }
+        self.members.retain(|known| known != member);
+        Ok(())
+    }
+
     /// Writes the members into the file, and keeps the rest of its text.
     pub(super) fn store_members(&self, path: &Path) -> Result<(), Failure> {
         #[derive(Deserialize)]

@@ -326,9 +326,18 @@ async fn initial_members_found_no_cluster_beside_that_of_a_peer() {
     assert!(cluster.log(first).contains("a second cluster"), "{}", cluster.log(first));
     assert!(is_empty(&cluster, first));
 
-    // While the peer is down, a member cannot know. Its identity must not keep it from joining later.
+    // While the peer with the data is down, the others are a majority.
     cluster.kill(0);
-    cluster.run(second, &flags);
+    for new in [first, second] {
+        cluster.run(new, &flags);
+    }
+    for new in [first, second] {
+        logs(&cluster, new, "founded only when all answer").await;
+        assert!(is_empty(&cluster, new));
+    }
+    // An operator vouches for a new cluster by mistake. That identity must not keep the member from joining later.
+    cluster.kill(first);
+    std::fs::write(cluster.members[second].data.join("found-cluster"), "").unwrap();
     logs(&cluster, second, "state loaded").await;
     cluster.kill(second);
     cluster.run(0, &[]);
@@ -340,6 +349,31 @@ async fn initial_members_found_no_cluster_beside_that_of_a_peer() {
         assert!(cluster.ready(new).await);
         assert_eq!(cluster.kv(new).await.range(get("k")).await.unwrap().into_inner().count, 1);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_initial_member_of_a_grown_cluster_founds_none_after_a_lost_disk() {
+    let mut cluster = Cluster::start(1, &[]).await;
+    let initial = cluster.initial_cluster();
+    cluster.kv(0).await.put(put("k", "v")).await.unwrap();
+    for _ in 0..2 {
+        let new = cluster.add_member();
+        join(&mut cluster, new, &[0], &[]);
+        assert!(cluster.ready(new).await);
+    }
+    until("three voters", || async {
+        members(&cluster, 0).await.members.iter().all(|it| !it.is_learner).then_some(())
+    })
+    .await;
+    lose_disk(&mut cluster, 0);
+    cluster.run(0, &["--initial-cluster", &initial]);
+    logs(&cluster, 0, "counts this member as its own").await;
+    assert!(is_empty(&cluster, 0));
+
+    cluster.kill(0);
+    join(&mut cluster, 0, &[1, 2], &[]);
+    assert!(cluster.ready(0).await);
+    assert_eq!(cluster.kv(0).await.range(get("k")).await.unwrap().into_inner().count, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

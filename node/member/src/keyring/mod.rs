@@ -181,8 +181,15 @@ impl KeyringHandle {
         if let Some(state) = &mut *state
             && state.locked != locked
         {
-            if let Some(why) = &locked {
-                tracing::warn!(%why, "the keys for secrets are not available on this member");
+            match &locked {
+                // Every new cluster is in this state until its setup has added a passphrase.
+                Some(why @ Locked::NotRecoverable) => {
+                    tracing::info!(%why, "the keys for secrets are not available yet");
+                }
+                Some(why) => {
+                    tracing::warn!(%why, "the keys for secrets are not available on this member");
+                }
+                None => {}
             }
             state.locked = locked;
         }

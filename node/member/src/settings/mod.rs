@@ -229,9 +229,10 @@ pub struct Handshake {
 pub struct Cluster {
     /// The peer URLs that a member with an empty data directory asks for their cluster.
     pub join: Vec<String>,
-    /// Whether `join` is a flag or a variable, and so a permission to found a cluster. A file is none: it outlives the disk of its member.
+    /// The file that has `join`, unless that is a flag or a variable. A file outlives the disk of its member, so it is no permission to
+    /// found a cluster.
     #[serde(skip)]
-    pub join_may_found: bool,
+    pub join_file: Option<PathBuf>,
     /// Whether a member that joins stays without a vote.
     pub join_as_learner: bool,
     /// `name=peer-url` of every initial member, comma separated; empty: only this member.
@@ -390,7 +391,7 @@ impl Default for Cluster {
             join_as_learner: false,
             initial_cluster: String::new(),
             initial_cluster_state: "new".into(),
-            join_may_found: false,
+            join_file: None,
             initial_cluster_token: "meridian-cluster".into(),
             strict_reconfig_check: true,
             max_learners: 8,
@@ -506,8 +507,15 @@ impl Settings {
             .map_err(|error: toml::de::Error| SettingsError::Invalid(error.to_string()))?;
         settings.advertise_localhost();
         check::check(&settings)?;
-        settings.cluster.join_may_found = given.iter().any(|(flag, _)| *flag == "join");
+        let is_join_given = given.iter().any(|(flag, _)| *flag == "join");
+        settings.cluster.join_file = file.filter(|_| !is_join_given).map(Path::to_owned);
         Ok(settings)
+    }
+
+    /// The `join` of the next start, if a file has it: that can change while the member runs. Blocks.
+    pub fn next_join(&self) -> Option<Vec<String>> {
+        let text = std::fs::read_to_string(self.cluster.join_file.as_ref()?).ok()?;
+        Some(toml::from_str::<Self>(&text).ok()?.cluster.join)
     }
 
     /// Advertises `localhost` if the member listens for peers on every address and no URL is set, as in etcd. This is

@@ -1,0 +1,45 @@
+//! Deletes the published records of removed members.
+//!
+//! The member that receives `member remove` does this at once. But it cannot if it is the removed one, or fails in that moment. The
+//! record would then count as a user of keys, and as a member with its old version.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use meridian_domain::command::AdminCommand;
+use meridian_domain::intent::Intent;
+use meridian_domain::name::TenantName;
+use meridian_domain::view::ClusterView;
+
+use crate::pipeline::Pipeline;
+use crate::status::RequestError;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Runs until it is dropped.
+pub async fn forget(pipeline: Arc<Pipeline>) {
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        if pipeline.leadership.borrow().is_leader
+            && let Err(refusal) = forget_once(&pipeline).await
+        {
+            tracing::debug!(
+                code = refusal.code(),
+                "could not delete the record of a removed member"
+            );
+        }
+    }
+}
+
+async fn forget_once(pipeline: &Pipeline) -> Result<(), RequestError> {
+    // The records are read first: a member is in the membership before it publishes one.
+    let published = pipeline.store.cluster().members();
+    let members = pipeline.replica.status().members;
+    for id in published.iter().map(|record| record.id) {
+        if members.iter().all(|member| member.id != id) {
+            let ctx = pipeline.system_context(TenantName::new(TenantName::DEFAULT)?);
+            pipeline.write(&ctx, Intent::Admin(AdminCommand::MemberForget { id })).await?;
+        }
+    }
+    Ok(())
+}
