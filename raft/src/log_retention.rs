@@ -15,7 +15,7 @@
 //! without limit. Beyond the limit it gets no more entries, and then the snapshot: see [`LogRetention::serves`].
 //!
 //! The previous snapshot replaces a damaged newest one, together with the entries after it. It is deleted when these are purged.
-//! The only member of a cluster keeps no more than that, because nobody else can need its entries.
+//! Nobody else can need the entries of the only member of a cluster, so it keeps fewer of those before that snapshot.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -33,6 +33,9 @@ use crate::type_config::{self, RaftLogId};
 const INTERVAL: Duration = Duration::from_millis(100);
 /// The kept entries use at most this part of the free disk space.
 pub const FREE_SPACE_PART: u64 = 8;
+
+/// The only member keeps this part of the usual size. A short log can still replace all snapshots if they are damaged.
+const ALONE_PART: u64 = 8;
 
 /// The limits of the kept entries.
 pub struct LogRetention {
@@ -97,7 +100,9 @@ pub async fn run(raft: Raft, retention: Arc<LogRetention>, snapshots: Snapshots)
         }
         let is_alone =
             raft.server_metrics().borrow_watched().membership_config.nodes().count() == 1;
-        let unneeded = if is_alone { previous_snapshot.min(snapshot) } else { 0 };
+        let before_kept = || retention.wal.last_before_newest(retention.bytes_max / ALONE_PART);
+        let unneeded = is_alone.then(before_kept).flatten().unwrap_or_default();
+        let unneeded = unneeded.min(previous_snapshot).min(snapshot);
         let last = retention.purged_up_to(snapshot).max(unneeded);
         if last <= purged {
             continue;

@@ -57,16 +57,22 @@ async fn a_single_member_restarts_from_its_snapshot_and_the_log_behind_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_single_member_keeps_only_the_log_behind_its_previous_snapshot() {
-    let cluster = Cluster::start(1).await;
-    let purges = async {
-        while cluster.replica(0).status().purged == LogId::default() {
-            cluster.member(0).put("k", "v").await.unwrap();
-            cluster.replica(0).snapshot().await.unwrap();
-            tokio::time::sleep(Duration::from_millis(200)).await;
+async fn a_single_member_keeps_less_of_its_log() {
+    const KEPT_MIB: u64 = 32;
+    let mut cluster = Cluster::unstarted(1).await;
+    cluster.tune = Box::new(|settings| settings.log_bytes_kept = KEPT_MIB << 20);
+    cluster.start_all().await;
+    let value = "v".repeat(256 * 1024);
+    for _ in 0..KEPT_MIB * 3 / 4 {
+        for _ in 0..4 {
+            cluster.member(0).put("k", &value).await.unwrap();
         }
-    };
-    assert!(tokio::time::timeout(Duration::from_secs(60), purges).await.is_ok(), "the log stays");
+        cluster.replica(0).snapshot().await.unwrap();
+    }
+    eventually("the log to be purged", || {
+        (cluster.replica(0).status().purged != LogId::default()).then_some(())
+    })
+    .await;
     cluster.stop().await;
 }
 

@@ -5,6 +5,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -52,38 +53,62 @@ impl KeysCache {
         read.await.unwrap_or_else(|_| Err("reading the cache was cancelled".into()))
     }
 
-    /// Stores the keys after changes, and the last ones when the map ends.
-    pub(super) async fn keep_current(self, shared: Arc<Shared>, stop: CancellationToken) {
-        while stop.run_until_cancelled(shared.unsaved.notified()).await.is_some() {
-            self.write(&shared).await;
-            stop.run_until_cancelled(tokio::time::sleep(WRITE_PAUSE)).await;
-        }
-        if shared.unsaved.notified().now_or_never().is_some() {
-            self.write(&shared).await;
+    /// Stores the keys after changes, and the last ones when the map or its runtime ends.
+    pub(super) fn keep_current(
+        self,
+        shared: Arc<Shared>,
+        stop: CancellationToken,
+    ) -> impl Future<Output = ()> {
+        let writer = Arc::new(Writer { file: self.0, shared, is_due: AtomicBool::new(false) });
+        async move {
+            while stop.run_until_cancelled(writer.shared.unsaved.notified()).await.is_some() {
+                writer.is_due.store(true, Ordering::Relaxed);
+                let writing = Arc::clone(&writer);
+                let _ = tokio::task::spawn_blocking(move || writing.write_if_due()).await;
+                stop.run_until_cancelled(tokio::time::sleep(WRITE_PAUSE)).await;
+            }
+            tokio::task::spawn_blocking(move || drop(writer));
         }
     }
+}
 
-    async fn write(&self, shared: &Shared) {
-        let (file, snapshot) = (self.0.clone(), shared.state().snapshot.clone());
-        let written = tokio::task::spawn_blocking(move || {
-            let KeySnapshot { entries, revision, history } = snapshot;
-            let body = encode(&entries);
-            // A change would have to copy them.
-            drop(entries);
-            file.write(&CacheEntry {
-                cluster: history.cluster.map_or(0, |(_, id)| id),
-                revision,
-                read_revision: revision,
-                written_ms: unix_ms(),
-                body,
-                binary: Arc::default(),
-            })
+/// Writes the cache file of a map. A runtime that ends does not finish its tasks but drops them, so the last write happens in `drop`.
+struct Writer {
+    file: CacheFile,
+    shared: Arc<Shared>,
+    is_due: AtomicBool,
+}
+
+impl Writer {
+    /// Blocks.
+    fn write_if_due(&self) {
+        if !self.is_due.swap(false, Ordering::Relaxed) {
+            return;
+        }
+        let KeySnapshot { entries, revision, history } = self.shared.state().snapshot.clone();
+        let body = encode(&entries);
+        // A change would have to copy them.
+        drop(entries);
+        let written = self.file.write(&CacheEntry {
+            cluster: history.cluster.map_or(0, |(_, id)| id),
+            revision,
+            read_revision: revision,
+            written_ms: unix_ms(),
+            body,
+            binary: Arc::default(),
         });
-        let trouble = written.await.ok().and_then(Result::err);
-        let before = std::mem::replace(&mut shared.state().cache_trouble, trouble.clone());
+        let trouble = written.err();
+        let before = std::mem::replace(&mut self.shared.state().cache_trouble, trouble.clone());
         if let Some(reason) = trouble.filter(|_| before.is_none()) {
             tracing::warn!(%reason, "cannot write live keys to the cache");
         }
+    }
+}
+
+impl Drop for Writer {
+    fn drop(&mut self) {
+        *self.is_due.get_mut() |= self.shared.unsaved.notified().now_or_never().is_some();
+        self.write_if_due();
     }
 }
 

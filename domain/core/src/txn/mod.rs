@@ -70,7 +70,7 @@ impl Txn {
     /// Whether all writes of both branches change rules, credentials, settings of the cluster or counts that members store every few
     /// seconds. They do not create a revision, so their guards compare versions of rows instead of revisions.
     pub fn writes_rules_only(&self) -> bool {
-        self.writes_only(|space| {
+        let is_rule = |space| {
             matches!(
                 space,
                 Space::ACCESS
@@ -80,21 +80,25 @@ impl Txn {
                     | Space::SERVICE_LEVEL
                     | Space::USAGE
             )
-        })
-    }
-
-    /// Whether all writes of both branches change alerts.
-    pub fn writes_alerts_only(&self) -> bool {
-        self.writes_only(|space| space == Space::ALERT)
-    }
-
-    fn writes_only(&self, is_allowed: fn(Space) -> bool) -> bool {
+        };
         self.success.iter().chain(&self.failure).all(|op| match op {
-            Op::Put(put) => is_allowed(put.space),
-            Op::Delete(delete) => is_allowed(delete.space),
-            Op::Txn(inner) => inner.writes_only(is_allowed),
+            Op::Put(put) => is_rule(put.space),
+            Op::Delete(delete) => is_rule(delete.space),
+            Op::Txn(inner) => inner.writes_rules_only(),
             Op::Range(_) => true,
         })
+    }
+
+    /// Whether it only changes alerts, or else is rejected as a conflict ([`Txn::guarded`]).
+    pub fn writes_alerts_only(&self) -> bool {
+        let is_alert = |op: &Op| match op {
+            Op::Put(put) => put.space == Space::ALERT,
+            Op::Delete(delete) => delete.space == Space::ALERT,
+            Op::Txn(_) | Op::Range(_) => false,
+        };
+        let is_conflict =
+            |op: &Op| matches!(op, Op::Put(put) if put.value.is_none() && put.key == MISSING_KEY);
+        self.success.iter().all(is_alert) && self.failure.iter().all(is_conflict)
     }
 
     /// Whether one of the branches contains a put, also in a nested transaction.

@@ -223,9 +223,8 @@ async fn members_that_lost_their_disks_do_not_found_an_empty_cluster() {
     cluster.run(0, &flags);
     until("the first member listens", || async { cluster.connect(0).await.ok() }).await;
     cluster.run(1, &flags);
-    assert!(cluster.ready(0).await && cluster.ready(1).await);
     cluster.run(2, &flags);
-    assert!(cluster.ready(2).await);
+    assert!(cluster.all_ready().await);
     cluster.kv(0).await.put(put("k", "v")).await.unwrap();
     cluster.kv(2).await.range(get("k")).await.unwrap();
     knows_all(&cluster, 2).await;

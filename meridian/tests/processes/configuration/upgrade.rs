@@ -33,7 +33,12 @@ fn an_upgrade_waits_for_the_operator() {
             true,
             "are not stored until",
         ),
-        ("root", "secret delete checkout/db --propose=p", false, "meridian upgrade finish"),
+        (
+            "root",
+            "secret put checkout/db --file notes.yaml --propose=p",
+            false,
+            "meridian upgrade finish",
+        ),
         ("root", needs_level, false, "meridian upgrade finish"),
         ("ann", "upgrade finish --yes", false, "permission"),
         ("root", "upgrade finish", false, "--yes"),

@@ -94,6 +94,13 @@ impl Processes {
         }
     }
 
+    /// Starts an initial member that founds its cluster although others are down.
+    pub fn spawn_as_founder(&mut self, at: usize) {
+        std::fs::create_dir_all(&self.members[at].data).unwrap();
+        File::create(self.members[at].data.join("found-cluster")).unwrap();
+        self.spawn(at);
+    }
+
     /// Sets additional flags for the next start of a member.
     pub fn flags(&mut self, at: usize, flags: &[(&str, &str)]) {
         let arguments =

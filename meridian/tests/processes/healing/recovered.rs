@@ -225,7 +225,7 @@ async fn a_cluster_without_a_majority_continues_as_a_new_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_from_before_all_members_started_cannot_replace_the_lost_cluster() {
     let mut cluster = Processes::prepare(3, "http");
-    cluster.spawn(0);
+    cluster.spawn_as_founder(0);
     cluster.spawn(1);
     cluster.ready(0);
     let status = cluster.status(0).await.unwrap();

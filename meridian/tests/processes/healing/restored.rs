@@ -100,7 +100,7 @@ async fn a_member_with_old_data_can_not_disturb_a_new_cluster_with_the_same_flag
     }
     for at in [0, 1] {
         cluster.move_data(at, "empty");
-        cluster.spawn(at);
+        cluster.spawn_as_founder(at);
     }
     cluster.ready(0);
     cluster.ready(1);
