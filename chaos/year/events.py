@@ -11,6 +11,7 @@ from hosts import Host
 
 Event = Callable[[Company, Random], None]
 _READY = "ready to serve client requests"
+_REASONS_TO_WAIT = ["no permission to found", "counts this member as its own", "founded only when all answer"]
 
 
 def grow_to_three(company: Company, _: Random) -> None:
@@ -66,9 +67,10 @@ def renew_certificates(company: Company, _: Random) -> None:
 
 
 def lose_a_disk(company: Company, _: Random) -> None:
-    """That of the oldest member. If its settings know no other member, it must wait until they are corrected."""
+    """The oldest member comes back with its first settings. If they lead to no member, it must wait for new ones."""
     site, host = company.site, company.site.members[0]
     host.lose_disk()
+    host.settings.write_text(host.first_settings)
     log = host.folder / "log"
     logged = log.stat().st_size
     host.start()
@@ -77,9 +79,7 @@ def lose_a_disk(company: Company, _: Random) -> None:
         time.sleep(0.2)
         news = log.read_bytes()[logged:].decode()
         ensure("founds a new cluster" not in news, f"{host.name} founds a second cluster")
-        return next(
-            (text for text in (_READY, "no permission to found", "counts this member as its own") if text in news), ""
-        )
+        return next((text for text in (_READY, *_REASONS_TO_WAIT) if text in news), "")
 
     if eventually(60, f"{host.name} joins or says why not", has_decided) != _READY:
         host.stop()

@@ -32,6 +32,7 @@ class Host:
         self.url, self.peer_url = f"https://127.0.0.1:{port}", f"https://127.0.0.1:{port + 1}"
         self.address = f"{name}=127.0.0.1:{port}"
         self.settings = self.folder / "etc/meridian/node.toml"
+        self.first_settings = ""
         self.data = self.folder / "var/lib/meridian"
         self.data.mkdir(parents=True)
         self.variables = {
@@ -123,6 +124,7 @@ class Site:
             raise Failed(f"`meridian init` has written no files for the member {host.name}")
         paths = re.compile("/etc/meridian|/etc/systemd|/var/lib/meridian")
         self.shell(paths.sub(lambda found: f"{host.folder}{found[0]}", script.read_text()))
+        host.first_settings = host.first_settings or host.settings.read_text()
         host.start()
 
     def found(self) -> None:
