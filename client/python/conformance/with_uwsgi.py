@@ -1,4 +1,4 @@
-"""Runs workers that uWSGI forks without Python's hooks: they follow changes, also one that replaces a killed worker."""
+"""Runs workers that uWSGI forks after it has loaded the application: they follow changes, also one that replaces a killed worker."""
 
 import os
 import signal
@@ -48,7 +48,14 @@ meridian("flag", "off", "checkout", "pay", "--everywhere")
 (SCRATCH / "shop.py").write_text(_SHOP)
 path = os.pathsep.join([str(Path(__file__).resolve().parents[1] / "src"), str(packages)])
 options = ["--master", "--processes=2", f"--http-socket=127.0.0.1:{PORT}", "--module=shop", "--die-on-term"]
-command = [sys.executable, "-c", "import pyuwsgi; pyuwsgi.run()", *options, "--disable-logging"]
+command = [
+    sys.executable,
+    "-c",
+    "import pyuwsgi; pyuwsgi.run()",
+    *options,
+    "--disable-logging",
+    "--py-call-uwsgi-fork-hooks",
+]
 with subprocess.Popen(command, cwd=SCRATCH, env=os.environ | {"PYTHONPATH": path}) as server:
     try:
         wait_for_workers([50, False, 1, "connected", "registered"])

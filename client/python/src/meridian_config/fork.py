@@ -4,6 +4,7 @@
 uWSGI's own hook starts workers that only have callbacks.
 """
 
+import logging
 import os
 import sys
 import threading
@@ -13,6 +14,8 @@ from typing import Protocol
 
 # How long the first use after a fork without hooks waits for the changes that the process has missed.
 _CATCH_UP_SECONDS = 2.0
+# Without it, a worker can inherit the interpreter's lock from a thread that it does not have. No Python code can repair that.
+_UWSGI_OPTION = "py-call-uwsgi-fork-hooks"
 
 
 class Heir(Protocol):
@@ -65,6 +68,11 @@ def _chain_uwsgi_hook() -> None:
     """Adds `notice` to the hook of uWSGI, whose module only exists in that server."""
     if (uwsgi := sys.modules.get("uwsgi")) is None:
         return
+    is_before_fork = getattr(uwsgi, "worker_id", lambda: 1)() == 0
+    if is_before_fork and _UWSGI_OPTION not in getattr(uwsgi, "opt", {}):
+        logging.getLogger("meridian").warning(
+            "start uWSGI with --%s or --lazy-apps: a worker hangs if it is forked while a thread is busy", _UWSGI_OPTION
+        )
     earlier = getattr(uwsgi, "post_fork_hook", None)
 
     def hook() -> None:
