@@ -175,6 +175,26 @@ features! {
     /// In a tenant without configuration, the leader's updates of alerts keep the revision. Older members would create
     /// one.
     ALERTS_KEEP_REVISION = 5, "built-in alerts that do not take a revision from the clients of etcd";
+
+    /// The rules contain the table of people. Older members would accept the credentials of a disabled person, and count two
+    /// identities of one person as two approvers.
+    PEOPLE = 5, "linked identities, and disabling people from identity providers";
+
+    /// Built-in roles and permissions that are added to them. Older members would allow their holders nothing.
+    NARROW_ROLES = 5, "the roles meridian:flag-stopper and meridian:attester";
+
+    /// Further settings of environments can wait for approvals, and a review elsewhere can have several addresses. Older members
+    /// cannot read such changes.
+    GUARDED_SETTINGS = 5, "waiting changes of the metadata of secrets, and several pull requests as the review of one change";
+
+    /// The range of a forecast is approved once. Older members cannot read the exception that its changes use.
+    APPROVED_FORECASTS = 5, "forecasts that scale a protected environment unattended";
+
+    /// Audit records have typed facts beside their description. Older members would derive another record.
+    AUDITED_FACTS = 5, "typed facts in audit records";
+
+    /// The times at which controls began and ceased to fail are stored. Older leaders would not continue them.
+    CONTROL_PERIODS = 5, "verdicts of compliance controls for periods that have ended";
 }
 
 /// The highest level that this program supports.
