@@ -87,6 +87,8 @@ pub struct PolicyStatus {
     pub enforced_password_chars_min: u32,
     /// Whether administrators need a second person for credentials with more permissions than their own.
     pub second_person: bool,
+    /// Whether grants on an environment also cover its children.
+    pub child_environments: bool,
 }
 
 /// The parameters of a new API token.
@@ -384,7 +386,7 @@ impl Client {
         Ok(answer.revision)
     }
 
-    /// Disables or enables a user.
+    /// Disables or enables a person, named by a user, an address or an identity such as `jwt:okta|00u1`.
     pub async fn access_user_disable(&self, name: &str, disabled: bool) -> Result<i64> {
         let request = api::DisableUserRequest { name: name.to_owned(), enable: !disabled };
         let answer =
@@ -479,6 +481,7 @@ impl Client {
             policy,
             enforced_password_chars_min,
             second_person: answer.second_person,
+            child_environments: answer.child_environments,
         })
     }
 
@@ -489,6 +492,13 @@ impl Client {
         let answer =
             change!(self, Call::write("policy set"), request, AccessServiceClient.set_policy)?;
         Ok(answer.revision)
+    }
+
+    /// Sets whether grants on an environment also cover its children.
+    pub async fn access_child_environments_set(&self, included: bool) -> Result<i64> {
+        let request = api::SetChildEnvironmentsRequest { included };
+        let call = Call::write("policy set");
+        Ok(change!(self, call, request, AccessServiceClient.set_child_environments)?.revision)
     }
 
     /// Sets whether administrators need a second person for credentials with more permissions than their own.

@@ -76,6 +76,7 @@ pub mod incident;
 pub mod layers;
 mod maintenance;
 mod member;
+pub mod people;
 mod placement;
 mod renamed;
 pub mod rollout;

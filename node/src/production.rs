@@ -2,10 +2,12 @@
 
 use meridian_domain::access::document::{self, Location};
 use meridian_domain::access::grant::Window;
+use meridian_domain::access::policy::ChildEnvironments;
 use meridian_domain::access::principal::Binding;
 use meridian_domain::access::role::{Assignment, ROOT};
 use meridian_domain::access::scope::Scope;
 use meridian_domain::access::user::{self, User};
+use meridian_domain::access::{administrators, environments};
 use meridian_domain::backup::BackupState;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
@@ -48,6 +50,16 @@ pub const CHECKS: &[Check] = &[
         name: "administrator",
         find: administrator,
         next_step: "run `meridian access user create NAME` and `meridian access bind add NAME root`",
+    },
+    Check {
+        name: "second-person",
+        find: second_person,
+        next_step: "run `meridian access policy set --second-person true`",
+    },
+    Check {
+        name: "child-environments",
+        find: child_environments,
+        next_step: "check who has roles on the parents, and run `meridian access policy set --child-environments true`",
     },
     Check {
         name: "tls",
@@ -159,6 +171,24 @@ fn has_lasting_administrator(
         || document::list::<Binding>(view, &Location::bindings())?
             .iter()
             .any(|it| is_root(&it.roles)))
+}
+
+fn second_person(pipeline: &Pipeline) -> Option<String> {
+    let view = pipeline.store.tenant(TenantId::DEFAULT)?.view();
+    let is_missing = is_closed(pipeline)
+        && !document::requires_second_person(&view).ok()?
+        && administrators::are_several(&view, SUBJECTS_READ_MAX).ok()?;
+    is_missing.then(|| "there are several administrators, and each can act as other people".into())
+}
+
+/// Somebody who has switched it off has decided.
+fn child_environments(pipeline: &Pipeline) -> Option<String> {
+    let view = pipeline.store.tenant(TenantId::DEFAULT)?.view();
+    let setting = document::find::<ChildEnvironments>(&view, &Location::child_environments());
+    let is_missing = is_closed(pipeline)
+        && setting.ok()?.is_none()
+        && !environments::parents(&view).ok()?.is_empty();
+    is_missing.then(|| "grants and denials on an environment do not cover its children".into())
 }
 
 fn is_lasting(window: Window) -> bool {

@@ -14,8 +14,8 @@ use meridian_core::verb::{Verb, Verbs};
 use meridian_core::{level, limits};
 
 use crate::grant::{Conditions, Effect, Grant};
-use crate::role::{ROOT, Role};
-use crate::scope::Scope;
+use crate::role::{Assignment, ROOT, Role};
+use crate::scope::{Region, Scope};
 
 /// The prefix of the names of built-in roles.
 pub const RESERVED_PREFIX: &str = "meridian:";
@@ -43,17 +43,21 @@ const EDIT: Verbs = READ.union(Verbs::of(&[
     Verb::Rollback,
     Verb::Evaluate,
 ]));
-const ON_CALL: Verbs = EDIT.union(Verbs::of(&[Verb::Bypass]));
+/// A new credential is the answer to a leaked one.
+const ON_CALL: Verbs = EDIT.union(Verbs::of(&[Verb::Bypass, Verb::RotationRun]));
 /// Roles without other verbs can be limited to an application.
-const DATA: Verbs = ON_CALL.union(Verbs::of(&[
-    Verb::Approve,
-    Verb::Reveal,
-    Verb::Destroy,
-    Verb::Reclassify,
-    Verb::RotationRun,
-]));
+const DATA: Verbs =
+    ON_CALL.union(Verbs::of(&[Verb::Approve, Verb::Reveal, Verb::Destroy, Verb::Reclassify]));
 /// The role whose verbs apply only to the documents with flags.
 const FLAG_EDITOR: &str = "flag-editor";
+/// The role that switches flags off. Like [`ATTESTER`], it has a known verb on a path of its own: released clients cannot list roles
+/// with verbs that they do not know.
+const FLAG_STOPPER: &str = "flag-stopper";
+const ATTESTER: &str = "attester";
+/// `bypass` on this path, followed by that of a layer with flags, allows only switching these flags off.
+pub const KILL_SWITCH_PATH: &str = "kill-switch/";
+/// `approve` on this path allows attesting controls of compliance.
+pub const ATTESTATION_PATH: &str = "attestation";
 /// The kinds of places that have a name, which is the second segment of their paths.
 const NAMED_PLACES: [&str; 4] = ["environment", "profile", "region", "labels"];
 const POLICY: Verbs =
@@ -112,6 +116,7 @@ pub const ROLES: &[BuiltInRole] = &[
         "evaluates flags without reading their rules; for programs",
     ),
     on_tenant(FLAG_EDITOR, EDIT, "changes feature flags, and no other configuration"),
+    on_tenant(FLAG_STOPPER, READ, "switches feature flags off without approvals, and nothing else"),
     on_tenant("editor", EDIT, "changes configuration, applies approved changes"),
     on_tenant(
         "operator",
@@ -142,6 +147,11 @@ pub const ROLES: &[BuiltInRole] = &[
         "auditor",
         Verbs::of(&[Verb::AuditRead, Verb::AuditVerify, Verb::ComplianceRead]),
         "reads and verifies the audit trail, and nothing else",
+    ),
+    on_tenant(
+        ATTESTER,
+        Verbs::of(&[Verb::ComplianceRead]),
+        "attests controls of compliance, and reads their results",
     ),
     on_tenant(
         "key-custodian",
@@ -186,13 +196,44 @@ pub fn role(name: &str) -> Option<Role> {
     }
     let (built_in, application) = find(name)?;
     let scopes = match application {
-        _ if built_in.name == FLAG_EDITOR => flag_scopes(application),
+        _ if is_on_flags(built_in) => flag_scopes("", application),
         Some(application) => application_scopes(application),
         None if built_in.cluster => vec![Scope::Cluster],
         None => vec![Scope::Tenant],
     };
-    let rights: Vec<_> = scopes.into_iter().map(|scope| (built_in.verbs, scope)).collect();
+    let mut rights: Vec<_> = scopes.into_iter().map(|scope| (built_in.verbs, scope)).collect();
+    if built_in.name == FLAG_STOPPER {
+        let switches = flag_scopes(KILL_SWITCH_PATH, application).into_iter();
+        rights.extend(switches.map(|scope| (Verbs::of(&[Verb::Bypass]), scope)));
+    } else if built_in.name == ATTESTER {
+        let scope = Scope::Path { space: Space::CONFIG, path: ATTESTATION_PATH.into() };
+        rights.push((Verbs::of(&[Verb::Approve]), scope));
+    }
     Some(of(name, &rights))
+}
+
+fn is_on_flags(role: &BuiltInRole) -> bool {
+    [FLAG_EDITOR, FLAG_STOPPER].contains(&role.name)
+}
+
+/// The regions to which an assignment limits its role; `None` if it does not limit it.
+///
+/// The name of a role for a team or for flags already says what it covers, so the path of its assignment only names a place. It also
+/// covers the secrets, bindings and switches of that place, which have paths of their own.
+pub fn assigned_regions(assignment: &Assignment) -> Option<Vec<Region>> {
+    let mut regions = match &assignment.scope {
+        Scope::Tenant => return None,
+        scope => scope.regions().into_vec(),
+    };
+    let is_narrow = find(&assignment.role)
+        .is_some_and(|(role, application)| application.is_some() || is_on_flags(role));
+    if is_narrow && let Scope::Path { space: space @ Space::CONFIG, path } = &assignment.scope {
+        for kind in ["secret/", "binding/", KILL_SWITCH_PATH] {
+            let path = [kind.as_bytes(), path].concat().into();
+            regions.extend(Scope::Path { space: *space, path }.regions());
+        }
+    }
+    Some(regions)
 }
 
 /// The built-in role of a name with the reserved prefix, and the application to which the name limits it.
@@ -209,6 +250,7 @@ pub fn find(name: &str) -> Option<(&'static BuiltInRole, Option<&str>)> {
 /// The level from which all members know a built-in role.
 pub fn level_of(name: &str) -> u32 {
     match find(name) {
+        Some((role, _)) if [FLAG_STOPPER, ATTESTER].contains(&role.name) => level::NARROW_ROLES,
         Some((role, application)) if application.is_some() || role.name == FLAG_EDITOR => {
             level::TEAM_ROLES
         }
@@ -240,15 +282,15 @@ fn application_scopes(application: &str) -> Vec<Scope> {
     paths.into_iter().chain(places).collect()
 }
 
-/// The layers with the flags of an application, or with those of all.
-fn flag_scopes(application: Option<&str>) -> Vec<Scope> {
+/// The paths of the layers with the flags of an application, or with those of all, after a prefix.
+fn flag_scopes(prefix: &str, application: Option<&str>) -> Vec<Scope> {
     let name = application.unwrap_or("*");
-    let defaults = format!("defaults/{name}/flags");
+    let defaults = format!("{prefix}defaults/{name}/flags");
     let defaults = match application {
         Some(_) => Scope::Keys { space: Space::CONFIG, range: KeyRange::single(defaults.into()) },
         None => config_glob(defaults),
     };
-    let places = NAMED_PLACES.map(|kind| config_glob(format!("{kind}/*/{name}/flags")));
+    let places = NAMED_PLACES.map(|kind| config_glob(format!("{prefix}{kind}/*/{name}/flags")));
     std::iter::once(defaults).chain(places).collect()
 }
 

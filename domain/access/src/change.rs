@@ -75,8 +75,12 @@ pub enum AccessChange {
         /// The [`crate::user::User::generation`] at which the old password was verified.
         generation: u64,
     },
-    /// Disable or enable a user. The user's sessions end.
+    /// Disable or enable a person with all their identities. Their sessions end.
     UserDisable { name: Box<str>, disabled: bool },
+    /// Declare that an identity belongs to a person.
+    IdentityLink { person: Box<str>, identity: Box<str> },
+    /// Request that an identity is removed from a person, or confirm the request of another administrator.
+    IdentityUnlink { person: Box<str>, identity: Box<str> },
     /// Assign a role to a subject, optionally limited to a scope and a period of time.
     Assign { subject: Subject, assignment: Assignment },
     /// Remove a role from a subject.
@@ -122,6 +126,8 @@ pub enum AccessChange {
     PolicySet(Policy),
     /// Set whether administrators need a second person; see [`crate::policy::SecondPerson`].
     SecondPersonSet { is_required: bool },
+    /// Set whether grants on an environment cover its children.
+    ChildEnvironmentsSet { are_included: bool },
     /// Set the trusted issuers and domains. Issuers that stay keep the rules for their claims.
     TrustSet(Trust),
     /// The same, with new rules for some issuers.

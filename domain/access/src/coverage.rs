@@ -1,4 +1,4 @@
-//! Rejects grants that no request can ever match.
+//! Rejects grants and bindings that no request can ever match.
 //!
 //! Two mistakes produce such a grant, and nobody notices before access is denied:
 //!
@@ -12,11 +12,16 @@
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::rejection::Rejection;
 use meridian_core::verb::{Verb, Verbs};
+use meridian_core::view::View;
 
-use crate::scope::{Interval, Region, Scope, glob_matches};
+use crate::compile::Pattern;
+use crate::grant::Grant;
+use crate::role::{Assignment, Role};
+use crate::scope::{CLUSTER_WIDE, Interval, Region, Scope, TENANT_WIDE, glob_matches};
+use crate::{builtin, document, inheritance};
 
 /// The first segments of configuration paths, each with the maximum number of segments below it; `None` is no limit.
-const PATH_ROOTS: [(&str, Option<usize>); 22] = [
+const PATH_ROOTS: [(&str, Option<usize>); 24] = [
     ("defaults", Some(2)),
     ("profile", Some(3)),
     ("environment", Some(3)),
@@ -39,6 +44,8 @@ const PATH_ROOTS: [(&str, Option<usize>); 22] = [
     ("runbook", Some(1)),
     ("chaos", Some(1)),
     ("subject", Some(0)),
+    ("attestation", Some(0)),
+    ("kill-switch", Some(4)),
 ];
 
 /// Verbs that are only ever required on the cluster.
@@ -63,6 +70,68 @@ pub fn check_grant(verbs: Verbs, scope: &Scope) -> Result<(), Rejection> {
         });
     }
     check_scope(scope)
+}
+
+/// Verbs that are only ever required on a tenant or the cluster as a whole.
+const WHOLE_VERBS: Verbs = CLUSTER_VERBS.union(Verbs::of(&[
+    Verb::AuthRead,
+    Verb::AuthWrite,
+    Verb::TenantRead,
+    Verb::TenantCompact,
+    Verb::AuditRead,
+    Verb::AuditVerify,
+    Verb::AuditManage,
+    Verb::ComplianceRead,
+]));
+
+/// Rejects an assignment whose scope leaves nothing of its role. A role without grants passes: they often follow the binding.
+pub fn check_assignment(view: &dyn View, assignment: &Assignment) -> Result<(), Rejection> {
+    let Assignment { role: name, scope, .. } = assignment;
+    check_scope(scope)?;
+    let Some(limits) = builtin::assigned_regions(assignment) else { return Ok(()) };
+    let roles = inheritance::with_inherited_roles([name.clone()], |it| document::role(view, it))?;
+    let reads_secrets = builtin::find(name).is_some_and(|(role, _)| role.verbs.has(Verb::Reveal));
+    let mut grants = roles.iter().flat_map(|role| role.grants.iter().map(move |it| (role, it)));
+    let has_effect = |(role, grant): (&Role, &Grant)| {
+        let pattern = grant.scope.pattern().map(|text| Pattern::new(text, &role.name));
+        let regions = grant.scope.regions();
+        let mut left =
+            regions.iter().flat_map(|own| limits.iter().filter_map(|it| own.intersect(it)));
+        left.any(|region| match region {
+            Region::Tenant | Region::In(TENANT_WIDE | CLUSTER_WIDE, _) => true,
+            Region::In(space, interval) => {
+                !grant.verbs.without(WHOLE_VERBS).is_empty()
+                    && pattern.as_ref().is_none_or(|pattern| pattern.can_match(&interval))
+                    && !(reads_secrets && space == Space::CONFIG && is_of_documents(&interval))
+            }
+        })
+    };
+    if roles.iter().all(|role| role.grants.is_empty()) || grants.any(has_effect) {
+        return Ok(());
+    }
+    let instead = match scope {
+        Scope::Path { space: Space::CONFIG, path } if reads_secrets && !name.contains('/') => {
+            format!("secrets have paths of their own: use secret/{}", path.escape_ascii())
+        }
+        _ => format!(
+            "`meridian access role show {name}` lists what the role covers; bind it without a scope, or with one that contains \
+             some of that. Paths of configuration need --config"
+        ),
+    };
+    Err(Rejection::GrantCoversNothing {
+        grant: format!("{name} on {scope}").into(),
+        instead: instead.into(),
+    })
+}
+
+/// Whether an interval lies in one of the places of documents.
+fn is_of_documents(interval: &Interval) -> bool {
+    let first = |key: &[u8]| key.split(|byte| b"/0\0".contains(byte)).next().map(<[u8]>::to_vec);
+    let place = first(&interval.start);
+    interval.end.as_deref().is_some_and(|end| first(end) == place)
+        && ["defaults", "environment", "profile", "region", "labels"]
+            .iter()
+            .any(|name| place.as_deref() == Some(name.as_bytes()))
 }
 
 /// Rejects a scope in the configuration space that no permission can be on.

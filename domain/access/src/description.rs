@@ -106,6 +106,14 @@ impl Describe for AccessChange {
             Self::OwnPassword { .. } => "change the own password".into(),
             Self::UserDisable { name, disabled: true } => format!("disable the user {name}"),
             Self::UserDisable { name, disabled: false } => format!("enable the user {name}"),
+            Self::IdentityLink { person, identity } => format!("link {identity} to {person}"),
+            Self::IdentityUnlink { person, identity } => {
+                format!("request or confirm that {identity} is not {person}")
+            }
+            Self::ChildEnvironmentsSet { are_included } => {
+                let verb = if *are_included { "let" } else { "do not let" };
+                format!("{verb} grants on an environment cover its children")
+            }
             Self::Assign { subject, assignment: given } => {
                 format!("assign the role {} to {subject}", assignment(given))
             }

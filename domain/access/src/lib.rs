@@ -28,6 +28,7 @@ pub mod role;
 pub mod identity;
 pub mod issuer_rules;
 pub mod key;
+pub mod known_identity;
 pub mod policy;
 pub mod shares;
 pub mod sign_in;
@@ -36,7 +37,10 @@ pub mod trust;
 pub mod user;
 
 pub mod acceptance;
+pub mod administrators;
 pub mod document;
+pub mod environments;
+pub mod people;
 pub mod person;
 pub mod rejection;
 
@@ -55,6 +59,7 @@ pub mod setting;
 
 pub mod amend;
 pub mod authorize;
+pub mod newcomer;
 
 pub mod query;
 

@@ -1,8 +1,8 @@
 //! Persons: who is behind a credential, and whether they may still act.
 //!
-//! | person | credentials | ends |
+//! | identity | credentials | ends, besides when its [person](crate::people) is disabled |
 //! |---|---|---|
-//! | `user:NAME` | password, certificate with a common name, token | when it is deleted or disabled |
+//! | `user:NAME` | password, certificate with a common name, token | when it is deleted |
 //! | `jwt:ISSUER\|SUBJECT` | JWT, token | when the tenant stops trusting the issuer |
 //! | `certificate:NAME` | certificate, token | |
 //! | `program:NAME` | token; the first one declares the program | |
@@ -10,12 +10,14 @@
 //! A new user with the name of a deleted one is another person, so users are compared by the revision at which they were created.
 
 use meridian_core::actor::Actor;
+use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
 use crate::document::{self, Location};
 use crate::identity::{Identity, IdentityKind, Subject};
+use crate::people::Person;
 use crate::rejection::AccessRejection;
 use crate::token::Token;
 use crate::user::User;
@@ -76,6 +78,10 @@ pub enum Lapse {
     NotPermitted,
     /// Authentication was disabled at that time, so that nobody knows who it was.
     Unverified,
+    /// Only people count, and this is a program or an emergency token.
+    NotHuman,
+    /// The person is also the author, or has approved with another identity.
+    SamePerson,
 }
 
 impl Lapse {
@@ -89,13 +95,15 @@ impl Lapse {
             Self::Untrusted => "belongs to an issuer that the tenant does not trust",
             Self::NotPermitted => "does not have the permission any more",
             Self::Unverified => "was not authenticated",
+            Self::NotHuman => "is a program or an emergency token",
+            Self::SamePerson => "is the same person as the author or another approver",
         }
     }
 }
 
 /// Why a person who existed before a revision may not act any more; `None` if they may.
 pub fn lapse(view: &dyn View, person: &str, since: Revision) -> Result<Option<Lapse>, Rejection> {
-    Ok(match Subject::parse(person) {
+    let own = match Subject::parse(person) {
         Some(Subject::User(name)) => match dated_user(view, &name)? {
             None => Some(Lapse::Deleted),
             // A change of the rules does not create a revision: it belongs to the present one.
@@ -106,7 +114,32 @@ pub fn lapse(view: &dyn View, person: &str, since: Revision) -> Result<Option<La
             document::trust(view)?.issuer_of(&name).is_none().then_some(Lapse::Untrusted)
         }
         _ => None,
+    };
+    Ok(match own {
+        None if Person::of(view, person)?.is_disabled() => Some(Lapse::Disabled),
+        own => own,
     })
+}
+
+/// Checks that the actor of a record is a human. Only they approve, review and attest.
+pub fn check_human(view: &dyn View, actor: &str) -> Result<(), Rejection> {
+    let actor = recorded(view, actor)?;
+    let kind = actor.person.split_once(':').map_or("", |(kind, _)| kind);
+    let is_emergency = |name: &str| name.starts_with("break-glass:");
+    // Records of earlier versions have no names, and during an upgrade nobody could link an identity to its person.
+    let is_undecidable = (actor.credential.starts_with("jwt:") && actor.groups.is_none())
+        || view.cluster().level() < level::PEOPLE;
+    let why = match kind {
+        _ if actor.people().any(is_emergency) => "is an emergency token, or was issued with one",
+        "program" => "is a program",
+        // Without authentication, callers say who they are. A token that is only named by its id was revoked before holders were recorded.
+        "as" | "token" => return Ok(()),
+        "" if *actor.person == *"anonymous" => return Ok(()),
+        "jwt" | "certificate" if is_undecidable => return Ok(()),
+        _ if Person::behind(view, &actor)?.is_human() => return Ok(()),
+        _ => "has no address or name of a person, or is linked to a program",
+    };
+    Err(AccessRejection::NotHuman { caller: actor.name(), why }.into())
 }
 
 fn dated_user(view: &dyn View, name: &str) -> Result<Option<(User, Revision)>, Rejection> {

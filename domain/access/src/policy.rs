@@ -105,6 +105,12 @@ impl Policy {
     }
 }
 
+/// Whether grants on an environment also cover its children; see [`crate::environments`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ChildEnvironments {
+    pub are_included: bool,
+}
+
 /// Whether administrators need a second person to obtain a credential with more permissions than their own.
 ///
 /// It is not a field of [`Policy`], so that programs that replace the whole policy do not end it unknowingly.

@@ -52,6 +52,10 @@ pub struct Policy;
 #[derive(Clone, Copy, Debug)]
 pub struct SecondPerson;
 
+/// Whether grants on an environment cover its children.
+#[derive(Clone, Copy, Debug)]
+pub struct ChildEnvironments;
+
 /// The trusted issuers and domains.
 #[derive(Clone, Copy, Debug)]
 pub struct Trust;
@@ -67,6 +71,14 @@ pub struct RolePage(pub PageStart);
 /// A page of the users.
 #[derive(Clone, Debug)]
 pub struct UserPage(pub PageStart);
+
+/// The person with a name, an address or an identity.
+#[derive(Clone, Debug)]
+pub struct Person(pub Box<str>);
+
+/// A page of the table of people. It can be empty although more pages follow.
+#[derive(Clone, Debug)]
+pub struct PersonPage(pub PageStart);
 
 /// A page of the roles of certificates, JWT subjects and groups.
 #[derive(Clone, Debug)]

@@ -34,6 +34,13 @@ rejections! {
         #[error("meridian: {person} holds or issued this token, and cannot confirm it")]
         OwnConfirmation { person: String } => Precondition "OWN_GRANT",
             "ask another administrator, who must not use a token that this person holds or issued";
+        #[error("meridian: only people approve, review and attest, and {caller} {why}")]
+        NotHuman { caller: String, why: &'static str } => Precondition "PERSON_REQUIRED",
+            "use a personal login, or in an emergency --break-glass. If this is a person, an administrator can say so with \
+             `meridian access user link PERSON IDENTITY`";
+        #[error("meridian: {identity} is no further identity of {person}")]
+        NotLinked { person: String, identity: String } => Precondition "IDENTITY_NOT_LINKED",
+            "`meridian access user list` shows the identities of each person";
         #[error("meridian: {what} needs the role root")]
         RootOnly { what: &'static str } => Denied "SECOND_PERSON_REQUIRED",
             "ask somebody with this role; `meridian access policy show` says whether the tenant requires a second person";

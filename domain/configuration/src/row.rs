@@ -346,7 +346,7 @@ mod tests {
         let frozen = "010c7b2261223a5b312e31305d7d020003616e6eac0202633107 03626f62ac020263310101"
             .replace(' ', "");
         assert_eq!(hex(row.encode()), frozen);
-        assert_eq!(Row::decode(&row.encode()), Ok(row));
+        assert_eq!(Row::decode(&row.encode()).as_ref(), Ok(&row));
         let environment = EnvironmentState {
             parent: Some(Environment::new("base").unwrap()),
             profiles: vec![Profile::new("gold").unwrap()],
@@ -354,7 +354,11 @@ mod tests {
             description: "x".into(),
         };
         assert_eq!(hex(environment.encode()), "01046261736501 04676f6c64020178".replace(' ', ""));
-        assert_eq!(EnvironmentState::decode(&environment.encode()), Ok(environment));
+        assert_eq!(EnvironmentState::decode(&environment.encode()).as_ref(), Ok(&environment));
+        // Roles follow the parents of environments, so the crate below this one reads them, too.
+        let row = Row { state: environment.encode(), ..row };
+        let place = meridian_access::environments::place_in(&row.encode());
+        assert_eq!(place, Some((Some("base".into()), 2)));
         let application = ApplicationState { profiles: vec![], description: "y".into() };
         assert_eq!(hex(application.encode()), "000179");
         let freeze =

@@ -178,9 +178,9 @@ features! {
 
     /// The rules contain the table of people. Older members would accept the credentials of a disabled person, and count two
     /// identities of one person as two approvers.
-    PEOPLE = 5, "linked identities, and disabling people from identity providers";
+    PEOPLE = 5, "linked identities, disabling people from identity providers, and grants that cover child environments";
 
-    /// Built-in roles and permissions that are added to them. Older members would allow their holders nothing.
+    /// Further built-in roles. Older members would allow their holders nothing.
     NARROW_ROLES = 5, "the roles meridian:flag-stopper and meridian:attester";
 
     /// Further settings of environments can wait for approvals, and a review elsewhere can have several addresses. Older members

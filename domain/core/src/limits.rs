@@ -150,6 +150,12 @@ pub const GLOBS_PER_SUBJECT_MAX: usize = 256;
 /// The maximum number of users of one tenant.
 pub const USERS_PER_TENANT_MAX: i64 = 1_000_000;
 
+/// Subjects of JWTs and certificates that a tenant adds to its table of people by itself. A tenth of them may be programs.
+pub const KNOWN_IDENTITIES_MAX: i64 = 100_000;
+
+/// Identities of one person.
+pub const IDENTITIES_PER_PERSON_MAX: usize = 32;
+
 /// The maximum number of roles of one tenant.
 pub const ROLES_PER_TENANT_MAX: i64 = 10_000;
 

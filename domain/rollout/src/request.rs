@@ -407,6 +407,7 @@ impl ChangeRollout {
                 if is_known && shared_person(call.view, caller, &stored.started_by)?.is_some() {
                     return Err(RolloutRejection::OwnApproval.into());
                 }
+                meridian_access::person::check_human(call.view, caller)?;
                 rollout.approve(call.now_ms)
             }
         };

@@ -5,9 +5,9 @@ pub mod required;
 
 pub use meridian_access::amend::plan_change;
 pub use meridian_access::{
-    Caller, Identity, IdentityKind, Principal, builtin, change, compile, coverage, decide,
-    document, duties, filter, grant, key, person, policy, query, reach, rejection, role, scope,
-    shares, sign_in, token, user,
+    Caller, Identity, IdentityKind, Principal, administrators, builtin, change, compile, coverage,
+    decide, document, duties, environments, filter, grant, key, newcomer, people, person, policy,
+    query, reach, rejection, role, scope, shares, sign_in, token, user,
 };
 pub use meridian_configuration::permissions::can_read_any_configuration;
 pub use meridian_core::verb;

@@ -139,6 +139,9 @@ fn changes() -> Vec<AccessChange> {
         AccessChange::Unassign { subject: subject(), role: name(), scope: None },
         AccessChange::RolePut { name: name(), parents: vec![], grants: vec![] },
         AccessChange::UserDisable { name: name(), disabled: true },
+        AccessChange::IdentityLink { person: name(), identity: name() },
+        AccessChange::IdentityUnlink { person: name(), identity: name() },
+        AccessChange::ChildEnvironmentsSet { are_included: true },
         AccessChange::TokenIssue(token),
         AccessChange::TokenConfirm { id: name() },
         AccessChange::SecondPersonSet { is_required: true },
@@ -189,6 +192,9 @@ fn changes() -> Vec<AccessChange> {
             | AccessChange::Unassign { .. }
             | AccessChange::RolePut { .. }
             | AccessChange::UserDisable { .. }
+            | AccessChange::IdentityLink { .. }
+            | AccessChange::IdentityUnlink { .. }
+            | AccessChange::ChildEnvironmentsSet { .. }
             | AccessChange::OwnPassword { .. }
             | AccessChange::TokenIssue(_)
             | AccessChange::TokenConfirm { .. }

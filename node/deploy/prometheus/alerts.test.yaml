@@ -141,6 +141,26 @@ tests:
         eval_time: 2h
         exp_samples:
           - {labels: '{alertname="MeridianNoLastingAdministrator"}', value: 1}
+  - name: the check second-person fails
+    interval: 1h
+    input_series:
+      - {series: 'meridian_node_build_info{job="m", instance="a"}', values: 1x3}
+      - {series: 'meridian_production_missing{job="m", instance="a", check="second-person"}', values: 1x3}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="MeridianNoSecondPerson"}', value: 1}
+  - name: the check child-environments fails
+    interval: 1h
+    input_series:
+      - {series: 'meridian_node_build_info{job="m", instance="a"}', values: 1x3}
+      - {series: 'meridian_production_missing{job="m", instance="a", check="child-environments"}', values: 1x3}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="MeridianChildEnvironmentsNotCovered"}', value: 1}
   - name: the check encryption fails
     interval: 1h
     input_series:

@@ -380,6 +380,22 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no administrator without an end"
           description: "Tokens expire. Run `meridian access user create NAME` and `meridian access bind add NAME root`. If it is too late, run `meridian break-glass open --data-dir DIR` on a member."
+      - alert: MeridianNoSecondPerson
+        expr: max by (job, namespace) (meridian_production_missing{check="second-person"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Each administrator of {{ $labels.job }} can act and approve as other people"
+          description: "Run `meridian access policy set --second-person true`."
+      - alert: MeridianChildEnvironmentsNotCovered
+        expr: max by (job, namespace) (meridian_production_missing{check="child-environments"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "In {{ $labels.job }}, a denial for an environment does not cover its children"
+          description: "Check who has roles on the parents, and run `meridian access policy set --child-environments true`, or `false` to keep it."
       - alert: MeridianNotEncrypted
         expr: meridian_production_missing{check="encryption"} == 1
         for: 1h

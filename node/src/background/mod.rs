@@ -51,7 +51,7 @@ use self::placement::Controller;
 use crate::audit::checkpoints::CheckpointStore;
 use crate::audit::export::Exporter;
 use crate::audit::signing::publish_key;
-use crate::pipeline::Pipeline;
+use crate::pipeline::{Pipeline, people};
 use crate::rotation;
 
 /// Starts all background tasks. They end when `stop` is cancelled.
@@ -80,6 +80,7 @@ pub fn start(
     spawn(Box::pin(level::raise(Arc::clone(pipeline))));
     spawn(Box::pin(upgrade::finish_when_due(Arc::clone(pipeline))));
     spawn(Box::pin(departed::forget(Arc::clone(pipeline))));
+    spawn(Box::pin(people::add_newcomers(Arc::clone(pipeline))));
     spawn(Box::pin(growth::measure(Arc::clone(pipeline))));
     spawn(Box::pin(journal::send(Arc::clone(pipeline))));
     spawn(Box::pin(Arc::clone(controller).run()));

@@ -15,6 +15,7 @@ mod check;
 mod explain_token;
 mod file;
 mod grant;
+mod people;
 mod policy;
 mod preview;
 mod role;

@@ -72,6 +72,9 @@ struct SetArgs {
     /// changes the trust, and ends this
     #[arg(long, value_name = "BOOL")]
     second_person: Option<bool>,
+    /// Whether grants on an environment also cover its children
+    #[arg(long, value_name = "BOOL")]
+    child_environments: Option<bool>,
     /// Record reads below a path on the audit trail: `full:PATH`, `summary:PATH` or `off:PATH`; an empty path is
     /// everything. Can be repeated; the first match applies. Replaces the current list
     #[arg(long, value_parser = audited, value_name = "DETAIL:PATH", conflicts_with = "audit_no_reads")]
@@ -141,6 +144,10 @@ impl Policy {
         if let Some(required) = args.second_person.filter(|new| *new != status.second_person) {
             revision = Some(client.access_second_person_set(required).await?);
             status.second_person = required;
+        }
+        if let Some(included) = args.child_environments {
+            revision = Some(client.access_child_environments_set(included).await?);
+            status.child_environments = included;
         }
         if wanted != status.policy || starts_enforcing {
             revision = Some(client.access_policy_set(&wanted).await?);
@@ -218,6 +225,10 @@ fn policy_rows(status: &PolicyStatus) -> Vec<(&'static str, String)> {
         ("token validity", time(policy.token_ttl_seconds_max)),
         ("token binding", if policy.token_binding { "required" } else { "optional" }.into()),
         ("second person", if status.second_person { "required" } else { "optional" }.into()),
+        (
+            "child environments",
+            if status.child_environments { "covered by grants" } else { "not covered" }.into(),
+        ),
         ("audited reads", if audited.is_empty() { "none".into() } else { audited.join("\n") }),
         ("regions", or_any(policy.regions.iter().map(std::string::ToString::to_string).collect())),
     ]

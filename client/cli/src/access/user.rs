@@ -4,11 +4,10 @@ use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::access::AccessChange;
 use meridian_domain::shell;
-use serde_json::{Value, json};
 
-use super::{report_change, show};
+use super::{people, report_change};
 use crate::failure::Failure;
-use crate::out::{Out, plain};
+use crate::out::Out;
 use crate::password;
 
 #[derive(Debug, Args)]
@@ -19,7 +18,7 @@ pub(super) struct User {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// List users
+    /// List the users, and everybody else who has acted, with their identities
     List,
     /// Create a user; the password is read from standard input
     Create {
@@ -34,15 +33,29 @@ enum Verb {
         /// Name of the user
         name: String,
     },
-    /// Disable a user; its sessions and watches end within a second
+    /// Disable a person with all their identities; their sessions and watches end within a second
     Disable {
-        /// Name of the user
+        /// A user, an address, or an identity such as `jwt:okta|00u1`
         name: String,
     },
-    /// Enable a disabled user
+    /// Enable a disabled person
     Enable {
-        /// Name of the user
+        /// A user, an address, or an identity such as `jwt:okta|00u1`
         name: String,
+    },
+    /// Declare that an identity belongs to a person, who then cannot approve with it what they wrote with another
+    Link {
+        /// A user, an address, or an identity of the person
+        person: String,
+        /// The further identity, such as `jwt:okta|00u1`; `program:NAME` declares that the person is a program
+        identity: String,
+    },
+    /// Remove an identity from a person; a second administrator must run the same command
+    Unlink {
+        /// A user, an address, or another identity of the person
+        person: String,
+        /// The identity that is somebody else
+        identity: String,
     },
     /// Set the password of another user, read from standard input
     SetPassword {
@@ -65,15 +78,18 @@ impl User {
             Verb::Delete { name } => Some(AccessChange::UserDelete { name: name.as_str().into() }),
             Verb::Disable { name } => Some(disable(name, true)),
             Verb::Enable { name } => Some(disable(name, false)),
-            Verb::List | Verb::Create { .. } | Verb::SetPassword { .. } | Verb::ChangePassword => {
-                None
-            }
+            Verb::List
+            | Verb::Link { .. }
+            | Verb::Unlink { .. }
+            | Verb::Create { .. }
+            | Verb::SetPassword { .. }
+            | Verb::ChangePassword => None,
         }
     }
 
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         match &self.verb {
-            Verb::List => list(client, out).await,
+            Verb::List => people::list(client, out).await,
             Verb::Create { name, no_password } => {
                 let password =
                     if *no_password { None } else { Some(password::prompt_new("the password")?) };
@@ -92,17 +108,11 @@ impl User {
                     format!("user {name} deleted; their API tokens have ended"),
                 )
             }
-            Verb::Disable { name } => {
-                let revision = client.access_user_disable(name, true).await?;
-                report_change(
-                    out,
-                    revision,
-                    format!("user {name} disabled; their API tokens are not accepted meanwhile"),
-                )
-            }
-            Verb::Enable { name } => {
-                let revision = client.access_user_disable(name, false).await?;
-                report_change(out, revision, format!("user {name} enabled"))
+            Verb::Disable { name } => people::set_disabled(client, out, name, true).await,
+            Verb::Enable { name } => people::set_disabled(client, out, name, false).await,
+            Verb::Link { person, identity } => people::link(client, out, person, identity).await,
+            Verb::Unlink { person, identity } => {
+                people::unlink(client, out, person, identity).await
             }
             Verb::SetPassword { name, none } => {
                 let password =
@@ -118,29 +128,4 @@ impl User {
             }
         }
     }
-}
-
-async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
-    let users = client.access_users().await?;
-    let mut rows = vec![];
-    for user in &users {
-        let roles: Vec<Value> =
-            user.roles.iter().map(|held| show::assignment_json(out, held)).collect();
-        rows.push(json!({
-            "name": user.name, "has_password": user.has_password,
-            "disabled": user.disabled, "roles": roles,
-        }));
-    }
-    let json = json!({"users": rows});
-    let lines = users.iter().map(|user| plain(&user.name));
-    let rows = users.iter().map(|user| {
-        let state = match (user.disabled, user.has_password) {
-            (true, _) => "disabled",
-            (false, true) => "password",
-            (false, false) => "no password",
-        };
-        vec![plain(&user.name), state.to_owned(), show::assignments(&user.roles)]
-    });
-    let rows = rows.collect();
-    out.list(&json, lines, &["USER", "STATE", "ROLES"], rows)
 }

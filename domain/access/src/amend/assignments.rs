@@ -9,7 +9,7 @@ use meridian_core::view::View;
 use super::{
     check_name_length, check_new_name, delete_op, put, valid_assignment_scope, valid_window,
 };
-use crate::coverage::check_scope;
+use crate::coverage::check_assignment;
 use crate::document::{self, Location};
 use crate::identity::{Binding, Identity, Subject};
 use crate::role::{Assignment, ROOT, Role};
@@ -49,7 +49,7 @@ pub(super) fn assign(
         Some(existing) if *existing == *assignment => return Ok(Txn::default()),
         Some(existing) => existing.window = assignment.window,
         None => {
-            check_scope(&assignment.scope)?;
+            check_assignment(view, assignment)?;
             assigned.push(assignment.clone());
         }
     }

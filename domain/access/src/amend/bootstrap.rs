@@ -27,6 +27,7 @@ pub(super) fn create_administrator(
     }
     let roles = vec![Assignment::of(ROOT)];
     let mut txn = Txn::default();
+    txn.success.extend(super::include_child_environments(view)?);
     match administrator {
         None => {}
         Some(Subject::User(name)) => {

@@ -10,6 +10,7 @@ pub(crate) mod difference;
 mod holders;
 mod issuers;
 mod own_rights;
+mod people;
 mod roles;
 mod sign_ins;
 mod tokens;
@@ -25,8 +26,9 @@ use meridian_core::{level, limits};
 use crate::change::AccessChange;
 use crate::document::{self, Document, Location};
 use crate::grant::{Network, Window};
+use crate::identity::Identity;
 use crate::issuer_rules::RulesByIssuer;
-use crate::policy::{Policy, SecondPerson};
+use crate::policy::{ChildEnvironments, Policy, SecondPerson};
 use crate::principal::Caller;
 use crate::rejection::AccessRejection;
 use crate::role::{Assignment, ROOT};
@@ -79,7 +81,13 @@ fn transaction(
             users::set_own_password(view, identity, password, *generation)
         }
         AccessChange::UserDisable { name, disabled } => {
-            users::set_disabled(view, identity, name, *disabled)
+            people::set_disabled(view, caller, name, *disabled)
+        }
+        AccessChange::IdentityLink { person, identity } => {
+            people::link(view, caller, person, identity)
+        }
+        AccessChange::IdentityUnlink { person, identity } => {
+            people::unlink(view, caller, person, identity)
         }
         AccessChange::Assign { subject, assignment } => {
             issuers::check_can_match(view, subject)?;
@@ -95,22 +103,12 @@ fn transaction(
         AccessChange::LoginConfirm { code, login } => sign_ins::confirm_login(view, code, login),
         AccessChange::KeyCreate { name, key } => tokens::create_key(view, name, key),
         AccessChange::Enable => enable(view),
-        AccessChange::Disable => {
-            let mut auth_state = document::auth_state(view)?;
-            if !auth_state.enabled {
-                return Ok(Txn::default());
-            }
-            auth_state.enabled = false;
-            Ok(put(Location::auth_state(), &auth_state))
-        }
-        AccessChange::PolicySet(policy) => {
-            valid_policy(policy)?;
-            check_residency(view, policy)?;
-            // Otherwise the caller would lock themselves out.
-            if identity.is_some_and(|caller| !policy.proofs.accepts(caller.auth_method)) {
-                return Err(Rejection::InvalidAuthManagement);
-            }
-            Ok(put(Location::policy(), policy))
+        AccessChange::Disable => disable(view),
+        AccessChange::PolicySet(policy) => set_policy(view, identity, policy),
+        AccessChange::ChildEnvironmentsSet { are_included } => {
+            view.cluster().require_level(level::PEOPLE)?;
+            let setting = ChildEnvironments { are_included: *are_included };
+            Ok(put(Location::child_environments(), &setting))
         }
         AccessChange::SecondPersonSet { is_required } => set_second_person(view, *is_required),
         AccessChange::TrustSet(trust) => issuers::set_trust(view, trust, &RulesByIssuer::default()),
@@ -148,7 +146,40 @@ fn enable(view: &dyn View) -> Result<Txn, Rejection> {
         return Err(Rejection::RootRoleMissing);
     }
     auth_state.enabled = true;
+    let mut txn = put(Location::auth_state(), &auth_state);
+    txn.success.extend(include_child_environments(view)?);
+    Ok(txn)
+}
+
+/// The write that gives a tenant the default when its rules begin to be enforced. It needs no level, because the first administrator
+/// of a new cluster cannot wait for one, and earlier versions ignore the row.
+fn include_child_environments(view: &dyn View) -> Result<Option<Op>, Rejection> {
+    let location = Location::child_environments();
+    let is_decided = document::find_value(view, &location)?.is_some();
+    Ok((!is_decided).then(|| put_op(location, &ChildEnvironments { are_included: true })))
+}
+
+fn disable(view: &dyn View) -> Result<Txn, Rejection> {
+    let mut auth_state = document::auth_state(view)?;
+    if !auth_state.enabled {
+        return Ok(Txn::default());
+    }
+    auth_state.enabled = false;
     Ok(put(Location::auth_state(), &auth_state))
+}
+
+fn set_policy(
+    view: &dyn View,
+    identity: Option<&Identity>,
+    policy: &Policy,
+) -> Result<Txn, Rejection> {
+    valid_policy(policy)?;
+    check_residency(view, policy)?;
+    // Otherwise the caller would lock themselves out.
+    if identity.is_some_and(|caller| !policy.proofs.accepts(caller.auth_method)) {
+        return Err(Rejection::InvalidAuthManagement);
+    }
+    Ok(put(Location::policy(), policy))
 }
 
 fn set_second_person(view: &dyn View, is_required: bool) -> Result<Txn, Rejection> {

@@ -3,7 +3,7 @@
 //! The check compares grants before and after the planned change, so it is the same for every kind of change: an assignment, a new
 //! grant or parent of a role, the removal of a deny grant. Own permissions are those of every credential that the caller can have:
 //!
-//! - the credential of the request, and the people behind it;
+//! - the credential of the request, and all identities of the people behind it;
 //! - the tokens that these people hold;
 //! - if the tenant requires a second person, also the tokens that they issued.
 
@@ -18,6 +18,7 @@ use crate::change::{AccessChange, HeldGrant};
 use crate::document::{self, Location};
 use crate::grant::Effect;
 use crate::identity::Subject;
+use crate::people::{self, Person};
 use crate::person;
 use crate::principal::Caller;
 use crate::rejection::AccessRejection;
@@ -70,6 +71,9 @@ fn check_second_person(view: &dyn View, change: &AccessChange) -> Result<(), Rej
             }
             "changing the trusted issuers and domains"
         }
+        AccessChange::ChildEnvironmentsSet { .. } => {
+            "changing whether grants cover child environments"
+        }
         AccessChange::Disable => "disabling authentication",
         AccessChange::SharesSet(_) => "creating break-glass shares",
         _ => return Ok(()),
@@ -90,7 +94,10 @@ fn other_subjects(
     assigned: Option<&Subject>,
 ) -> Result<Vec<Subject>, Rejection> {
     let own = caller.rights.person();
-    let mut found: Vec<Subject> = own.people().filter_map(Subject::parse).collect();
+    let mut found: Vec<Subject> = Person::behind(view, own)?.subjects().collect();
+    for issuer in &own.issuers {
+        found.extend(Person::of(view, issuer)?.subjects());
+    }
     if let Some(Subject::Token(id)) = Subject::parse(&own.credential)
         && let Some(token) = document::token(view, &id)?
     {
@@ -102,7 +109,7 @@ fn other_subjects(
         if !counts_issuers {
             behind = Actor::of(&behind.person);
         }
-        if own.shared_person(&behind).is_some() {
+        if people::shared(view, own, &behind)?.is_some() {
             found.push(Subject::Token(token.id));
         }
         Ok(())

@@ -13,15 +13,15 @@ use super::{
     check_capacity, check_network_count, check_new_name, delete_op, put, put_op,
     valid_assignment_scope, valid_window,
 };
-use crate::coverage::check_scope;
+use crate::coverage::check_assignment;
 use crate::document::{self, Location};
 use crate::identity::Subject;
 use crate::key::SecretKey;
-use crate::person;
 use crate::principal::Caller;
 use crate::rejection::AccessRejection;
 use crate::role::Assignment;
 use crate::token::{Limit, Origin, Token};
+use crate::{people, person};
 
 /// Plans a new token. The transaction compares that the id is unused; if it is used, nothing is written.
 pub(super) fn issue(
@@ -51,7 +51,7 @@ pub(super) fn issue(
         check_role_exists(view, &assignment.role)?;
         valid_window(assignment.window)?;
         valid_assignment_scope(view, &assignment.scope)?;
-        check_scope(&assignment.scope)?;
+        check_assignment(view, assignment)?;
     }
     check_assignments(view, &token.roles)?;
     check_capacity(view, Location::tokens(), limits::TOKENS_PER_TENANT_MAX, "tokens")?;
@@ -92,9 +92,10 @@ fn origin_of(view: &dyn View, caller: Option<&Caller>, token: &Token) -> Result<
     let groups = issuer.groups.iter().flatten().cloned().map(Subject::Group);
     let subjects = Subject::parse(&issuer.credential).into_iter().chain(groups).collect();
     // A program may replace its own tokens, as it may issue those of other programs.
-    let is_own = issuer.people().any(|one| {
-        Subject::parse(one).is_some() && Actor::of(one).shared_person(&Actor::of(&holder)).is_some()
-    });
+    let mut is_own = false;
+    for one in issuer.people().filter(|one| Subject::parse(one).is_some()) {
+        is_own |= people::shared(view, &Actor::of(one), &Actor::of(&holder))?.is_some();
+    }
     let mut limit = Limit { subjects, is_unconfirmed: is_own };
     check_issuer_has(view, &limit, &token.roles, limit.verbs())?;
     limit.is_unconfirmed |= document::requires_second_person(view)?;
@@ -131,10 +132,12 @@ pub(super) fn confirm(
     let Some(limit) = limit.filter(|limit| limit.is_unconfirmed) else {
         return Ok(Txn::default());
     };
-    if let Some(caller) = caller.filter(|caller| !caller.is_root())
-        && let Some(person) = caller.rights.person().shared_person(&behind)
-    {
-        return Err(AccessRejection::OwnConfirmation { person: person.into() }.into());
+    if let Some(caller) = caller.filter(|caller| !caller.is_root()) {
+        let own = caller.rights.person();
+        if let Some(person) = people::shared(view, own, &behind)? {
+            return Err(AccessRejection::OwnConfirmation { person: person.into() }.into());
+        }
+        person::check_human(view, &own.to_string())?;
     }
     limit.is_unconfirmed = false;
     let mut txn = put(Location::token(id), &token);

@@ -8,6 +8,8 @@ use meridian_core::{level, limits};
 use super::{check_capacity, check_new_name, delete_op, put, tokens};
 use crate::document::{self, Location};
 use crate::identity::{Identity, IdentityKind, Subject};
+use crate::known_identity::KnownIdentity;
+use crate::people;
 use crate::user::{self, User};
 
 /// The initial generation of a new user. It is greater than that of any earlier user of the same name, so that sessions
@@ -43,7 +45,12 @@ pub(super) fn add(
         roles: vec![],
         disabled: false,
     };
-    Ok(put(Location::user(name), &user))
+    let mut txn = put(Location::user(name), &user);
+    // The row of a deleted user stays, so that deleting removes no link. But a new user of this name was not disabled.
+    if let Some(earlier) = people::stored(view, &format!("user:{name}"))? {
+        txn.success.extend(people::put(&KnownIdentity { is_disabled: false, ..earlier }));
+    }
+    Ok(txn)
 }
 
 pub(super) fn delete(view: &dyn View, name: &str) -> Result<Txn, Rejection> {

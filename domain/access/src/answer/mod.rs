@@ -3,6 +3,7 @@
 mod explain;
 mod holders;
 mod managed;
+mod people;
 mod preview;
 
 use bytes::Bytes;
@@ -175,6 +176,18 @@ impl Read for query::Policy {
 
     fn answer(&self, call: Call<'_>) -> Result<Policy, Rejection> {
         document::policy(call.view)
+    }
+}
+
+impl Read for query::ChildEnvironments {
+    type Answer = bool;
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_tenant(Verb::PolicyRead))
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<bool, Rejection> {
+        document::includes_child_environments(call.view)
     }
 }
 

@@ -19,6 +19,7 @@ use crate::amend::{plan_change, roles_including};
 use crate::change::{AccessChange, Preview, RightsChange};
 use crate::document::{self, Location};
 use crate::identity::{Binding, Subject};
+use crate::people::Person;
 use crate::principal::Caller;
 use crate::role::Assignment;
 use crate::token::Token;
@@ -39,6 +40,19 @@ pub(super) fn preview(
     };
     comparison.add_changed_subjects()?;
     comparison.add_holders_of_changed_roles()?;
+    if let AccessChange::UserDisable { name, disabled } = change
+        && !txn.success.is_empty()
+    {
+        // The roles of these identities stay in their bindings, but do not apply.
+        for subject in Person::find(view, name)?.subjects() {
+            let roles = document::binding(view, &subject)?.unwrap_or_default().roles;
+            match (roles.is_empty(), disabled) {
+                (true, _) => {}
+                (false, true) => comparison.add(subject, &roles, &[])?,
+                (false, false) => comparison.add(subject, &[], &roles)?,
+            }
+        }
+    }
     Ok(comparison.found)
 }
 

@@ -18,6 +18,7 @@ mod prefix_index;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use meridian_core::actor::Actor;
 use meridian_core::key::Space;
 use meridian_core::limits;
@@ -26,8 +27,10 @@ use meridian_core::rejection::Rejection;
 use meridian_core::verb::{Verb, Verbs};
 use meridian_core::view::View;
 
+use crate::environments::{Families, Inherited};
 use crate::grant::{AccessContext, AuthMethod, Conditions, Effect, Grant, Window};
 use crate::identity::{Identity, IdentityKind, Subject};
+use crate::people::Person;
 use crate::role::{Assignment, Role};
 use crate::scope::{CLUSTER_WIDE, Interval, Region, Scope};
 use crate::token::Token;
@@ -193,7 +196,11 @@ pub fn compile(
     for subject in identity.subjects() {
         work.add_subject(&subject)?;
     }
-    Ok(work.finish(person::resolve(view, identity)?))
+    let actor = person::resolve(view, identity)?;
+    if Person::behind(view, &actor)?.is_disabled() {
+        return Err(Rejection::InvalidToken);
+    }
+    Ok(work.finish(actor))
 }
 
 /// Compiles the permissions that an identity would have with these assignments and no others. Returns
@@ -241,6 +248,8 @@ struct Compiler<'a> {
     raws: Vec<GrantRegion>,
     /// The number of globs in `raws`.
     globs: usize,
+    /// Read for the first grant on a part of the configuration.
+    families: Option<Families>,
     until_ms: Option<u64>,
     by_source: bool,
     /// Only for [`compile_possible`].
@@ -273,6 +282,7 @@ impl<'a> Compiler<'a> {
             grants: vec![],
             raws: vec![],
             globs: 0,
+            families: None,
             until_ms: None,
             by_source: false,
             possible_from_ms: None,
@@ -431,8 +441,7 @@ impl<'a> Compiler<'a> {
 
     /// Adds the grants of a role that apply now, limited to the scope of the assignment.
     fn add_role(&mut self, role: &Role, assignment: &Assignment) -> Result<(), Rejection> {
-        let scope_regions =
-            if assignment.scope == Scope::Tenant { None } else { Some(assignment.scope.regions()) };
+        let scope_regions = builtin::assigned_regions(assignment);
         for grant in &role.grants {
             self.track_window(grant.conditions.window);
             self.by_source |= !grant.conditions.networks.is_empty();
@@ -465,13 +474,39 @@ impl<'a> Compiler<'a> {
                 let pattern = grant.scope.pattern();
                 let pattern = pattern.filter(|_| grant.effect == Effect::Allow);
                 self.globs += usize::from(pattern.is_some());
-                self.raws.extend(limited.into_iter().map(|region| GrantRegion {
-                    verbs: grant.verbs,
-                    effect: grant.effect,
-                    region,
-                    pattern: pattern.map(|text| Pattern::new(text, &role.name)),
-                    grant: index,
-                }));
+                for region in limited {
+                    let raw = GrantRegion {
+                        verbs: grant.verbs,
+                        effect: grant.effect,
+                        region,
+                        pattern: pattern.map(|text| Pattern::new(text, &role.name)),
+                        grant: index,
+                    };
+                    self.add_for_children(&raw, pattern, &role.name)?;
+                    self.raws.push(raw);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a grant on an environment for the children of that environment.
+    fn add_for_children(
+        &mut self,
+        raw: &GrantRegion,
+        pattern: Option<&Bytes>,
+        role: &str,
+    ) -> Result<(), Rejection> {
+        let Region::In(Space::CONFIG, granted) = &raw.region else { return Ok(()) };
+        let families = match &mut self.families {
+            Some(families) => families,
+            empty => empty.insert(Families::covered_by_roles(self.view)?),
+        };
+        for Inherited { interval, pattern } in families.inherited(granted, pattern, raw.effect) {
+            let pattern = pattern.map(|text| Pattern::new(&text, role));
+            if pattern.as_ref().is_none_or(|pattern| pattern.can_match(&interval)) {
+                let region = Region::In(Space::CONFIG, interval);
+                self.raws.push(GrantRegion { region, pattern, ..raw.clone() });
             }
         }
         Ok(())

@@ -23,7 +23,7 @@ pub struct Pattern {
 
 impl Pattern {
     /// The pattern of a grant in a role.
-    pub(super) fn new(text: &Bytes, role: &str) -> Self {
+    pub(crate) fn new(text: &Bytes, role: &str) -> Self {
         let is_tree = role.starts_with(RESERVED_PREFIX) && text.ends_with(b"/");
         Self { text: text.clone(), is_tree }
     }

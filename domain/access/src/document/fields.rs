@@ -10,7 +10,10 @@ use crate::grant::{AuthMethods, Conditions, Effect, Grant, Network, Window};
 use crate::identity::{Binding, Subject};
 use crate::issuer_rules::RulesByIssuer;
 use crate::key::SecretKey;
-use crate::policy::{AuthState, Policy, ReadAuditLevel, ReadAuditRule, SecondPerson};
+use crate::known_identity::KnownIdentity;
+use crate::policy::{
+    AuthState, ChildEnvironments, Policy, ReadAuditLevel, ReadAuditRule, SecondPerson,
+};
 use crate::role::{Assignment, Role};
 use crate::scope::Scope;
 use crate::shares::BreakGlassShares;
@@ -291,6 +294,26 @@ impl Document for SecondPerson {
 
     fn read(from: &mut Reader<'_>) -> Option<Self> {
         Some(Self { is_required: from.flag()? })
+    }
+}
+
+impl Document for ChildEnvironments {
+    fn write(&self, to: &mut Writer) {
+        to.flag(self.are_included);
+    }
+
+    fn read(from: &mut Reader<'_>) -> Option<Self> {
+        Some(Self { are_included: from.flag()? })
+    }
+}
+
+impl Document for KnownIdentity {
+    fn write(&self, to: &mut Writer) {
+        codec::Encoding::write(self, to);
+    }
+
+    fn read(from: &mut Reader<'_>) -> Option<Self> {
+        codec::Encoding::read(from)
     }
 }
 

@@ -4,12 +4,15 @@
 //!   space access        door                     whether authentication is enabled
 //!                       policy                   the tenant's security policy
 //!                       second-person            whether administrators need a second person
+//!                       child-environments       whether grants on an environment cover its children
 //!                       trust                    the trusted issuers and domains
 //!                       issuer-rules             the rules for the claims of these issuers
 //!                       role/<name>              a role
 //!                       user/<name>              a user
 //!                       bind/<kind>/<name>       the roles of a certificate, JWT subject or group
 //!   space credentials   token/<id>               a token
+//!                       identity/<identity>      a row of the table of people
+//!                       name/<mailbox> <identity>  empty; finds that row by a name or an address
 //!                       key/<name>               a secret key of the cluster
 //!                       shares                   the hash that verifies break-glass shares
 //!                       ended/<until><random>    a sign-in of a browser that has ended early
@@ -37,7 +40,7 @@ use meridian_core::view::View;
 use crate::identity::{Binding, Subject};
 use crate::issuer_rules::{RulesByIssuer, TrustedIssuer};
 use crate::key::SecretKey;
-use crate::policy::{AuthState, Policy, SecondPerson};
+use crate::policy::{AuthState, ChildEnvironments, Policy, SecondPerson};
 use crate::role::{Assignment, Role};
 use crate::shares::BreakGlassShares;
 use crate::sign_in::{EndedSignIn, SignInId};
@@ -88,6 +91,25 @@ impl Location {
 
     pub fn second_person() -> Self {
         Self::in_access(&["second-person"])
+    }
+
+    pub fn child_environments() -> Self {
+        Self::in_access(&["child-environments"])
+    }
+
+    /// A row of the table of people.
+    pub fn known_identity(identity: &str) -> Self {
+        Self { space: Space::CREDENTIALS, key: ["identity/", identity].concat().into() }
+    }
+
+    /// The range of all these rows.
+    pub fn known_identities() -> Range {
+        Range::of(Space::CREDENTIALS, KeyRange::prefix(Bytes::from_static(b"identity/")))
+    }
+
+    /// The entry by which such a row is found from the mailbox of one of its names.
+    pub fn namesake(mailbox: &str, identity: &str) -> Self {
+        Self { space: Space::CREDENTIALS, key: ["name/", mailbox, "\0", identity].concat().into() }
     }
 
     pub fn trust() -> Self {
@@ -327,6 +349,12 @@ pub fn policy(view: &dyn View) -> Result<Policy, Rejection> {
 pub fn requires_second_person(view: &dyn View) -> Result<bool, Rejection> {
     let stored: Option<SecondPerson> = find(view, &Location::second_person())?;
     Ok(stored.unwrap_or_default().is_required)
+}
+
+/// Returns whether grants on an environment cover its children.
+pub fn includes_child_environments(view: &dyn View) -> Result<bool, Rejection> {
+    let stored: Option<ChildEnvironments> = find(view, &Location::child_environments())?;
+    Ok(stored.unwrap_or_default().are_included)
 }
 
 /// Returns the trusted issuers and domains.

@@ -8,6 +8,7 @@ use meridian_core::view::View;
 
 use crate::change::{AccessChange, GrantSpec};
 use crate::identity::{Identity, IdentityKind, Subject};
+use crate::people::Person;
 use crate::role::{self, Assignment};
 use crate::scope::{CLUSTER_WIDE, Region, Scope, TENANT_WIDE};
 use crate::{builtin, document, inheritance};
@@ -42,12 +43,16 @@ pub fn change(
         }
         AccessChange::UserAdd { .. } => require(required, Verb::AuthWrite, Target::Tenant),
         // Whoever sets a password can log in as that user.
-        AccessChange::UserDelete { name }
-        | AccessChange::UserPassword { name, .. }
-        | AccessChange::UserDisable { name, .. } => {
+        AccessChange::UserDelete { name } | AccessChange::UserPassword { name, .. } => {
             require(required, Verb::AuthWrite, Target::Tenant);
             let user = document::user(view, name)?.unwrap_or_default();
             manage_assignments(view, &user.roles, required)?;
+        }
+        AccessChange::UserDisable { name, .. } => manage_people(view, &[name], required)?,
+        AccessChange::IdentityLink { person, identity }
+        | AccessChange::IdentityUnlink { person, identity } => {
+            require(required, Verb::PolicyWrite, Target::Everything);
+            manage_people(view, &[person, identity], required)?;
         }
         AccessChange::OwnPassword { .. } => {
             require(required, Verb::AuthWrite, own_password_target(identity));
@@ -85,6 +90,7 @@ pub fn change(
         }
         AccessChange::PolicySet(_)
         | AccessChange::SecondPersonSet { .. }
+        | AccessChange::ChildEnvironmentsSet { .. }
         | AccessChange::TrustSet(_)
         | AccessChange::TrustWithRulesSet(..) => {
             require(required, Verb::AuthWrite, Target::Everything);
@@ -96,6 +102,25 @@ pub fn change(
 
 fn require(required: &mut Requirements, verb: Verb, target: Target) {
     required.push(Requirement::new(verb, target));
+}
+
+/// Requires the permission to manage the roles of all identities of some people. The groups of a JWT are not known, so they can be any.
+fn manage_people(
+    view: &dyn View,
+    names: &[&str],
+    required: &mut Requirements,
+) -> Result<(), Rejection> {
+    require(required, Verb::AuthWrite, Target::Tenant);
+    // The plan says that somebody does not exist, once the caller is authorized.
+    for person in names.iter().filter_map(|name| Person::find(view, name).ok()) {
+        if person.identities.iter().any(|known| known.user().is_none()) {
+            require(required, Verb::PolicyWrite, Target::Everything);
+        }
+        for subject in person.subjects() {
+            manage_assignments(view, &document::assignments(view, &subject)?, required)?;
+        }
+    }
+    Ok(())
 }
 
 /// Requires all verbs of the role `root`.
@@ -234,7 +259,7 @@ fn manage_assignments(
         let roles = inheritance::with_inherited_roles([assignment.role.clone()], |name| {
             document::role(view, name)
         })?;
-        let limits = assignment.scope.regions();
+        let limits = builtin::assigned_regions(assignment).unwrap_or_default();
         for grant in roles.iter().flat_map(|role| &role.grants) {
             if assignment.scope == Scope::Tenant {
                 manage(view, &grant.scope, required);

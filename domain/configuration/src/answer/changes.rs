@@ -359,7 +359,8 @@ fn preview(
 
 /// Whether another person than the caller is the author of a change, also if they used a token.
 fn is_by_another(view: &dyn View, author: &str, caller: &Caller) -> Result<bool, Rejection> {
-    Ok(person::recorded(view, author)?.shared_person(caller.rights.person()).is_none())
+    let author = person::recorded(view, author)?;
+    Ok(meridian_access::people::shared(view, &author, caller.rights.person())?.is_none())
 }
 
 /// What a search of the history finds, in lower case: names, people and reasons, but no values.

@@ -66,6 +66,7 @@ pub mod guard;
 pub mod history;
 mod history_index;
 mod inherited;
+mod kill_switch;
 pub mod lines;
 pub mod news;
 pub mod notes;

@@ -1,9 +1,11 @@
 //! The secrets that an environment gets from a new parent.
 //!
 //! Secrets are inherited. So a caller who may reveal secrets of an environment, or of one below it, must be able to reveal those of its new
-//! parent.
+//! parent. Roles are inherited in the same direction, so a caller who may reveal secrets of the new parent must already be able to reveal
+//! those of the environments that move below it.
 
 use meridian_access::compile::CompiledRights;
+use meridian_access::document;
 use meridian_access::filter::filter;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::limits;
@@ -54,7 +56,17 @@ pub fn require(
         };
         let Some(parent) = after.state::<EnvironmentState>()?.parent else { continue };
         let before = reader.state::<EnvironmentState>(&key)?;
-        let is_new = before.is_none_or(|before| before.parent.as_ref() != Some(&parent));
+        let is_new = before.as_ref().is_none_or(|before| before.parent.as_ref() != Some(&parent));
+        if let Key::Environment(name) = &key
+            && is_new
+            && before.is_some()
+            && reveals(&parent)
+            && document::includes_child_environments(reader.view())?
+        {
+            for moved in environments.with_descendants(name).unwrap_or_default() {
+                required.push(below(Verb::Reveal, format!("secret/environment/{moved}/")));
+            }
+        }
         // If a parent does not exist any more, the plan gives the reason.
         if let Key::Environment(name) = &key
             && is_new

@@ -40,7 +40,9 @@ use meridian_core::view::View;
 use crate::change::plan::read_waiting;
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};
-use crate::change::{ChangeOperation, draft, history, outside, parent_secrets, waiting};
+use crate::change::{
+    ChangeOperation, draft, history, kill_switch, outside, parent_secrets, waiting,
+};
 use crate::key::Key;
 use crate::layer::{Layer, Place};
 use crate::name::{Application, ChangeId, Environment, Profile};
@@ -88,6 +90,11 @@ impl Part {
 pub fn write_by(view: &dyn View, operation: &ChangeOperation, caller: Option<&Caller>) -> Required {
     if let ChangeOperation::Apply { change } = operation {
         return Ok(ApplyPermissions::of(view, change)?.required_from(caller));
+    }
+    if let (ChangeOperation::Commit(set), Some(caller)) = (operation, caller)
+        && let Some(required) = kill_switch::required(set, &caller.rights)
+    {
+        return Ok(required);
     }
     let mut required = write(view, operation)?;
     let Some(Caller { rights, .. }) = caller else {
@@ -220,6 +227,9 @@ pub(crate) fn preview(
     set: &ChangeSet,
     caller: Option<&Caller>,
 ) -> Result<Requirements, Rejection> {
+    if let Some(required) = caller.and_then(|caller| kill_switch::required(set, &caller.rights)) {
+        return Ok(required);
+    }
     let reader = RowReader::of(view);
     for verb in [None, Some(Verb::Propose)] {
         let mut required = Requirements::new();

@@ -1,8 +1,9 @@
 //! The people behind a change: its author, and who counts as somebody else.
 //!
 //! Authors and approvers are stored as texts that name the credential and everybody who can have used it ([`meridian_core::actor`]).
-//! Two of them are different people only if nobody can have used both credentials.
+//! Two of them are different people only if nobody in the [table of people](meridian_access::people) can have used both credentials.
 
+use meridian_access::people::{self, Person};
 use meridian_access::person;
 use meridian_access::principal::Principal;
 use meridian_access::request::Call;
@@ -35,10 +36,10 @@ pub fn person(view: &dyn View, actor: &str) -> Result<Box<str>, Rejection> {
 /// A person who can have used the credentials of both authors or approvers; `None` if they are different people.
 pub fn shared_person(view: &dyn View, one: &str, other: &str) -> Result<Option<String>, Rejection> {
     let (one, other) = (person::recorded(view, one)?, person::recorded(view, other)?);
-    Ok(one.shared_person(&other).map(String::from))
+    Ok(people::shared(view, &one, &other)?.map(String::from))
 }
 
-/// Checks that a caller may approve what somebody else has requested. Returns the [`person()`] behind the caller.
+/// Checks that a caller is a human who may approve what somebody else has requested. Returns the [`person()`] behind the caller.
 pub fn check_approver(
     view: &dyn View,
     principal: &Principal,
@@ -48,12 +49,14 @@ pub fn check_approver(
     if caller == Principal::Anonymous.name() || *principal == Principal::System {
         return Err(ConfigRejection::AnonymousApproval.into());
     }
-    let (author, caller) = (person::recorded(view, author)?, person::recorded(view, caller)?);
-    match author.shared_person(&caller) {
-        None => Ok(caller.person),
-        Some(_) if author.person == caller.person => Err(ConfigRejection::OwnApproval.into()),
+    let (author, own) = (person::recorded(view, author)?, person::recorded(view, caller)?);
+    match people::shared(view, &author, &own)? {
+        None => person::check_human(view, caller).map(|()| own.person),
+        Some(_) if Person::behind(view, &own)?.has(&author.person) => {
+            Err(ConfigRejection::OwnApproval.into())
+        }
         Some(person) => {
-            let (person, author) = (person.to_owned(), author.name());
+            let (person, author) = (person.into(), author.name());
             Err(ConfigRejection::SharedCredential { person, author }.into())
         }
     }
@@ -72,8 +75,8 @@ pub fn own_approval<'a>(
         if approver.person == caller.person {
             return Ok(Some(recorded));
         }
-        if let Some(person) = approver.shared_person(&caller) {
-            let (person, approver) = (person.to_owned(), approver.name());
+        if let Some(person) = people::shared(view, &approver, &caller)? {
+            let (person, approver) = (person.into(), approver.name());
             return Err(ConfigRejection::SameApprover { person, approver }.into());
         }
     }

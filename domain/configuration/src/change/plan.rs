@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use meridian_access::authorize::authorize;
+use meridian_access::environments;
 use meridian_access::permissions::keys;
 use meridian_access::principal::Principal;
 use meridian_access::reach::Exception;
@@ -20,6 +21,7 @@ use crate::change::blast::{Blast, Effect, MaySee, ViolationSource, blast, blast_
 use crate::change::guard::approvals::{self, Tally};
 use crate::change::guard::{self, Claim, scope, uses};
 use crate::change::history::{self, ChangedRow, Record};
+use crate::change::kill_switch;
 use crate::change::persons::{check_author, check_rebase, own_approval};
 use crate::change::protection::{self, Restrictions};
 use crate::change::reapply::SamePath;
@@ -35,7 +37,7 @@ use crate::name::{ChangeId, Environment};
 use crate::paths::{effective_path, path};
 use crate::reader::{DecodedRow, Draft, RowReader, Rows};
 use crate::rejection::ConfigRejection;
-use crate::row::{Row, RowState, WriteStamp};
+use crate::row::{EnvironmentState, Row, RowState, WriteStamp};
 use crate::segment;
 use crate::validation::raw_keys;
 
@@ -96,12 +98,13 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
     let may_see = |source: ViolationSource<'_>| may_see(view, principal, source);
     match &intent.operation {
         ChangeOperation::Commit(set) => {
+            let narrow = principal.caller().and_then(|it| kill_switch::required(set, &it.rights));
             let by = CommitContext {
                 author: &caller,
                 applied_by: "",
                 principal,
                 mandate: None,
-                exception: Exception::EmergencyChange,
+                exception: narrow.map_or(Exception::EmergencyChange, |_| Exception::KillSwitch),
                 now_ms,
                 may_see: &may_see,
             };
@@ -376,6 +379,7 @@ fn commit(
         return Ok(PlannedCommit { txn, effects: blast.effects, exception: vec![] });
     }
     ops.extend(files);
+    ops.extend(environments::changed(reader.view()).filter(|_| moves_environments(&items)));
     let has_schedule =
         waiting.is_some() && reader.view().cluster().level() >= level::SCHEDULES_IN_HISTORY;
     let record = Record {
@@ -418,6 +422,18 @@ fn pass_guard(
     Ok(guard::Passage {
         review: review.filter(|_| passage.exception.is_some()).cloned(),
         ..passage
+    })
+}
+
+/// Whether a change alters which children the roles of an environment cover.
+fn moves_environments(items: &[ChangedRow]) -> bool {
+    let place = |state: &Option<bytes::Bytes>| {
+        let state = EnvironmentState::decode(state.as_deref()?).ok()?;
+        Some((state.parent?, state.approvals > 0))
+    };
+    items.iter().any(|item| {
+        matches!(Key::decode(&item.key), Some(Key::Environment(_)))
+            && place(&item.before) != place(&item.after)
     })
 }
 

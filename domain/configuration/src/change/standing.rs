@@ -8,7 +8,7 @@
 //! |---|---|
 //! | the author of a scheduled change | who may still propose and apply it |
 //! | the person behind a run or a forecast ([`Mandate`]) | who could make the change themselves |
-//! | an approver | who may still approve it |
+//! | an approver | who is a human, may still approve it, and is neither the author nor an earlier approver |
 //! | the author of a change that somebody else applies | not: who applies it is responsible |
 //!
 //! A new user with the name of a deleted one is another person. Users are therefore compared by the revision at which they were
@@ -19,6 +19,7 @@ use meridian_access::decide::is_allowed;
 use meridian_access::document::{self, Location};
 use meridian_access::grant::{AccessContext, Address, AuthMethod, Network};
 use meridian_access::identity::{Identity, IdentityKind, Subject};
+use meridian_access::people::{self, Person};
 use meridian_access::person;
 use meridian_access::principal::Principal;
 use meridian_access::role::Role;
@@ -140,7 +141,18 @@ pub fn of_approvers(
     permissions::pending_change(&reader, &waiting.set.id, Verb::Approve, &mut required)?;
     for approval in &waiting.approvals {
         let since = acted_at(held, &approval.approver);
-        match of_actor(view, &approval.approver, since, &required, now_ms)? {
+        let mut lapse = of_actor(view, &approval.approver, since, &required, now_ms)?;
+        if lapse.is_none() && person::check_human(view, &approval.approver).is_err() {
+            lapse = Some(Lapse::NotHuman);
+        }
+        // Identities can have been linked since the approval.
+        let approver = person::recorded(view, &approval.approver)?;
+        for other in valid.iter().map(|it: &Approval| &it.approver).chain([&waiting.author]) {
+            if people::shared(view, &approver, &person::recorded(view, other)?)?.is_some() {
+                lapse = lapse.or(Some(Lapse::SamePerson));
+            }
+        }
+        match lapse {
             None => valid.push(approval.clone()),
             Some(lapse) => lapsed.push((approval.clone(), lapse)),
         }
@@ -210,6 +222,10 @@ fn of_person(
     };
     if let Some(lapse) = person::lapse(view, &recorded.person, since)? {
         return Ok(Some(lapse));
+    }
+    // The record can have an address that the table does not have.
+    if Person::behind(view, &recorded)?.is_disabled() {
+        return Ok(Some(Lapse::Disabled));
     }
     let mut now_ms = now_ms;
     if kind == IdentityKind::Token {

@@ -13,10 +13,12 @@ mod issuer_rules;
 pub mod jwt;
 mod logins;
 mod methods;
+mod people;
 mod permissions;
 mod persons;
 mod protocols;
 mod pull_requests;
+mod roles;
 mod table;
 pub mod team;
 

@@ -12,7 +12,12 @@ use super::{SecuredMember, user, with};
 const ENDED: &str = "no invalid auth token";
 
 /// Issues a token. Returns its secret and its id.
-async fn issue(secured: &SecuredMember, by: &str, holder: &str, roles: &str) -> (String, String) {
+pub(super) async fn issue(
+    secured: &SecuredMember,
+    by: &str,
+    holder: &str,
+    roles: &str,
+) -> (String, String) {
     let roles = roles.split(' ').map(|role| format!("--role {role}"));
     let roles = roles.collect::<Vec<_>>().join(" ");
     let line = format!("access token issue {holder} {roles} --ttl 1h -o json");
@@ -166,7 +171,7 @@ async fn a_tenant_can_require_a_second_administrator() {
     secured.member.stop().await;
 }
 
-fn propose(name: &str) -> String {
+pub(super) fn propose(name: &str) -> String {
     format!("config set shop/{name} /max 9 --env prod --propose={name} -m more")
 }
 
@@ -214,8 +219,9 @@ async fn the_credentials_of_one_person_are_one_approver() {
     let ann = &*join(&secured, "ann", &all).await;
     let bob = &*join(&secured, "bob", &["meridian:approver"]).await;
     let adm = &*join(&secured, "adm", &["meridian:policy-admin"]).await;
-    let (first, _) = issue(&secured, ann, "first", "meridian:approver meridian:policy-admin").await;
-    let (second, _) = issue(&secured, &first, "second", "meridian:approver").await;
+    let (first, _) = issue(&secured, ann, "ann", "meridian:approver meridian:policy-admin").await;
+    join(&secured, "cy", &[]).await;
+    let (second, _) = issue(&secured, &first, "cy", "meridian:approver").await;
     // No approver has seen this one.
     let (pipeline, _) = issue(&secured, adm, "ci", "meridian:editor").await;
     let steps = [
@@ -223,7 +229,7 @@ async fn the_credentials_of_one_person_are_one_approver() {
         (bob, "change approve more", "ok"),
         (root, "change apply more", "ok"),
         (ann, &propose("own"), "ok"),
-        (&first, "change approve own", "no user:ann can have used both"),
+        (&first, "change approve own", "no their own changes"),
         (&second, "change approve own", "no user:ann can have used both"),
         (&pipeline, &propose("one"), "ok"),
         (&second, "change approve one", "ok"),

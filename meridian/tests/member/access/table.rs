@@ -402,6 +402,22 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
     ),
     ("meridian.v1.AccessService/DeleteUser", AllowedCallers::Permitted, r#"{"name":"none"}"#),
     ("meridian.v1.AccessService/DisableUser", AllowedCallers::Permitted, r#"{"name":"none"}"#),
+    ("meridian.v1.AccessService/ListPeople", AllowedCallers::Permitted, "{}"),
+    (
+        "meridian.v1.AccessService/LinkIdentity",
+        AllowedCallers::Permitted,
+        r#"{"person":"none","identity":"other"}"#,
+    ),
+    (
+        "meridian.v1.AccessService/UnlinkIdentity",
+        AllowedCallers::Permitted,
+        r#"{"person":"none","identity":"other"}"#,
+    ),
+    (
+        "meridian.v1.AccessService/SetChildEnvironments",
+        AllowedCallers::Permitted,
+        r#"{"included":true}"#,
+    ),
     ("meridian.v1.AccessService/SetPassword", AllowedCallers::Permitted, r#"{"name":"none"}"#),
     (
         "meridian.v1.AccessService/ChangePassword",

@@ -19,6 +19,7 @@ pub mod cache;
 pub mod credentials;
 mod explain;
 pub mod home_tenants;
+pub mod newcomers;
 pub mod rule_locks;
 mod verify;
 
@@ -60,6 +61,7 @@ use self::failures::Failures;
 use self::home_tenants::HomeTenants;
 use self::issuers::Issuers;
 use self::issuers::fetch::Fetch;
+use self::newcomers::Newcomers;
 use self::password::Passwords;
 use self::rule_locks::RuleLocks;
 use crate::settings::Settings;
@@ -111,6 +113,8 @@ pub struct Authn {
     pub failures: Failures,
     /// Locks for changes of rules and for writes that are planned under them.
     pub rule_locks: RuleLocks,
+    /// Callers who wait for their row in the table of people.
+    pub newcomers: Newcomers,
 }
 
 impl Authn {
@@ -127,6 +131,7 @@ impl Authn {
             passwords: Passwords::default(),
             failures: Failures::default(),
             rule_locks: RuleLocks::default(),
+            newcomers: Newcomers::default(),
         }
     }
 
@@ -351,6 +356,7 @@ impl Authn {
                 }
                 let rights = compile_rights(view, held, now_ms)?;
                 self.cache.keep_rights(held, &rights);
+                self.newcomers.note(view, &rights.caller);
                 Ok::<_, Rejection>(rights)
             })?,
         };

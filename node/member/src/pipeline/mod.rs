@@ -25,6 +25,7 @@ pub mod joining;
 mod level;
 mod login;
 mod memory_cap;
+pub mod people;
 mod permit;
 mod read;
 mod role;

@@ -7,6 +7,7 @@
 mod changes;
 mod credentials;
 mod issuers;
+mod people;
 mod requests;
 
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use meridian_domain::access::query::{self, PageStart};
 use meridian_proto::api::access as wire;
 use meridian_proto::api::v1::access_service_server::AccessService;
 use meridian_proto::api::v1::{
-    AddGrantRequest, AddGrantResponse, BindRequest, BindResponse, Binding, CanManyRequest,
+    self, AddGrantRequest, AddGrantResponse, BindRequest, BindResponse, Binding, CanManyRequest,
     CanManyResponse, CanRequest, CanResponse, ChangePasswordRequest, ChangePasswordResponse,
     ConfirmTokenRequest, ConfirmTokenResponse, CreateUserRequest, CreateUserResponse,
     DeleteRoleRequest, DeleteRoleResponse, DeleteUserRequest, DeleteUserResponse,
@@ -46,6 +47,11 @@ impl Access {
     }
 }
 
+fn page_start(page: Option<v1::PageRequest>) -> PageStart {
+    let page = page.unwrap_or_default();
+    PageStart { after: page.after, limit: page.limit as usize, text: page.text.trim().into() }
+}
+
 /// Makes a change and responds with its revision.
 macro_rules! changed {
     ($self:ident, $request:ident, $change:expr, $response:ident) => {{
@@ -57,12 +63,7 @@ macro_rules! changed {
 /// Responds with a page of a list.
 macro_rules! listed {
     ($self:ident, $request:ident, $read:path, $response:ident { $field:ident }, $show:expr) => {{
-        let page = $request.get_ref().page.clone().unwrap_or_default();
-        let start = PageStart {
-            after: page.after,
-            limit: page.limit as usize,
-            text: page.text.trim().into(),
-        };
+        let start = page_start($request.get_ref().page.clone());
         let page = $self.pipeline.read_for(&$request, $read(start)).await?;
         Ok(Response::new($response {
             $field: page.rows.into_iter().map($show).collect(),
@@ -147,8 +148,35 @@ impl AccessService for Access {
         &self,
         request: Request<DisableUserRequest>,
     ) -> Answer<DisableUserResponse> {
+        self.add_newcomers(&request).await?;
         let change = changes::disable_user(request.get_ref().clone());
         changed!(self, request, change, DisableUserResponse)
+    }
+
+    async fn list_people(
+        &self,
+        request: Request<v1::ListPeopleRequest>,
+    ) -> Answer<v1::ListPeopleResponse> {
+        self.people(request).await
+    }
+
+    async fn link_identity(
+        &self,
+        request: Request<v1::LinkIdentityRequest>,
+    ) -> Answer<v1::LinkIdentityResponse> {
+        self.add_newcomers(&request).await?;
+        let v1::LinkIdentityRequest { person, identity } = request.get_ref().clone();
+        let change =
+            AccessChange::IdentityLink { person: person.into(), identity: identity.into() };
+        let revision = self.change(&request, change).await?;
+        Ok(Response::new(v1::LinkIdentityResponse { revision }))
+    }
+
+    async fn unlink_identity(
+        &self,
+        request: Request<v1::UnlinkIdentityRequest>,
+    ) -> Answer<v1::UnlinkIdentityResponse> {
+        self.unlink(request).await
     }
 
     async fn set_password(
@@ -199,6 +227,7 @@ impl AccessService for Access {
             policy: Some(wire::policy(&policy)),
             enforced_password_chars_min: chars_min,
             second_person: self.pipeline.read_for(&request, query::SecondPerson).await?,
+            child_environments: self.pipeline.read_for(&request, query::ChildEnvironments).await?,
         }))
     }
 
@@ -215,6 +244,16 @@ impl AccessService for Access {
     ) -> Answer<SetSecondPersonResponse> {
         let change = AccessChange::SecondPersonSet { is_required: request.get_ref().required };
         changed!(self, request, change, SetSecondPersonResponse)
+    }
+
+    async fn set_child_environments(
+        &self,
+        request: Request<v1::SetChildEnvironmentsRequest>,
+    ) -> Answer<v1::SetChildEnvironmentsResponse> {
+        let change =
+            AccessChange::ChildEnvironmentsSet { are_included: request.get_ref().included };
+        let revision = self.change(&request, change).await?;
+        Ok(Response::new(v1::SetChildEnvironmentsResponse { revision }))
     }
 
     async fn get_trust(&self, request: Request<GetTrustRequest>) -> Answer<GetTrustResponse> {

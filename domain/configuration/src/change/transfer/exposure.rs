@@ -7,6 +7,7 @@ use meridian_access::compile::CompiledRights;
 use meridian_access::decide::is_allowed;
 use meridian_access::document::{self, Location};
 use meridian_access::identity::IdentityKind;
+use meridian_access::people::Person;
 use meridian_access::person;
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::Call;
@@ -99,14 +100,16 @@ fn has_kind(credential: &str, kind: IdentityKind) -> bool {
 fn other_credentials(call: Call<'_>, caller: &Caller) -> Result<Vec<String>, Rejection> {
     let actor = caller.rights.person();
     let kinds = [IdentityKind::User, IdentityKind::Certificate, IdentityKind::Jwt];
-    let logins = actor.people().filter(|name| kinds.iter().any(|kind| has_kind(name, *kind)));
-    let mut found: Vec<String> = logins.map(str::to_owned).collect();
+    let mut found: Vec<String> = actor.issuers.iter().map(ToString::to_string).collect();
+    let own = Person::behind(call.view, actor)?;
+    found.extend(own.identities.iter().map(|known| known.identity.to_string()));
+    found.retain(|name| kinds.iter().any(|kind| has_kind(name, *kind)));
     for token in document::list::<Token>(call.view, &Location::tokens())? {
         if !token.is_alive(call.now_ms) {
             continue;
         }
         let other = person::of_token(call.view, &token)?;
-        if other.people().any(|name| *name == *actor.person)
+        if other.people().any(|name| own.has(name))
             || actor.people().any(|name| *name == *other.person)
         {
             found.push(other.credential.into());

@@ -275,6 +275,8 @@ pub const REQUIRED: &[(&str, &[&str])] = &[
     ("DeleteRoleRequest", &["name"]),
     ("DeleteUserRequest", &["name"]),
     ("DisableUserRequest", &["name"]),
+    ("LinkIdentityRequest", &["person", "identity"]),
+    ("UnlinkIdentityRequest", &["person", "identity"]),
     ("FreezeState", &["until_unix_ms"]),
     ("GetRoleRequest", &["name"]),
     ("Grant", &["verbs", "scope"]),

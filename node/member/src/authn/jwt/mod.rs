@@ -240,11 +240,16 @@ impl<'a> Jwt<'a> {
         self.claims.get("email_verified").is_some_and(|value| !is_true(value))
     }
 
-    /// An address distinguishes people better than a name, unless they can enter any.
+    /// An address distinguishes people better than a name, unless they can enter any. A result with an `@` links identities, so it is
+    /// never a name that its subject has chosen.
     fn display_name(&self) -> Option<Box<str>> {
         let claim = |name| self.claims.get(name).and_then(name_of);
-        let email = claim("email").filter(|_| !self.has_unverified_email());
-        email.or_else(|| claim("name")).or_else(|| claim("preferred_username"))
+        let is_verified = !self.has_unverified_email();
+        let email = claim("email").filter(|_| is_verified);
+        // Entra ID has the address of an account in this claim.
+        let login = claim("preferred_username").filter(|login| is_verified || !login.contains('@'));
+        let address = login.clone().filter(|login| login.contains('@'));
+        email.or(address).or_else(|| claim("name").filter(|name| !name.contains('@'))).or(login)
     }
 
     /// Returns start and end of the validity. All present times must be numbers, including those that are not needed.

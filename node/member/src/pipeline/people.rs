@@ -1,0 +1,33 @@
+//! Adds the callers of this member to the table of people.
+
+use std::sync::Arc;
+
+use meridian_domain::intent::Intent;
+use meridian_domain::name::TenantName;
+
+use super::Pipeline;
+
+impl Pipeline {
+    /// Stores the [newcomers](crate::authn::newcomers) of one tenant, or of all.
+    pub async fn add_newcomers(&self, tenant: Option<&TenantName>) {
+        for waiting in self.authn.newcomers.waiting(tenant) {
+            let (tenant, newcomer) = waiting.clone();
+            let ctx = self.system_context(tenant);
+            if let Err(error) = self.write(&ctx, Intent::feature(newcomer)).await {
+                tracing::debug!(
+                    code = error.code(),
+                    "could not add a caller to the table of people"
+                );
+            }
+            self.authn.newcomers.remove(&waiting);
+        }
+    }
+}
+
+/// Runs until it is dropped.
+pub async fn add_newcomers(pipeline: Arc<Pipeline>) {
+    loop {
+        pipeline.authn.newcomers.arrived.notified().await;
+        pipeline.add_newcomers(None).await;
+    }
+}

@@ -1,0 +1,69 @@
+//! The methods for the table of people. Each first stores the callers that this member has just seen, so that it finds them.
+
+use meridian_data_plane::service::Answer;
+use meridian_domain::access::change::AccessChange;
+use meridian_domain::access::people::Person;
+use meridian_domain::access::query::{self, Page};
+use meridian_domain::actor;
+use meridian_proto::api::v1;
+use tonic::{Request, Response};
+
+use super::{Access, page_start};
+use crate::status::RequestError;
+
+impl Access {
+    pub(super) async fn add_newcomers<T>(&self, request: &Request<T>) -> Result<(), RequestError> {
+        let tenant = self.pipeline.context(request)?.tenant;
+        self.pipeline.add_newcomers(Some(&tenant)).await;
+        Ok(())
+    }
+
+    pub(super) async fn people(
+        &self,
+        request: Request<v1::ListPeopleRequest>,
+    ) -> Answer<v1::ListPeopleResponse> {
+        self.add_newcomers(&request).await?;
+        let v1::ListPeopleRequest { page, name } = request.get_ref().clone();
+        let Page { rows, next } = if name.is_empty() {
+            self.pipeline.read_for(&request, query::PersonPage(page_start(page))).await?
+        } else {
+            let person = self.pipeline.read_for(&request, query::Person(name.into())).await?;
+            Page { rows: vec![person], next: bytes::Bytes::new() }
+        };
+        Ok(Response::new(v1::ListPeopleResponse {
+            people: rows.iter().map(person).collect(),
+            next,
+        }))
+    }
+
+    pub(super) async fn unlink(
+        &self,
+        request: Request<v1::UnlinkIdentityRequest>,
+    ) -> Answer<v1::UnlinkIdentityResponse> {
+        self.add_newcomers(&request).await?;
+        let v1::UnlinkIdentityRequest { person, identity } = request.get_ref();
+        let change = AccessChange::IdentityUnlink {
+            person: (**person).into(),
+            identity: (**identity).into(),
+        };
+        let revision = self.change(&request, change).await?;
+        let tenant = self.pipeline.known_tenant(&self.pipeline.context(&request)?)?;
+        let named = Person::find(&tenant.view(), identity)?.identities;
+        let waits_for_second_person =
+            named.first().is_some_and(|known| !known.unlink_requested_by.is_empty());
+        Ok(Response::new(v1::UnlinkIdentityResponse { revision, waits_for_second_person }))
+    }
+}
+
+fn person(person: &Person) -> v1::Person {
+    let identities = person.identities.iter().map(|known| v1::PersonIdentity {
+        identity: known.identity.to_string(),
+        display_name: known.display_name.to_string(),
+        unlink_requested_by: actor::name(&known.unlink_requested_by),
+    });
+    v1::Person {
+        identities: identities.collect(),
+        human: person.is_human(),
+        disabled: person.is_disabled(),
+    }
+}
