@@ -71,6 +71,7 @@ export const SCREENS = [
   'instances',
   'access',
   'access?view=users',
+  'access?view=people',
   'access?view=roles',
   'access?view=tokens',
   'access?view=bindings',

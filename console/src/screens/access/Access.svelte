@@ -13,25 +13,26 @@
   import Dialogs from './Dialogs.svelte';
   import Managed from './Managed.svelte';
   import Own from './Own.svelte';
+  import People from './People.svelte';
   import { mayAssign, QUESTIONS } from './permissions';
   import Roles from './Roles.svelte';
   import { areaOf } from './scope';
   import Tokens from './Tokens.svelte';
   import Users from './Users.svelte';
 
-  const VIEWS = { '': 'Check', users: 'Users', bindings: 'Groups and certificates', roles: 'Roles', tokens: 'Tokens' };
+  const VIEWS = { '': 'Check', users: 'Users', people: 'People', bindings: 'Groups and certificates', roles: 'Roles', tokens: 'Tokens' };
   const view = $derived(router.get('view'));
   const may = new May(() => QUESTIONS);
   const mayRead = new May(() => ({ users: { verb: 'auth.read' }, rules: { verb: 'policy.read' } }));
   /** A view that would be an error has no tab. */
   function hasTab(name: string): boolean {
     if (name === '' || name === view) return true;
-    if (name === 'users' || name === 'tokens') return mayRead.is('users');
+    if (name === 'users' || name === 'people' || name === 'tokens') return mayRead.is('users');
     return mayRead.is('rules') || (name === 'roles' && mayAssign(may));
   }
 
   const shownCommand = $derived.by(() => {
-    if (view === 'users') return command('access', 'user', 'list');
+    if (view === 'users' || view === 'people') return command('access', 'user', 'list');
     if (view === 'bindings') return command('access', 'bind', 'list');
     if (view === 'roles') return command('access', 'role', 'list');
     if (view === 'tokens') return command('access', 'token', 'list');
@@ -69,6 +70,7 @@
 
   <Managed {may} />
   {#if view === 'users'}<Users {may} />
+  {:else if view === 'people'}<People {may} />
   {:else if view === 'bindings'}<Bindings {may} />
   {:else if view === 'roles'}<Roles {may} />
   {:else if view === 'tokens'}<Tokens {may} />
