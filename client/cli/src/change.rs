@@ -17,6 +17,7 @@ use super::config::{
 };
 use super::failure::Failure;
 use super::out::{Out, plain};
+use crate::approval::{approve, waiting_plan};
 use crate::{exceptions, person, time};
 
 #[derive(Debug, Args)]
@@ -77,7 +78,7 @@ enum Verb {
         /// Name of the change
         #[arg(value_name = "CHANGE")]
         id: String,
-        /// The hash that `meridian change plan` shows; without it, the current state of the change is approved
+        /// The hash that `meridian change plan` shows; without it, the present effect of the change is approved
         #[arg(long)]
         hash: Option<String>,
     },
@@ -230,15 +231,13 @@ impl Verb {
                 let submitted = submit_files(client, out, mode, set, ("", &sources)).await;
                 submitted.map_err(|failure| name_invalid_file(failure, edits.files(), None))?;
             }
-            Self::Plan { id } => plan(out, &plan_waiting_change(client, id).await?)?,
-            Self::Approve { id, hash } => {
-                let hash = reviewed_hash(client, id, hash.as_ref()).await?;
-                let request = api::ApproveChangeRequest { id: id.clone(), hash };
-                client.change_approve(request).await?;
-                show_state(out, id, "approved")?;
-            }
+            Self::Plan { id } => plan(out, &waiting_plan(client, id).await?)?,
+            Self::Approve { id, hash } => approve(client, out, id, hash.as_deref()).await?,
             Self::Decline { id, reason, hash } => {
-                let hash = reviewed_hash(client, id, hash.as_ref()).await?;
+                let hash = match hash {
+                    Some(hash) => hash.clone(),
+                    None => waiting_plan(client, id).await?.hash,
+                };
                 let (id, text) = (id.clone(), reason.clone());
                 let request = api::DeclineChangeRequest { id: id.clone(), hash, text };
                 client.change_decline(request).await?;
@@ -290,6 +289,12 @@ async fn show(client: &Client, out: &mut Out, id: &str) -> Result<(), Failure> {
     let json = json!({"changes": changes_json(&changes), "effect": effect});
     out.show(&json, |out| {
         show_changes(out, &changes)?;
+        let approvals = changes.iter().flat_map(|change| &change.approvals);
+        for approval in approvals {
+            let who = person::shown(&approval.who_name, &approval.who);
+            let line = plain(&format!("approved by {who} at {}", time(approval.unix_ms)));
+            out.aside(line)?;
+        }
         match had {
             // The simple form is for scripts, which expect only the edits.
             Some(had) if !out.is_simple() => effects(out, &had),
@@ -310,26 +315,6 @@ fn revert_edit(change: &str, with_settings: bool) -> api::Edit {
     } else {
         api::Edit::Revert(change.into())
     }
-}
-
-/// The given hash, or that of the present change.
-async fn reviewed_hash(
-    client: &Client,
-    id: &str,
-    given: Option<&String>,
-) -> Result<String, Failure> {
-    match given {
-        Some(hash) => Ok(hash.clone()),
-        None => Ok(plan_waiting_change(client, id).await?.hash),
-    }
-}
-
-async fn plan_waiting_change(
-    client: &Client,
-    id: &str,
-) -> Result<api::PlanChangeResponse, Failure> {
-    let change = Some(api::Planned::Waiting(id.to_owned()));
-    Ok(client.change_plan(api::PlanChangeRequest { change }).await?)
 }
 
 async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {

@@ -14,6 +14,11 @@ async fn open(client: &Client) -> Result<Vec<api::OpenException>, Failure> {
     loop {
         let request = api::ListExceptionsRequest { limit: u32::MAX, before_revision };
         let page = client.change_exceptions(request).await?;
+        if page.unrecorded {
+            eprintln!(
+                "meridian: uses of exceptions are only listed from `meridian upgrade finish` on; until then, see `meridian config history`"
+            );
+        }
         found.extend(page.exceptions);
         if page.next == 0 {
             return Ok(found);

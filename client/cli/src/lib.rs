@@ -48,6 +48,7 @@ mod watch;
 mod access;
 mod alarm;
 mod alert;
+mod approval;
 mod audit;
 mod auth;
 mod backup;

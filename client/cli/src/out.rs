@@ -172,6 +172,27 @@ impl Out {
         if self.is_json() { Ok(()) } else { self.line(line) }
     }
 
+    /// A line that the simple form, which scripts read, has on standard error.
+    pub fn aside(&mut self, line: impl AsRef<str>) -> io::Result<()> {
+        if self.is_simple() {
+            eprintln!("{}", line.as_ref());
+            return Ok(());
+        }
+        self.note(line)
+    }
+
+    /// Further text for a terminal or beside a table. Scripts only get the result of their command.
+    pub fn for_people(
+        &mut self,
+        text: impl FnOnce(&mut Self) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        if self.is_table() || (self.is_terminal && self.format.is_none()) {
+            text(self)
+        } else {
+            Ok(())
+        }
+    }
+
     /// Like [`Self::note`], for whatever `text` writes.
     pub fn notes(
         &mut self,

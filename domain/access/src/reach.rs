@@ -111,6 +111,43 @@ pub struct ExceptionRule {
     /// Whether an environment can refuse it. The others must stay possible: they end an outage, finish what was approved, or
     /// fulfil a legal duty.
     pub is_refusable: bool,
+    /// The kinds of rows that a write with it may change. Any other row needs the approvals.
+    pub allows: &'static [RowClass],
+    /// The barriers that it passes. Any other one rejects the write.
+    pub passes: &'static [Barrier],
+}
+
+/// The kinds of changed rows that exceptions tell apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RowClass {
+    /// Layers of the document with the feature flags.
+    Flags,
+    /// Layers of other documents.
+    Documents,
+    /// Schemas, and their bindings to documents.
+    Schemas,
+    /// Applications; new environments; others as long as they keep their parent and at least their approvals.
+    Structure,
+    /// Secrets that are created, or get other versions.
+    SecretVersions,
+    /// Secrets that lose their value.
+    SecretRemovals,
+    /// A [`Setting`] of another feature.
+    Settings,
+    /// Everything else, such as freeze windows, fewer approvals and the retention of history.
+    Rules,
+}
+
+/// What can keep a write from taking effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Barrier {
+    /// Missing approvals, also those that an error budget demands.
+    Approvals,
+    Freeze,
+    /// An error budget that freezes an application.
+    Budget,
+    /// Somebody has declined the change.
+    Objection,
 }
 
 impl Exception {
@@ -141,7 +178,53 @@ impl Exception {
             Self::ExperimentGuardrail => ("experiment-guardrail", Verb::Bypass, false),
             Self::ReviewedElsewhere => ("reviewed-elsewhere", Verb::Write, false),
         };
-        ExceptionRule { name, permission, is_refusable }
+        ExceptionRule {
+            name,
+            permission,
+            is_refusable,
+            allows: self.allows(),
+            passes: self.passes(),
+        }
+    }
+
+    const fn allows(self) -> &'static [RowClass] {
+        use RowClass::{
+            Documents, Flags, Rules, Schemas, SecretRemovals, SecretVersions, Settings, Structure,
+        };
+        match self {
+            Self::EmergencyChange => &[
+                Flags,
+                Documents,
+                Schemas,
+                Structure,
+                SecretVersions,
+                SecretRemovals,
+                Settings,
+                Rules,
+            ],
+            Self::KillSwitch | Self::ExperimentGuardrail => &[Flags],
+            Self::SecretReplacement => &[SecretVersions, Settings],
+            Self::ScheduledRotation | Self::SecretRestore => &[SecretVersions],
+            Self::ChaosRollback => &[Flags, Documents],
+            Self::Erasure => &[SecretVersions, SecretRemovals, Settings],
+            Self::TenantExchange => &[Settings],
+            // What a directory of files can contain.
+            Self::ReviewedElsewhere => &[Flags, Documents, Schemas, Structure],
+        }
+    }
+
+    const fn passes(self) -> &'static [Barrier] {
+        use Barrier::{Approvals, Budget, Freeze, Objection};
+        match self {
+            Self::EmergencyChange | Self::KillSwitch => &[Approvals, Freeze, Budget, Objection],
+            Self::ChaosRollback | Self::ExperimentGuardrail => &[Approvals, Freeze, Budget],
+            Self::SecretReplacement
+            | Self::ScheduledRotation
+            | Self::Erasure
+            | Self::SecretRestore
+            | Self::TenantExchange => &[Approvals, Freeze],
+            Self::ReviewedElsewhere => &[Approvals],
+        }
     }
 
     pub const fn name(self) -> &'static str {

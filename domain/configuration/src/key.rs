@@ -275,7 +275,7 @@ impl std::fmt::Display for Key {
             Self::Schema(name) => write!(f, "schema {name}"),
             Self::SchemaVersion(name, version) => write!(f, "schema {name}/{version}"),
             Self::Secret(name) => write!(f, "secret {name}"),
-            Self::Refusals(name) => write!(f, "exceptions that {name} refuses"),
+            Self::Refusals(name) => write!(f, "refused exceptions and accepted reviews of {name}"),
             Self::Exception { change, .. } => write!(f, "exception of change {change}"),
             Self::Exchange => f.write_str("agreement to an exchange of tenants"),
             Self::Setting { what, .. } => f.write_str(what),
@@ -285,39 +285,73 @@ impl std::fmt::Display for Key {
     }
 }
 
-/// The kinds of rows, each with its letter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
-pub enum RowKind {
-    Application = b'a',
-    Binding = b'b',
-    Content = b'c',
-    Detection = b'd',
-    Environment = b'e',
-    Freeze = b'f',
-    Applied = b'g',
-    History = b'h',
-    RawBinding = b'k',
-    Retention = b'l',
-    Label = b'm',
-    Rollout = b'o',
-    Waiting = b'p',
-    EndedRollout = b'q',
-    Reference = b'r',
-    Schema = b's',
-    SchemaVersion = b'v',
-    Secret = b'x',
-    Refusals = b'n',
-    OpenException = b'u',
-    ReviewedException = b'w',
-    Exchange = b'y',
-    Setting = b'z',
+/// Defines the kinds of rows of a space, each with the first byte of its keys.
+macro_rules! row_kinds {
+    ($(#[$doc:meta])* $name:ident { $($kind:ident = $letter:literal,)* }) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[repr(u8)]
+        pub enum $name {
+            $($kind = $letter,)*
+        }
+
+        impl $name {
+            /// The kind of the row with this key; none if this version does not know it.
+            pub fn of(key: &[u8]) -> Option<Self> {
+                match key.first()? {
+                    $($letter => Some(Self::$kind),)*
+                    _ => None,
+                }
+            }
+
+            /// The prefix of all rows of this kind.
+            pub fn prefix(self) -> Bytes {
+                vec![self as u8].into()
+            }
+        }
+    };
 }
 
-impl RowKind {
-    /// The prefix of all rows of this kind.
-    pub fn prefix(self) -> Bytes {
-        vec![self as u8].into()
+row_kinds! {
+    /// The kinds of rows, each with its letter.
+    RowKind {
+        Application = b'a',
+        Binding = b'b',
+        Content = b'c',
+        Detection = b'd',
+        Environment = b'e',
+        Freeze = b'f',
+        Applied = b'g',
+        History = b'h',
+        RawBinding = b'k',
+        Retention = b'l',
+        Label = b'm',
+        Rollout = b'o',
+        Waiting = b'p',
+        EndedRollout = b'q',
+        Reference = b'r',
+        Schema = b's',
+        SchemaVersion = b'v',
+        Secret = b'x',
+        Refusals = b'n',
+        OpenException = b'u',
+        ReviewedException = b'w',
+        Exchange = b'y',
+        Setting = b'z',
+    }
+}
+
+row_kinds! {
+    /// The kinds of rows in the space `secret` ([`crate::secret::rows`]).
+    SecretRowKind {
+        DestroyedKeys = b'd',
+        Object = b'j',
+        TenantKeys = b'k',
+        Mask = b'm',
+        SubjectSecret = b'o',
+        SubjectKey = b's',
+        Token = b't',
+        Value = b'v',
     }
 }
 

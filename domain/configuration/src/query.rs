@@ -301,6 +301,13 @@ pub struct WaitingPlans {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WaitingProblems;
 
+/// The hashes with which the caller can approve waiting changes. For a change that is omitted, it is that of its edits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WaitingHashes {
+    /// Only this change, which the caller has just proposed. Otherwise the newest ones that [`AllWaiting`] lists.
+    pub proposed: Option<ChangeId>,
+}
+
 /// Lists applied changes, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
@@ -446,4 +453,6 @@ pub struct ChangePreview {
     pub conflicts: Vec<String>,
     /// Other reasons why a waiting change cannot take effect, see [`crate::change::problems`].
     pub problems: Vec<String>,
+    /// Whether the cluster applies the waiting change as soon as it has its approvals.
+    pub is_due: bool,
 }

@@ -412,13 +412,15 @@ pub struct Draft<'s, 'v> {
     settings: Vec<ChangedRow>,
     /// Whether its change only reverts earlier ones.
     pub(crate) is_revert: bool,
+    /// The time of its change, in milliseconds since 1970-01-01T00:00:00Z. It decides which freeze windows are over.
+    pub(crate) at_ms: u64,
 }
 
 impl<'s, 'v> Draft<'s, 'v> {
     /// Creates a draft without changes.
     pub fn over(reader: &'s RowReader<'v>) -> Self {
         let (rows, restored) = (BTreeMap::new(), BTreeSet::new());
-        Self { stored: reader, rows, restored, settings: vec![], is_revert: false }
+        Self { stored: reader, rows, restored, settings: vec![], is_revert: false, at_ms: 0 }
     }
 
     /// The stored rows.

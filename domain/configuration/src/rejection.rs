@@ -121,8 +121,8 @@ rejections! {
         #[error("meridian: anonymous callers cannot approve changes")]
         AnonymousApproval => Denied "OWN_APPROVAL",
             "authenticate; in `meridian dev`, name yourself with --as";
-        /// The change was modified since the caller reviewed it. `found` is its present hash.
-        #[error("meridian: change {id:?} was modified: its hash is now {found}")]
+        /// The change or its effect was modified since the caller reviewed it. `found` is its present hash.
+        #[error("meridian: change {id:?} or its effect was modified: its hash is now {found}")]
         ChangeModified { id: String, found: String } => Conflict "CHANGE_MOVED",
             "review it again with `meridian change plan`";
         /// Somebody has declined the change. `text` is the reason.

@@ -393,6 +393,17 @@ impl<'r> Resolver<'r> {
         Ok(names.map(|(name, _)| name.clone()).collect())
     }
 
+    /// As [`Self::lineage`], but `None` if the environment does not exist: a change can create or remove it.
+    pub fn lineage_if_exists(
+        &self,
+        leaf: Option<&Environment>,
+    ) -> Result<Option<Vec<Environment>>, Rejection> {
+        match self.lineage(leaf) {
+            Err(rejection) if ConfigRejection::is_missing(&rejection, "environment") => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
     /// The environment `of` and all its descendants.
     pub fn with_descendants(&self, of: &Environment) -> Result<Vec<Environment>, Rejection> {
         let mut found = vec![];

@@ -204,6 +204,18 @@ pub struct FreezeState {
     pub reason: Box<str>,
 }
 
+impl FreezeState {
+    /// Whether the window that replaces this one freezes all that this one would from `now_ms` on. `None`: it is removed.
+    pub fn is_kept_by(&self, next: Option<&Self>, now_ms: u64) -> bool {
+        let covers = |next: &Self| {
+            (next.environment.is_none() || next.environment == self.environment)
+                && next.from_ms <= self.from_ms.max(now_ms)
+                && next.until_ms >= self.until_ms
+        };
+        self.until_ms <= now_ms || next.is_some_and(covers)
+    }
+}
+
 impl RowState for FreezeState {
     const KIND: &'static str = "a freeze window";
 }

@@ -20,97 +20,90 @@ use bytes::Bytes;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Space(pub u8);
 
-impl Space {
+/// Defines the constant, the kind and the name of each space.
+macro_rules! spaces {
+    ($($(#[$doc:meta])* $constant:ident = $number:literal, $kind:ident, $name:literal;)*) => {
+        /// The spaces that this version knows, for decisions that a new one must not escape.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum SpaceKind {
+            $($kind,)*
+        }
+
+        impl Space {
+            $($(#[$doc])* pub const $constant: Self = Self($number);)*
+
+            const KNOWN: &[(Self, SpaceKind, &str)] = &[$((Self::$constant, SpaceKind::$kind, $name),)*];
+        }
+    };
+}
+
+spaces! {
     /// The keys of etcd's clients.
-    pub const RAW: Self = Self(0);
+    RAW = 0, Raw, "raw";
     /// Roles, users, bindings and policy. A transaction that changes a key of this space increases the
     /// tenant's rules revision.
-    pub const ACCESS: Self = Self(1);
+    ACCESS = 1, Access, "access";
     /// Tokens. They are separate from the rules, because issuing a token does not change the rules.
-    pub const CREDENTIALS: Self = Self(2);
+    CREDENTIALS = 2, Credentials, "credentials";
     /// Environments, applications, documents and their history.
-    pub const CONFIG: Self = Self(3);
+    CONFIG = 3, Config, "config";
     /// Settings of the whole cluster, in the tenant `default` ([`crate::epoch`]).
-    pub const CLUSTER: Self = Self(4);
+    CLUSTER = 4, Cluster, "cluster-settings";
     /// Sealed values of secrets, and the keys of the tenant.
-    pub const SECRET: Self = Self(5);
+    SECRET = 5, Secret, "secret";
     /// Rotations of credentials.
-    pub const ROTATION: Self = Self(6);
+    ROTATION = 6, Rotation, "rotation";
     /// Alerts, silences and notifications.
-    pub const ALERT: Self = Self(8);
+    ALERT = 8, Alert, "alert";
     /// Halts, incidents, and runs of runbooks and chaos experiments.
-    pub const INCIDENT: Self = Self(9);
+    INCIDENT = 9, Incident, "incident";
     /// Experiments with feature flags, and their sums.
-    pub const EXPERIMENT: Self = Self(10);
+    EXPERIMENT = 10, Experiment, "experiment";
     /// Records of erased data subjects and tenants.
-    pub const SUBJECT: Self = Self(11);
+    SUBJECT = 11, Subject, "subject";
     /// How often feature flags were evaluated.
-    pub const FLAG_USAGE: Self = Self(12);
+    FLAG_USAGE = 12, FlagUsage, "flag-usage";
     /// The stored keys of segments, to which feature flags refer.
-    pub const SEGMENT: Self = Self(13);
+    SEGMENT = 13, Segment, "segment";
     /// Results of compliance controls, attestations and exceptions.
-    pub const COMPLIANCE: Self = Self(14);
+    COMPLIANCE = 14, Compliance, "compliance";
     /// Measured service levels and error budgets.
-    pub const SERVICE_LEVEL: Self = Self(15);
+    SERVICE_LEVEL = 15, ServiceLevel, "service-level";
     /// What tenants have used, for costs and budgets.
-    pub const USAGE: Self = Self(16);
+    USAGE = 16, Usage, "usage";
     /// Forecasts of metrics and their accuracy.
-    pub const FORECAST: Self = Self(17);
+    FORECAST = 17, Forecast, "forecast";
+}
 
+impl Space {
     /// The first byte of the keys of [`Space::EXPERIMENT`] with the sums, which members write every few seconds.
     pub const EXPERIMENT_SUMS: u8 = b's';
     /// The first byte of the keys of [`Space::SERVICE_LEVEL`] with restrictions of changes, which are no counts.
     pub const BUDGET_RESTRICTIONS: u8 = b'f';
+    /// The first byte of the keys of [`Space::ROTATION`] with short-lived accounts, which belong to their holders.
+    pub const ROTATION_ACCOUNTS: u8 = b'a';
+
+    /// `None` if this version does not know the space.
+    #[must_use]
+    pub fn kind(self) -> Option<SpaceKind> {
+        Self::KNOWN.iter().find(|(space, ..)| *space == self).map(|(_, kind, _)| *kind)
+    }
 
     /// Parses the name that [`Display`](std::fmt::Display) writes.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        let known = [
-            Self::RAW,
-            Self::ACCESS,
-            Self::CREDENTIALS,
-            Self::CONFIG,
-            Self::CLUSTER,
-            Self::SECRET,
-            Self::ROTATION,
-            Self::ALERT,
-            Self::INCIDENT,
-            Self::EXPERIMENT,
-            Self::SUBJECT,
-            Self::FLAG_USAGE,
-            Self::SEGMENT,
-            Self::COMPLIANCE,
-            Self::SERVICE_LEVEL,
-            Self::USAGE,
-            Self::FORECAST,
-        ];
+        let known = Self::KNOWN.iter().map(|(space, ..)| *space);
         let numbered = name.strip_prefix("space-").and_then(|n| n.parse().ok());
-        let mut all = known.into_iter().chain(numbered.map(Self));
+        let mut all = known.chain(numbered.map(Self));
         all.find(|space| space.to_string() == name)
     }
 }
 
 impl std::fmt::Display for Space {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match *self {
-            Self::RAW => f.write_str("raw"),
-            Self::ACCESS => f.write_str("access"),
-            Self::CREDENTIALS => f.write_str("credentials"),
-            Self::CONFIG => f.write_str("config"),
-            Self::CLUSTER => f.write_str("cluster-settings"),
-            Self::SECRET => f.write_str("secret"),
-            Self::ROTATION => f.write_str("rotation"),
-            Self::ALERT => f.write_str("alert"),
-            Self::INCIDENT => f.write_str("incident"),
-            Self::EXPERIMENT => f.write_str("experiment"),
-            Self::SUBJECT => f.write_str("subject"),
-            Self::FLAG_USAGE => f.write_str("flag-usage"),
-            Self::SEGMENT => f.write_str("segment"),
-            Self::COMPLIANCE => f.write_str("compliance"),
-            Self::SERVICE_LEVEL => f.write_str("service-level"),
-            Self::USAGE => f.write_str("usage"),
-            Self::FORECAST => f.write_str("forecast"),
-            Self(number) => write!(f, "space-{number}"),
+        match Self::KNOWN.iter().find(|(space, ..)| space == self) {
+            Some((.., name)) => f.write_str(name),
+            None => write!(f, "space-{}", self.0),
         }
     }
 }

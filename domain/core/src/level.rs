@@ -193,6 +193,10 @@ features! {
     /// Audit records have typed facts beside their description. Older members would derive another record.
     AUDITED_FACTS = 5, "typed facts in audit records";
 
+    /// Every hash of a waiting change includes its effect. Older members hand out hashes of the edits alone, which must work as long
+    /// as such a member can answer.
+    EFFECT_HASHES = 5, "one hash for approvals, which always includes the effect";
+
     /// The times at which controls began and ceased to fail are stored. Older leaders would not continue them.
     CONTROL_PERIODS = 5, "verdicts of compliance controls for periods that have ended";
 }

@@ -16,7 +16,7 @@ use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::paths::{any_key, path};
 use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
-use meridian_core::key::KeyRange;
+use meridian_core::key::{KeyRange, Space};
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, system_only};
@@ -93,11 +93,11 @@ encoding! {
 impl StoredRow for Account {}
 
 fn key(name: &str) -> Bytes {
-    [b"a", name.as_bytes()].concat().into()
+    [&[Space::ROTATION_ACCOUNTS], name.as_bytes()].concat().into()
 }
 
 fn all() -> KeyRange {
-    KeyRange::prefix(Bytes::from_static(b"a"))
+    KeyRange::prefix(Bytes::from_static(&[Space::ROTATION_ACCOUNTS]))
 }
 
 fn read(view: &dyn View, range: KeyRange) -> Result<Vec<(Account, Revision)>, Rejection> {

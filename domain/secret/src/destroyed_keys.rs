@@ -13,6 +13,7 @@ use bytes::Bytes;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{DirectWrite, Exception, Reach, Setting};
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_configuration::key::SecretRowKind;
 use meridian_configuration::secret::{SecretRejection, rows};
 use meridian_core::codec::{Reader, Writer};
 use meridian_core::key::{KeyRange, Space};
@@ -26,7 +27,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 const VERSION: u8 = 1;
-const KEY: &[u8] = b"d";
+const KEY: &[u8] = &[SecretRowKind::DestroyedKeys as u8];
 /// Keys of a tenant that can be restored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DestroyedKeys {

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
-use meridian_configuration::key::Key;
+use meridian_configuration::key::{Key, SecretRowKind};
 use meridian_configuration::name::SecretName;
 use meridian_configuration::paths::{any_key, path, secret_path};
 use meridian_configuration::secret::SecretRejection;
@@ -39,8 +39,13 @@ pub enum MaskedValues {
 impl MaskedValues {
     fn key(self, name: &SecretName) -> Bytes {
         let (application, key) = (name.application.as_str(), name.key.as_str());
-        let parts: [&[u8]; 5] =
-            [b"m", &[self as u8], application.as_bytes(), b"\0", key.as_bytes()];
+        let parts: [&[u8]; 5] = [
+            &[SecretRowKind::Mask as u8],
+            &[self as u8],
+            application.as_bytes(),
+            b"\0",
+            key.as_bytes(),
+        ];
         parts.concat().into()
     }
 
@@ -90,7 +95,7 @@ impl Read for ReadMasks {
 
     fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
         let visibility = Visibility::of(call.principal);
-        let range = KeyRange::prefix(Bytes::from_static(b"m"));
+        let range = KeyRange::prefix(SecretRowKind::Mask.prefix());
         let mut masks = vec![];
         for row in call.view.range(&Range::of(Space::SECRET, range))?.kvs {
             let Some((kind, rest)) = row.key.get(1..).and_then(<[u8]>::split_first) else {

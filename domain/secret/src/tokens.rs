@@ -10,6 +10,7 @@ use bytes::Bytes;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
+use meridian_configuration::key::SecretRowKind;
 use meridian_configuration::name::SecretName;
 use meridian_configuration::paths::path;
 use meridian_configuration::secret::{SecretRejection, rows};
@@ -63,7 +64,7 @@ impl std::fmt::Display for TokenId {
 
 fn prefix(name: &SecretName) -> Vec<u8> {
     let (application, key) = (name.application.as_str(), name.key.as_str());
-    [b"t", application.as_bytes(), b"\0", key.as_bytes(), b"\0"].concat()
+    [&SecretRowKind::Token.prefix(), application.as_bytes(), b"\0", key.as_bytes(), b"\0"].concat()
 }
 
 fn required(verb: Verb, name: &SecretName) -> Requirements {
@@ -182,7 +183,7 @@ pub struct StoredToken {
 
 /// All tokens of a tenant.
 pub fn all_tokens(view: &dyn View) -> Result<Vec<StoredToken>, Rejection> {
-    let range = KeyRange::prefix(Bytes::from_static(b"t"));
+    let range = KeyRange::prefix(SecretRowKind::Token.prefix());
     let found = view.range(&Range::of(Space::SECRET, range))?.kvs.into_iter();
     let tokens = found.filter_map(|kv| {
         let (name, id) = kv.key.get(1..)?.split_last_chunk::<16>()?;

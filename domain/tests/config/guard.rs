@@ -1,12 +1,12 @@
 //! The guard checks what a write declares, and the manual lists the exceptions of the code.
 
-use meridian_domain::access::reach::{Exception, Reach};
+use meridian_domain::access::reach::{Barrier, Exception, Reach};
 use meridian_domain::access::required::Requirements;
 use meridian_domain::access::{Caller, Principal};
 use meridian_domain::config::key::Key;
 use meridian_domain::config::name::Environment;
 use meridian_domain::intent::{Describe, Description, FeatureWrite, Intent};
-use meridian_domain::key::{KeyRange, Space};
+use meridian_domain::key::{KeyRange, RangeEnd, Space};
 use meridian_domain::plan::plan;
 use meridian_domain::query::Call;
 use meridian_domain::rejection::Rejection;
@@ -58,12 +58,30 @@ fn a_write_that_declares_less_than_it_does_is_rejected() {
         Op::delete(Space::CONFIG, KeyRange::all()),
         Space::SECRET.put("vshop".into(), "x".into()),
         Space::ROTATION.delete("xshop".into()),
+        Space::SECRET.put("jshop/db".into(), "x".into()),
+        Space::SECRET.delete("k".into()),
+        Space::CONFIG.delete("fholidays".into()),
+        // It begins with rows that have no effect.
+        Op::delete(Space::CONFIG, KeyRange { start: "p".into(), end: RangeEnd::Open }),
+        Op::delete(
+            Space::CONFIG,
+            KeyRange { start: "p".into(), end: RangeEnd::Before("t".into()) },
+        ),
+        Op::Txn(Txn { failure: vec![environment.clone()], ..Txn::default() }),
+        // Unknown kinds of rows, and an unknown space.
+        Space::CONFIG.put("?".into(), "x".into()),
+        Space::SECRET.put("?".into(), "x".into()),
+        Space::ROTATION.put("?".into(), "x".into()),
+        Space(200).put("a".into(), "x".into()),
     ];
     for reach in [Reach::Nothing, Reach::Change] {
         for op in &with_effect {
             assert_eq!(planned(&reach, op), Err("UNDECLARED_EFFECT"), "{reach:?} {op:?}");
         }
-        assert_eq!(planned(&reach, &Space::ALERT.delete("a".into())), Ok(()));
+        let waiting = Op::delete(Space::CONFIG, KeyRange::prefix("p".into()));
+        for op in [Space::ALERT.delete("a".into()), waiting] {
+            assert_eq!(planned(&reach, &op), Ok(()), "{reach:?} {op:?}");
+        }
     }
     assert_eq!(planned(&Reach::direct("x", None), &environment), Err("UNDECLARED_EFFECT"));
 }
@@ -80,5 +98,14 @@ fn the_manual_has_the_table_of_exceptions() {
         assert!(row.starts_with(&format!("| `{}` |", rule.name)), "{row}");
         assert!(row.contains(&format!("| `{}`", rule.permission)), "{row}");
         assert_eq!(row.contains("can refuse"), rule.is_refusable, "{row}");
+        let passes = row.rsplit('|').nth(1).unwrap();
+        for (barrier, word) in [
+            (Barrier::Approvals, "approvals"),
+            (Barrier::Freeze, "freezes"),
+            (Barrier::Budget, "error budgets"),
+            (Barrier::Objection, "objections"),
+        ] {
+            assert_eq!(passes.contains(word), rule.passes.contains(&barrier), "{row}");
+        }
     }
 }

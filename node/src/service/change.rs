@@ -162,6 +162,18 @@ impl Changes {
         Ok(paused.collect())
     }
 
+    /// The hashes that include an effect. A failure must not fail a list, or a proposal that is stored: an approval with the hash of the
+    /// edits is then refused, and refers to the plan.
+    async fn hashes(
+        &self,
+        ctx: &RequestContext,
+        proposed: Option<ChangeId>,
+    ) -> BTreeMap<ChangeId, String> {
+        let query = query::WaitingHashes { proposed };
+        let found = self.pipeline.read(ctx, &query, Consistency::Serializable).await;
+        found.map(|found| found.content).unwrap_or_default()
+    }
+
     /// All waiting changes, without their plans.
     async fn waiting_changes(
         &self,
@@ -173,13 +185,16 @@ impl Changes {
         let halts = self.pipeline.read(&system, &ReadHalts, Consistency::Serializable);
         let halts = halts.await?.content;
         let mut paused = self.paused_rollouts(ctx).await?;
+        let mut hashes = self.hashes(ctx, None).await;
         let changes = all.iter().map(|waiting| {
             let mut problems = problems.remove(&waiting.set.id).unwrap_or_default();
             if halts.has_missed(waiting) {
                 problems.push(MISSED.to_owned());
             }
             problems.extend(paused.remove(&waiting.set.id));
-            v1::WaitingChange { problems, ..wire::write_waiting_change(waiting) }
+            let listed = wire::write_waiting_change(waiting);
+            let hash = hashes.remove(&waiting.set.id).unwrap_or(listed.hash);
+            v1::WaitingChange { hash, problems, ..listed }
         });
         Ok(changes.collect())
     }
@@ -290,8 +305,9 @@ impl ChangeService for Changes {
         let (applied, mut warnings) = written.await?;
         warnings.extend(notes);
         let tenant = self.pipeline.known_tenant(&ctx)?;
-        let (id, hash) = (change.set.id.to_string(), stored_hash(&tenant, &change.set));
-        let revision = applied.revision;
+        let hash = self.hashes(&ctx, Some(change.set.id.clone())).await.into_values().next();
+        let hash = hash.unwrap_or_else(|| stored_hash(&tenant, &change.set));
+        let (id, revision) = (change.set.id.to_string(), applied.revision);
         Ok(Response::new(ProposeChangeResponse { id, hash, warnings, revision }))
     }
 
@@ -434,7 +450,9 @@ impl ChangeService for Changes {
         request: Request<v1::ListExceptionsRequest>,
     ) -> Answer<v1::ListExceptionsResponse> {
         let all = self.pipeline.read_for(&request, query::OpenExceptions).await?;
-        Ok(Response::new(effect::write_exceptions(&all, request.get_ref())))
+        let unrecorded = self.pipeline.store.cluster().level() < level::GUARD_RECORDS;
+        let page = effect::write_exceptions(&all, request.get_ref());
+        Ok(Response::new(v1::ListExceptionsResponse { unrecorded, ..page }))
     }
 
     async fn list_applied_files(

@@ -338,6 +338,16 @@ pub fn difference(difference: &Difference, shown: Disclosure) -> v1::ChangeDiffe
     }
 }
 
+/// Adds lines for people to a difference of times in milliseconds.
+fn add_dates(difference: &mut v1::ChangeDifference) {
+    for (mark, side) in [("-", &difference.before), ("+", &difference.after)] {
+        if let Some(Ok(unix_ms)) = side.as_deref().map(str::parse) {
+            let text = format_utc(unix_ms);
+            difference.lines.push(v1::DifferenceLine { mark: mark.into(), text });
+        }
+    }
+}
+
 fn line(line: Line) -> v1::DifferenceLine {
     v1::DifferenceLine { mark: line.mark.sign().into(), text: line.text }
 }
@@ -375,7 +385,11 @@ fn item(item: &ChangedRow, values: Disclosure) -> Result<v1::ChangeItem, ConfigR
             ),
             _ => (diff::diff(before.as_ref(), after.as_ref()), None),
         };
-        all.iter().map(|leaf| difference(leaf, values)).chain(file).collect()
+        let mut all: Vec<_> = all.iter().map(|leaf| difference(leaf, values)).chain(file).collect();
+        if matches!(key, Key::Freeze(_) | Key::Exchange) {
+            all.iter_mut().filter(|it| it.path.ends_with("_unix_ms")).for_each(add_dates);
+        }
+        all
     };
     Ok(v1::ChangeItem {
         what: key.to_string(),

@@ -21,11 +21,19 @@ const EXCEPTIONS_MAX: usize = 1_000;
 pub(super) fn add_to_plan(planned: &ChangePreview, plan: &mut v1::PlanChangeResponse) {
     let text = |name: &Option<Environment>| name.as_ref().map(ToString::to_string);
     plan.effect_hash.clone_from(&planned.effect_hash);
+    plan.trigger = match &planned.waiting {
+        None => "",
+        Some(_) if planned.is_due => "approval",
+        Some(waiting) if waiting.set.scheduled_ms().is_some() => "time",
+        Some(_) => "request",
+    }
+    .into();
     plan.environments.extend(planned.environments.iter().map(|reached| v1::ReachedEnvironment {
         name: reached.name.to_string(),
         approvals_needed: reached.needed,
         approvals_given: reached.given,
         frozen: reached.is_frozen,
+        approval_denied: reached.is_approval_denied,
     }));
     for secret in &planned.secrets {
         let [before, after] = [&secret.before, &secret.after].map(|side| {
@@ -110,5 +118,5 @@ pub fn write_exceptions(
     });
     let exceptions: Vec<_> = page.collect();
     let next = older.next().and(exceptions.last()).map_or(0, |last| last.revision);
-    v1::ListExceptionsResponse { exceptions, next, total: all.len() as u64 }
+    v1::ListExceptionsResponse { exceptions, next, total: all.len() as u64, unrecorded: false }
 }

@@ -57,7 +57,7 @@ pub(super) fn secrets(out: &mut Out, all: &[api::SecretEffect]) -> Result<(), Fa
 pub(super) fn as_json(plan: &api::PlanChangeResponse) -> [(&'static str, Value); 5] {
     let environments = plan.environments.iter().map(|one| {
         json!({"name": one.name, "approvals_needed": one.approvals_needed, "approvals_given": one.approvals_given,
-            "frozen": one.frozen})
+            "frozen": one.frozen, "approval_denied": one.approval_denied})
     });
     let version = |side: &Option<api::AppliedSecretVersion>| {
         side.as_ref().map(|applied| json!({"name": applied.name, "version": applied.version}))

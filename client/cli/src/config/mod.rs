@@ -32,7 +32,7 @@ pub(super) use self::commands::{
     set_json_content,
 };
 pub(super) use self::plan::{
-    effective_document_name, effects, plan, plan_json, remarks_json, violation, violations,
+    effective_document_name, effects, hash_of, plan, plan_json, remarks_json, violation, violations,
 };
 pub(super) use self::secret_files::SecretFiles;
 pub(super) use self::show::{

@@ -93,10 +93,24 @@ fn rest_of_plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Fai
         "proposed by {}, {approved}",
         person::shown(&plan.author_name, &plan.author)
     )))?;
-    if !plan.effect_hash.is_empty() && plan.effect_hash != plan.hash {
-        out.line(format!("approve exactly this effect with --hash {}", plan.effect_hash))?;
+    for (name, text) in [("reason", &plan.reason), ("ticket", &plan.ticket)] {
+        if !text.is_empty() {
+            out.line(plain(&format!("{name}: {text}")))?;
+        }
     }
-    Ok(out.line(format!("change {} hash {}", plan.id, plan.hash))?)
+    match plan.trigger.as_str() {
+        "approval" => out.line(out.colour("the last approval applies it at once", false))?,
+        "time" => out.line("once approved, it is applied at its time")?,
+        "request" => out.line("approving does not apply it")?,
+        // A member of an earlier version.
+        _ => {}
+    }
+    Ok(out.line(format!("change {} hash {}", plan.id, hash_of(plan)))?)
+}
+
+/// The hash that includes the effect, if the member knows one.
+pub(crate) fn hash_of(plan: &api::PlanChangeResponse) -> &str {
+    if plan.effect_hash.is_empty() { &plan.hash } else { &plan.effect_hash }
 }
 
 /// Prints violations. A mistake that several environments, regions or labels inherit is one line.
@@ -366,6 +380,7 @@ pub(crate) fn plan_json(plan: &api::PlanChangeResponse) -> Value {
         "approvals": plan.approvals.iter().map(|one| &one.who).collect::<Vec<_>>(),
         "reason": plan.reason,
         "ticket": plan.ticket,
+        "trigger": plan.trigger,
     });
     if let Some(object) = shown.as_object_mut() {
         object.extend(effect::as_json(plan).map(|(name, value)| (name.to_owned(), value)));

@@ -42,7 +42,7 @@ pub(super) struct Occurrence {
 
 impl Occurrence {
     pub(super) fn of_news(view: &dyn View, news: &News, now_ms: u64) -> Self {
-        let NewsEffect { rows, blast, has_references } = news.effect(view, now_ms);
+        let NewsEffect { rows, blast, has_references, uncounted } = news.effect(view, now_ms);
         let id = news.change.to_string();
         let (mut change, mut link) = (id.clone(), format!("changes?waiting={id}"));
         let (events, why, lines) = match &news.subject {
@@ -51,7 +51,11 @@ impl Occurrence {
             }
             Subject::Approved(waiting) => {
                 let author = format!("proposed by {}", actor::name(&waiting.author));
-                (vec![ChangeEvent::Approved], reason(&waiting.set), vec![author])
+                (
+                    vec![ChangeEvent::Approved],
+                    reason(&waiting.set),
+                    [vec![author], uncounted].concat(),
+                )
             }
             Subject::Declined(waiting, text) => {
                 let author = format!("proposed by {}", actor::name(&waiting.author));
@@ -107,10 +111,13 @@ impl Occurrence {
 /// The events of an applied change, the most specific one first.
 fn events_of_record(exception: Option<Exception>, rows: &[Key], blast: &Blast) -> Vec<ChangeEvent> {
     let is_emergency = match exception {
-        Some(Exception::SecretReplacement | Exception::ScheduledRotation) => {
+        Some(Exception::SecretReplacement | Exception::ScheduledRotation)
+            if rows.iter().all(|key| matches!(key, Key::Secret(_) | Key::Setting { .. })) =>
+        {
             return vec![ChangeEvent::SecretReplaced];
         }
-        None | Some(Exception::ReviewedElsewhere) => false,
+        // Reviewed files can come with secrets.
+        None | Some(Exception::ReviewedElsewhere | Exception::SecretReplacement) => false,
         Some(_) => true,
     };
     let is_secret = |key: &Key| matches!(key, Key::Secret(_));

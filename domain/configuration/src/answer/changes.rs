@@ -7,20 +7,20 @@ use meridian_access::decide::is_allowed;
 use meridian_access::person;
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::{Call, Read, Required};
-use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
+use meridian_core::{level, limits};
 
 use super::only;
-use crate::change::guard::uses;
+use crate::change::guard::{approvals, uses};
 use crate::change::history::{self, ChangedRow, HistoryEntry};
 use crate::change::plan::{self, dry_run, read_waiting_row};
 use crate::change::problems::problems;
 use crate::change::set::ChangeSet;
-use crate::change::{WaitingChange, applied, permissions, waiting};
+use crate::change::{WaitingChange, applied, permissions, protection, waiting};
 use crate::key::{Key, RowKind};
 use crate::layer::Target;
 use crate::name::{Application, ChangeId, Document, Environment};
@@ -29,6 +29,11 @@ use crate::query::{self, ChangePreview};
 use crate::reader::{RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::visibility::{Disclosure, Visibility};
+
+/// The number of waiting changes whose effects a list computes, and the number of affected values for each. Together they cost as much
+/// as the largest plan.
+const LISTED_HASHES_MAX: usize = 100;
+const LISTED_VALUES_MAX: usize = 100_000;
 
 impl Read for query::DryRun {
     type Answer = ChangePreview;
@@ -79,8 +84,15 @@ impl Read for query::Waiting {
         let mut problems = problems(call, &self.change, true)?;
         problems.extend_from_slice(&dry.tally.problems);
         problems.retain(|problem| !conflicts.iter().any(|conflict| conflict.ends_with(problem)));
-        let preview = preview(reviewer(view, principal, &waiting.author)?, &waiting.set, dry)?;
-        Ok(ChangePreview { waiting: Some(waiting), conflicts, problems, ..preview })
+        let (set, visibility) = (&waiting.set, reviewer(view, principal, &waiting.author)?);
+        let effect_hash = approvals::effect_hash(set, &dry.blast, &dry.restrictions, visibility);
+        let mut preview = preview(visibility, set, dry)?;
+        if view.cluster().level() >= level::EFFECT_HASHES {
+            preview.hash.clone_from(&effect_hash);
+        }
+        let is_due = (1..=call.now_ms).contains(&set.not_before_ms);
+        let waiting = Some(waiting);
+        Ok(ChangePreview { effect_hash, waiting, conflicts, problems, is_due, ..preview })
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {
@@ -110,6 +122,41 @@ impl Read for query::AllWaiting {
             }
         }
         Ok(found)
+    }
+}
+
+impl Read for query::WaitingHashes {
+    type Answer = BTreeMap<ChangeId, String>;
+
+    /// As for [`query::AllWaiting`]. A proposal needs no further permission. Hashes only cover what the caller may see.
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(self.proposed.is_none().then(|| any_key(Verb::ReadMeta)).into_iter().collect())
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
+        let (reader, mut found) = (RowReader::of(call.view), BTreeMap::new());
+        if call.view.cluster().level() < level::EFFECT_HASHES
+            || !protection::can_demand_approvals(&reader)?
+        {
+            return Ok(found);
+        }
+        let (mut newest, values_max) = match &self.proposed {
+            Some(change) => (vec![read_waiting_row(&reader, change)?.1], None),
+            None => (query::AllWaiting.answer(call)?, Some(LISTED_VALUES_MAX)),
+        };
+        newest.sort_by_key(|waiting| Reverse(waiting.at_ms));
+        for waiting in newest.into_iter().take(LISTED_HASHES_MAX) {
+            let visibility = reviewer(call.view, call.principal, &waiting.author)?;
+            // A change that is too large, or no longer fits the configuration, must not prevent the list.
+            if let Ok(hash) = approvals::present_hash(call, &waiting, visibility, values_max) {
+                found.insert(waiting.set.id, hash);
+            }
+        }
+        Ok(found)
+    }
+
+    fn takes_turn(&self, _: &dyn View) -> bool {
+        true
     }
 }
 
@@ -331,10 +378,6 @@ fn preview(
     let shown = effects
         .map(|effect| visibility.effective(&effect.application, &effect.document, &effect.target));
     let effects_shown: Vec<Disclosure> = shown.collect();
-    // Values could be guessed from their hash.
-    if effects_shown.iter().any(|shown| *shown != Disclosure::Full) {
-        dry.effect_hash.clone_from(&dry.hash);
-    }
     Ok(ChangePreview {
         effects_shown,
         items_shown,
@@ -350,10 +393,11 @@ fn preview(
         notes,
         has_more_notes: dry.blast.notes.is_incomplete,
         environments: dry.environments,
-        effect_hash: dry.effect_hash,
+        effect_hash: String::new(),
         waiting: None,
         conflicts: vec![],
         problems: vec![],
+        is_due: false,
     })
 }
 

@@ -245,11 +245,7 @@ impl Search<'_, '_> {
     }
 
     fn descendants(&self, name: &Environment) -> Result<Vec<Option<Environment>>, Rejection> {
-        let mut found = BTreeSet::from([Some(name.clone())]);
-        for resolver in [self.before, self.after] {
-            found.extend(resolver.with_descendants(name)?.into_iter().map(Some));
-        }
-        Ok(found.into_iter().collect())
+        Ok(reached::with_descendants((self.before, self.after), name)?.into_iter().collect())
     }
 
     /// Adds all documents that refer to affected documents, directly or indirectly.

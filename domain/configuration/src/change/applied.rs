@@ -34,6 +34,7 @@ pub(crate) fn blast(view: &dyn View, past: &HistoryEntry) -> Result<Blast, Rejec
     let before = After::new(view, &ops.collect::<Vec<_>>());
     let reader = RowReader::at(&before, if is_compacted { 0 } else { past.revision });
     let mut draft = Draft::over(&reader);
+    draft.at_ms = past.at_ms;
     for item in &past.record.items {
         match Key::decode(&item.key).ok_or(ConfigRejection::Unreadable { what: "a key" })? {
             Key::Setting { .. } => draft.add_setting(item.clone()),

@@ -5,7 +5,8 @@
 //! ```
 //!
 //! The rows are in [`Space::SERVICE_LEVEL`]. They have the effect of a freeze window, of a required approval, or of a longer pause
-//! between the steps of a rollout, but only for the documents of one application.
+//! between the steps of a rollout, but only for the documents of one application. Like a window, they also apply to the descendants of
+//! their environment.
 //!
 //! | change | restricted |
 //! |---|---|
@@ -25,10 +26,11 @@ use serde_json::Value as Json;
 
 use crate::change::blast::{Blast, Effect};
 use crate::change::diff::Difference;
+use crate::change::protection::lineage;
 use crate::change::undo::undoes_last_edits;
 use crate::key::Key;
 use crate::name::{Application, Document, Environment};
-use crate::reader::Draft;
+use crate::reader::{Draft, RowReader};
 use crate::resolve::Resolver;
 use crate::scoped;
 use crate::validation::purpose::Purpose;
@@ -82,15 +84,25 @@ pub fn key(application: &Application, environment: Option<&Environment>) -> Byte
     [&prefix[..], application.as_str().as_bytes(), b"\0", environment.as_bytes()].concat().into()
 }
 
-/// The strongest restriction of an application in an environment.
+/// The strongest restriction of an application in an environment, also by its ancestors.
 pub fn find(
     view: &dyn View,
     application: &Application,
     environment: Option<&Environment>,
 ) -> Result<Option<BudgetRestriction>, Rejection> {
+    find_in(&Draft::over(&RowReader::of(view)), application, environment)
+}
+
+/// As [`find`], with the ancestors before and after a change.
+fn find_in(
+    draft: &Draft<'_, '_>,
+    application: &Application,
+    environment: Option<&Environment>,
+) -> Result<Option<BudgetRestriction>, Rejection> {
+    let view = draft.stored().view();
+    let lineage = environment.map(|name| lineage(draft, name)).transpose()?.unwrap_or_default();
     let mut found: Option<BudgetRestriction> = None;
-    let places: BTreeSet<Option<&Environment>> = [None, environment].into();
-    for place in places {
+    for place in [None].into_iter().chain(lineage.iter().map(|(name, _)| Some(name))) {
         let row = Space::SERVICE_LEVEL.row(view, key(application, place))?;
         // A restriction of a newer version does not prevent changes: the budget is no protection.
         let row = row.and_then(|row| BudgetRestriction::decode(&row.value));
@@ -116,7 +128,7 @@ pub(super) fn of_change(
     for effect in blast.effects.iter().filter(|_| !draft.is_revert) {
         let place = (&effect.application, effect.target.environment.as_ref());
         if !known.contains(&place)
-            && let Some(restriction) = find(view, place.0, place.1)?
+            && let Some(restriction) = find_in(draft, place.0, place.1)?
             && !is_free(effect)
         {
             known.insert(place);

@@ -68,6 +68,7 @@ pub(super) fn apply_each(
 
 /// Ends a draft: removes what became unnecessary, and checks its consistency.
 pub(super) fn complete(draft: &mut Draft<'_, '_>, now: &WriteStamp) -> Result<(), Rejection> {
+    draft.at_ms = now.at_ms;
     flat_names::remove_unused_marks(draft, now)?;
     consistency::check(draft)
 }

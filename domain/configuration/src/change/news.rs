@@ -197,9 +197,12 @@ impl News {
             return of_record(&past);
         }
         let dry = plan::dry_run(Call::new(view, &Principal::System, now_ms), &waiting.set);
-        let planned = dry.map(|dry| NewsEffect::of(&dry.items, dry.blast)).unwrap_or_default();
+        let planned = dry.map(|dry| NewsEffect {
+            uncounted: dry.tally.problems,
+            ..NewsEffect::of(&dry.items, dry.blast)
+        });
         let rows = waiting.bases.iter().filter_map(|(key, _)| Key::decode(key)).collect();
-        NewsEffect { rows, ..planned }
+        NewsEffect { rows, ..planned.unwrap_or_default() }
     }
 }
 
@@ -210,6 +213,8 @@ pub struct NewsEffect {
     pub blast: Blast,
     /// Whether a row refers to a document before or after it. The present rows do not show that.
     pub has_references: bool,
+    /// Which approvals of a change that still waits do not count, as sentences.
+    pub uncounted: Vec<String>,
 }
 
 impl NewsEffect {
@@ -219,6 +224,7 @@ impl NewsEffect {
             rows: items.iter().filter_map(|item| Key::decode(&item.key)).collect(),
             blast,
             has_references: states.any(|state| summary::has_reference(state)),
+            uncounted: vec![],
         }
     }
 }

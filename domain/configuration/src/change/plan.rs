@@ -46,7 +46,7 @@ pub use crate::change::persons::{author, check_approver};
 /// The result of a dry run.
 #[derive(Debug)]
 pub struct DryRun {
-    /// The hash of the change.
+    /// The hash of the edits.
     pub hash: String,
     /// The rows that would change, with their states before and after.
     pub items: Vec<ChangedRow>,
@@ -58,8 +58,6 @@ pub struct DryRun {
     pub tally: Tally,
     /// The reached environments, protected and frozen ones first.
     pub environments: Vec<ReachedEnvironment>,
-    /// See [`approvals::effect_hash`].
-    pub effect_hash: String,
 }
 
 /// An environment that a change reaches.
@@ -70,21 +68,27 @@ pub struct ReachedEnvironment {
     pub needed: u32,
     pub given: u32,
     pub is_frozen: bool,
+    /// Whether it demands approvals, and one by the caller would not count.
+    pub is_approval_denied: bool,
 }
 
 impl DryRun {
     /// The same result for a change that has taken effect. It needs nothing any more.
     pub(crate) fn of_applied(items: Vec<ChangedRow>, blast: Blast) -> Self {
         let names = blast.reached.iter().flatten().cloned();
-        let each =
-            names.map(|name| ReachedEnvironment { name, needed: 0, given: 0, is_frozen: false });
+        let each = names.map(|name| ReachedEnvironment {
+            name,
+            needed: 0,
+            given: 0,
+            is_frozen: false,
+            is_approval_denied: false,
+        });
         Self {
             hash: String::new(),
             items,
             restrictions: Restrictions::default(),
             tally: Tally::default(),
             environments: each.collect(),
-            effect_hash: String::new(),
             blast,
         }
     }
@@ -271,12 +275,9 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
     let mut blast = blast_with_notes(&draft, &|source| may_see(view, principal, source))?;
     blast.violations.extend(credentials::violations(&reader, set)?);
     let restrictions = protection::restrictions(&draft, &blast, now_ms)?;
-    let (tally, effect_hash) = match &stored {
-        Some((held, waiting)) => (
-            Tally::of(&draft, &blast, &restrictions, (held, waiting), now_ms)?,
-            approvals::effect_hash(set, &blast, &restrictions),
-        ),
-        None => (Tally::default(), String::new()),
+    let tally = match &stored {
+        Some((held, waiting)) => Tally::of(&draft, &blast, &restrictions, (held, waiting), now_ms)?,
+        None => Tally::default(),
     };
     let mut environments = vec![];
     for name in blast.reached.iter().flatten() {
@@ -286,11 +287,13 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
             needed: own.approvals.first().map_or(0, |(_, needed)| *needed),
             given: tally.count(name),
             is_frozen: !own.freezes.is_empty(),
+            is_approval_denied: !own.approvals.is_empty()
+                && !approvals::may_approve(&draft, &blast, principal, name)?,
         });
     }
     environments.sort_by_key(|reached| reached.needed == 0 && !reached.is_frozen);
     let (hash, items) = (set.hash(), changed_rows(&draft)?);
-    Ok(DryRun { hash, items, blast, restrictions, tally, environments, effect_hash })
+    Ok(DryRun { hash, items, blast, restrictions, tally, environments })
 }
 
 /// The transaction of a commit, and what it does to the effective documents.
@@ -388,7 +391,7 @@ fn commit(
         ticket: set.ticket.clone(),
         owner: set.owner.clone(),
         not_before_ms: set.scheduled_ms().filter(|_| has_schedule).unwrap_or(0),
-        reached: scope::reached((&draft, &blast), &passage, by.now_ms)?,
+        reached: scope::reached((&draft, &blast))?,
         ..Record::of(by.author, &passage, items)
     };
     let used = uses::put(reader.view(), &record, &passage, &now);
@@ -418,11 +421,16 @@ fn pass_guard(
     };
     let CommitContext { principal, mandate, now_ms, .. } = *by;
     let claim = Claim { principal, mandate, waiting, exception, now_ms };
-    let passage = guard::decide(draft, blast, &claim)?;
-    Ok(guard::Passage {
-        review: review.filter(|_| passage.exception.is_some()).cloned(),
-        ..passage
-    })
+    let mut passage = guard::decide(draft, blast, &claim)?;
+    match (review, passage.exception) {
+        (Some(review), Some(Exception::ReviewedElsewhere)) => passage.review = Some(review.clone()),
+        // Its secrets still wait for a review.
+        (Some(review), Some(_)) => {
+            passage.bypassed.push(format!("files reviewed as {review}").into());
+        }
+        _ => {}
+    }
+    Ok(passage)
 }
 
 /// Whether a change alters which children the roles of an environment cover.

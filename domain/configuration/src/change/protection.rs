@@ -3,18 +3,23 @@
 //! A write has the restrictions of all environments that it [reaches](Blast::reached), wherever the edit was made: a new default that
 //! is visible in `prod` is a change of `prod`. An error budget that is used up has the same effect for one application ([`budget`]).
 //! The protection before the change applies, including that of all parents before and after it: an environment cannot be less
-//! protected than those it inherits from. [`crate::change::guard`] decides with these restrictions.
+//! protected than those it inherits from. A change that only adds protection has no restrictions.
+//! [`crate::change::guard`] decides with the result.
 
 use std::collections::BTreeSet;
 
-use meridian_core::limits;
+use meridian_access::reach::Barrier;
+use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
 
 use crate::change::blast::Blast;
 use crate::change::budget::{self, BudgetRestriction, Restriction};
+use crate::change::guard::only_adds_protection;
+use crate::change::{reached, record};
 use crate::key::{Key, RowKind};
 use crate::name::Environment;
-use crate::reader::{Draft, RowReader, Rows, state};
+use crate::reader::{Draft, RowReader, Rows as _};
+use crate::resolve::Resolver;
 use crate::row::{EnvironmentState, FreezeState};
 
 /// The required approvals and the open freeze windows of a change.
@@ -29,6 +34,8 @@ pub struct Restrictions {
 /// An open freeze window.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Freeze {
+    /// Whether it is a window or an error budget.
+    pub barrier: Barrier,
     pub window: String,
     /// The affected environment; empty if there is no specific one.
     pub environment: String,
@@ -44,6 +51,10 @@ pub fn restrictions(
     now_ms: u64,
 ) -> Result<Restrictions, Rejection> {
     let mut found = Restrictions::default();
+    if only_adds_protection(&record::changed_rows(draft)?, now_ms) && !adds_approvers(draft, blast)?
+    {
+        return Ok(found);
+    }
     for environment in blast.reached.iter().flatten().filter(|name| !blast.copies.contains(name)) {
         let needed = required_approvals(draft, environment)?;
         if needed > 0 {
@@ -69,6 +80,23 @@ pub fn restrictions(
     Ok(found)
 }
 
+/// Whether a change protects the unprotected parent of a protected environment. Its approvers then also approve for that child.
+fn adds_approvers(draft: &Draft<'_, '_>, blast: &Blast) -> Result<bool, Rejection> {
+    let is_edited = |name: &Environment| {
+        let key = Key::Environment(name.clone()).encode();
+        draft.changed().any(|(changed, _)| *changed == key)
+    };
+    for environment in blast.reached.iter().flatten() {
+        for (name, _) in lineage(draft, environment)?.iter().filter(|(name, _)| is_edited(name)) {
+            if required_approvals(draft, name)? == 0 && required_approvals(draft, environment)? > 0
+            {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
 impl Restrictions {
     /// Those that apply to one of the reached environments.
     pub fn of(
@@ -88,12 +116,25 @@ impl Restrictions {
     }
 }
 
-/// Whether any environment demands approvals, or any freeze window is open. Most tenants have neither.
-pub(super) fn has_restrictions(reader: &RowReader<'_>, now_ms: u64) -> Result<bool, Rejection> {
+fn has_protected_environment(reader: &RowReader<'_>) -> Result<bool, Rejection> {
     for (_, held) in reader.peek(&RowKind::Environment.prefix(), true)? {
         if held.state::<EnvironmentState>()?.approvals > 0 {
             return Ok(true);
         }
+    }
+    Ok(false)
+}
+
+/// Whether any change can need approvals, because of an environment or an error budget.
+pub(crate) fn can_demand_approvals(reader: &RowReader<'_>) -> Result<bool, Rejection> {
+    Ok(has_protected_environment(reader)?
+        || Space::SERVICE_LEVEL.count(reader.view(), budget::range())? > 0)
+}
+
+/// Whether any environment demands approvals, or any freeze window is open. Most tenants have neither.
+pub(super) fn has_restrictions(reader: &RowReader<'_>, now_ms: u64) -> Result<bool, Rejection> {
+    if has_protected_environment(reader)? {
+        return Ok(true);
     }
     for (_, held) in reader.peek(&RowKind::Freeze.prefix(), true)? {
         let window: FreezeState = held.state()?;
@@ -112,6 +153,7 @@ impl Freeze {
         now_ms: u64,
     ) -> Self {
         Self {
+            barrier: Barrier::Budget,
             window: format!("error budget of {}", used_up.objective),
             environment: environment.map(ToString::to_string).unwrap_or_default(),
             seconds: used_up.until_ms.saturating_sub(now_ms).div_ceil(1000),
@@ -136,12 +178,8 @@ pub fn open_freezes(
         if !(window.from_ms..window.until_ms).contains(&now_ms) {
             continue;
         }
-        let is_edited = draft.changed().any(|(changed, _)| *changed == key.encode());
-        let mut frozen_environment = None;
-        if is_edited {
-            // An open window also applies to changes of the window itself; otherwise anybody could close it first.
-            frozen_environment = Some(String::new());
-        }
+        // An open window also applies to its own end; otherwise anybody could close it first.
+        let mut frozen_environment = reached::weakened_freeze(draft, &key)?.map(|_| String::new());
         for environment in affected {
             let is_inside = match (&window.environment, environment) {
                 (None, _) => true,
@@ -160,6 +198,7 @@ pub fn open_freezes(
         }
         if let Some(environment) = frozen_environment {
             found.push(Freeze {
+                barrier: Barrier::Freeze,
                 window: name.to_string(),
                 environment,
                 seconds: (window.until_ms - now_ms).div_ceil(1000),
@@ -170,47 +209,21 @@ pub fn open_freezes(
     Ok(found)
 }
 
-/// The environments of the open freeze windows that a change edits. Whoever ends a window opens them for changes.
-pub(super) fn under_edited_freezes(
-    draft: &Draft<'_, '_>,
-    now_ms: u64,
-) -> Result<Vec<Environment>, Rejection> {
-    let mut found = vec![];
-    for (key, _) in draft.changed() {
-        let Some(key @ Key::Freeze(_)) = Key::decode(key) else { continue };
-        let window: Option<FreezeState> = draft.stored().state(&key)?;
-        let Some(window) = window.filter(|it| (it.from_ms..it.until_ms).contains(&now_ms)) else {
-            continue;
-        };
-        for (key, _) in draft.stored().scan(&RowKind::Environment.prefix())? {
-            let Key::Environment(name) = key else { continue };
-            let parents = lineage(draft, &name)?;
-            let is_below = |frozen: &Environment| parents.iter().any(|(one, _)| one == frozen);
-            if window.environment.as_ref().is_none_or(is_below) {
-                found.push(name);
-            }
-        }
-    }
-    Ok(found)
-}
-
 /// An environment and its ancestors before and after the change, nearest first, each with the approvals that it demands before it.
 pub(super) fn lineage(
     draft: &Draft<'_, '_>,
     environment: &Environment,
 ) -> Result<Vec<(Environment, u32)>, Rejection> {
+    let mut names = vec![environment.clone()];
+    for resolver in [Resolver::new(draft.stored()), Resolver::new(draft)] {
+        names.extend(resolver.lineage_if_exists(Some(environment))?.unwrap_or_default());
+    }
     let mut found: Vec<(Environment, u32)> = vec![];
-    for rows in [draft.stored() as &dyn Rows, draft] {
-        let mut next = Some(environment.clone());
-        // The depth was checked when the environments were written.
-        for _ in 0..limits::ENVIRONMENT_DEPTH_MAX {
-            let Some(name) = next else { break };
+    for name in names {
+        if found.iter().all(|(known, _)| *known != name) {
             let key = Key::Environment(name.clone());
-            next = state::<EnvironmentState>(rows.get(&key)?.as_ref())?.and_then(|it| it.parent);
-            if found.iter().all(|(known, _)| *known != name) {
-                let before: Option<EnvironmentState> = draft.stored().state(&key)?;
-                found.push((name, before.map_or(0, |state| state.approvals)));
-            }
+            let before: Option<EnvironmentState> = draft.stored().state(&key)?;
+            found.push((name, before.map_or(0, |state| state.approvals)));
         }
     }
     Ok(found)

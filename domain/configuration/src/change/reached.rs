@@ -2,8 +2,12 @@
 //!
 //! ```text
 //!   changed row                        reached environments
-//!   an environment, its layers,        this one
-//!     bindings or refused exceptions
+//!   an environment, its layers         this one
+//!   its parent, approvals, bindings    this one and its descendants
+//!     or refused exceptions
+//!   another binding that exists        all
+//!   a freeze window that is removed,   those that it would have frozen
+//!     shortened or moved
 //!   a secret, the parent of an         those that get another version
 //!     environment
 //!   the setting for credentials        those in which it becomes weaker
@@ -24,7 +28,7 @@ use crate::paths::secret_of_path;
 use crate::reader::{Draft, Rows};
 use crate::rejection::ConfigRejection;
 use crate::resolve::Resolver;
-use crate::row::{EnvironmentState, RetentionState};
+use crate::row::{EnvironmentState, FreezeState, RetentionState};
 use crate::secret::detection::{self, DetectionMode};
 use crate::secret::resolve::{AppliedSecret, Candidate, candidates, nearest};
 
@@ -53,6 +57,27 @@ pub(super) fn all_environments(
     Ok(found)
 }
 
+/// An environment with its descendants before or after a draft.
+pub(super) fn with_descendants(
+    (before, after): Sides<'_, '_>,
+    name: &Environment,
+) -> Result<BTreeSet<Option<Environment>>, Rejection> {
+    let mut found = BTreeSet::from([Some(name.clone())]);
+    for resolver in [before, after] {
+        found.extend(resolver.with_descendants(name)?.into_iter().map(Some));
+    }
+    Ok(found)
+}
+
+/// The freeze window with this key, if a draft takes away a part of it that is not over.
+pub(super) fn weakened_freeze(
+    draft: &Draft<'_, '_>,
+    key: &Key,
+) -> Result<Option<FreezeState>, Rejection> {
+    let (old, new): (Option<FreezeState>, _) = (draft.stored().state(key)?, draft.state(key)?);
+    Ok(old.filter(|old| !old.is_kept_by(new.as_ref(), draft.at_ms)))
+}
+
 /// The environments that a draft reaches by its rows and settings.
 pub(super) fn by_rows(
     draft: &Draft<'_, '_>,
@@ -62,20 +87,34 @@ pub(super) fn by_rows(
     let keys =
         draft.changed().map(|(key, _)| key).chain(draft.settings().iter().map(|row| &row.key));
     for key in keys {
-        match Key::decode(key).ok_or(ConfigRejection::Unreadable { what: "a key" })? {
-            Key::Environment(name) | Key::Refusals(name) => drop(found.insert(Some(name))),
-            Key::Content(layer) | Key::Binding(layer) => {
-                if let Place::Environment(name) = layer.place {
-                    found.insert(Some(name));
+        let key = Key::decode(key).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
+        match &key {
+            Key::Environment(name) if keeps_parent_and_approvals(draft, &key)? => {
+                found.insert(Some(name.clone()));
+            }
+            Key::Environment(name) | Key::Refusals(name) => {
+                found.extend(with_descendants(sides, name)?);
+            }
+            Key::Content(layer) => {
+                if let Place::Environment(name) = &layer.place {
+                    found.insert(Some(name.clone()));
                 }
             }
+            Key::Binding(layer) => match &layer.place {
+                Place::Environment(name) => found.extend(with_descendants(sides, name)?),
+                // A new one reaches the environments that have the document. An existing one also binds future content.
+                _ if draft.stored().get(&key)?.is_none() => {}
+                _ => found.extend(all_environments(sides)?),
+            },
+            Key::Freeze(_) => match weakened_freeze(draft, &key)?.map(|old| old.environment) {
+                Some(Some(name)) => found.extend(with_descendants(sides, &name)?),
+                Some(None) => found.extend(all_environments(sides)?),
+                None => {}
+            },
             Key::Detection(_) => found.extend(with_weaker_detection(draft, sides)?),
             Key::Retention if !shortens_history(draft)? => {}
             Key::Retention | Key::Exchange => found.extend(all_environments(sides)?),
-            Key::Setting { path, .. } => match secret_of_path(&path) {
-                Some(name) => found.extend(served_by(draft, &name)?),
-                None => found.extend(all_environments(sides)?),
-            },
+            Key::Setting { path, .. } => found.extend(of_setting(draft, sides, path)?),
             // These reach environments through documents and secrets, or not at all.
             Key::Application(_)
             | Key::Schema(_)
@@ -83,7 +122,6 @@ pub(super) fn by_rows(
             | Key::RawBinding(_)
             | Key::Secret(_)
             | Key::Reference { .. }
-            | Key::Freeze(_)
             | Key::Label(_)
             | Key::Applied { .. }
             | Key::History { .. }
@@ -94,6 +132,28 @@ pub(super) fn by_rows(
         }
     }
     Ok(found)
+}
+
+/// Whether a draft leaves alone what the descendants of an environment get apart from documents. A new one has none.
+fn keeps_parent_and_approvals(draft: &Draft<'_, '_>, key: &Key) -> Result<bool, Rejection> {
+    let part = |state: EnvironmentState| (state.parent, state.approvals);
+    let old = draft.stored().state(key)?.map(part);
+    Ok(old.is_none() || old == draft.state(key)?.map(part))
+}
+
+/// The environments that a setting with this permission path reaches.
+fn of_setting(
+    draft: &Draft<'_, '_>,
+    sides: Sides<'_, '_>,
+    path: &str,
+) -> Result<BTreeSet<Option<Environment>>, Rejection> {
+    if let Some(name) = secret_of_path(path) {
+        return Ok(served_by(draft, &name)?.into_iter().collect());
+    }
+    match path.strip_prefix("secret/environment/").and_then(|rest| rest.split_once('/')) {
+        Some((name, _)) => with_descendants(sides, &Environment::new(name)?),
+        None => all_environments(sides),
+    }
 }
 
 /// The new environments that have neither layers, profiles nor secrets of their own, nor a new parent with some.
@@ -194,8 +254,8 @@ pub(super) fn secret_effects(
     }
     let mut places = vec![];
     for environment in all_environments(sides)? {
-        let old = lineage(sides.0, environment.as_ref())?;
-        let new = lineage(sides.1, environment.as_ref())?;
+        let old = sides.0.lineage_if_exists(environment.as_ref())?;
+        let new = sides.1.lineage_if_exists(environment.as_ref())?;
         places.push((environment, old, new));
     }
     let mut found = vec![];
@@ -254,15 +314,4 @@ fn applied(candidates: &[Candidate], lineage: Option<&[Environment]>) -> Option<
     let (name, versions, _) = nearest(candidates, lineage?)?;
     let version = versions.find(Selector::Label(Label::Current)).ok()?.clone();
     Some(AppliedSecret { name: name.clone(), version })
-}
-
-/// The environments from which secrets are inherited. `None` if the environment does not exist.
-fn lineage(
-    resolver: &Resolver<'_>,
-    environment: Option<&Environment>,
-) -> Result<Option<Vec<Environment>>, Rejection> {
-    match resolver.lineage(environment) {
-        Err(rejection) if ConfigRejection::is_missing(&rejection, "environment") => Ok(None),
-        found => found.map(Some),
-    }
 }

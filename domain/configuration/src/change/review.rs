@@ -96,7 +96,16 @@ impl FeatureWrite for AddRemark {
         let caller = author(call)?;
         if let Some(hash) = &self.declined {
             let reviewer = check_approver(view, call.principal, &waiting.author, &caller)?;
-            approvals::seen_by(&reader, &waiting, (call.principal, &caller), hash, call.now_ms)?;
+            // An objection to the edits holds for any effect.
+            if **hash != waiting.set.hash() {
+                approvals::seen_by(
+                    &reader,
+                    &waiting,
+                    (call.principal, &caller),
+                    hash,
+                    call.now_ms,
+                )?;
+            }
             let mut valid = vec![];
             for approval in waiting.approvals {
                 if person(view, &approval.approver)? != reviewer {
@@ -189,14 +198,5 @@ impl WaitingChange {
     /// Why others have declined it.
     pub fn objections(&self) -> impl Iterator<Item = &Remark> {
         self.remarks.iter().filter(|remark| remark.verdict == Verdict::Declined)
-    }
-
-    /// Checks that the caller has reviewed the present content.
-    pub(super) fn check_hash(&self, reviewed: &str) -> Result<(), ConfigRejection> {
-        let found = self.set.hash();
-        if found == reviewed {
-            return Ok(());
-        }
-        Err(ConfigRejection::ChangeModified { id: self.set.id.to_string(), found })
     }
 }

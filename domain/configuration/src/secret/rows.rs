@@ -23,14 +23,14 @@ use meridian_secret_value::{
 };
 
 use super::{SecretName, SecretRejection};
-use crate::key::Key;
+use crate::key::{Key, SecretRowKind};
 use crate::name::ChangeId;
 use crate::reader::{RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::row::{Row, RowState, WriteStamp};
 
 /// The key of the row with the keys of the tenant.
-const KEYS: &[u8] = b"k";
+const KEYS: &[u8] = &[SecretRowKind::TenantKeys as u8];
 
 impl RowState for Versions {
     const KIND: &'static str = "a secret";
@@ -44,7 +44,7 @@ impl RowState for Versions {
 fn values(name: &SecretName) -> Vec<u8> {
     // The same as the key of its versions, with another letter.
     let key = Key::Secret(name.clone()).encode();
-    let mut bytes = vec![b'v'];
+    let mut bytes = vec![SecretRowKind::Value as u8];
     bytes.extend_from_slice(key.get(1..).unwrap_or_default());
     bytes.push(0);
     bytes
@@ -224,12 +224,12 @@ pub fn delete_values(name: &SecretName) -> Op {
 }
 
 fn subject_key(id: SubjectId) -> Bytes {
-    [b"s", &id.0[..]].concat().into()
+    [&SecretRowKind::SubjectKey.prefix(), &id.0[..]].concat().into()
 }
 
 /// The prefix of the rows that name the secrets of a subject.
 fn owned(id: SubjectId) -> Vec<u8> {
-    [b"o", &id.0[..]].concat()
+    [&SecretRowKind::SubjectSecret.prefix(), &id.0[..]].concat()
 }
 
 fn owned_secret(id: SubjectId, name: &SecretName) -> Bytes {
@@ -256,7 +256,7 @@ pub fn subject_of_value(view: &dyn View, sealed: &[u8]) -> Result<Option<Bytes>,
 
 /// Reads the encrypted keys of all data subjects, with the revisions of the rows.
 pub fn all_subjects(view: &dyn View) -> Result<Vec<(SubjectId, Bytes, Revision)>, Rejection> {
-    let range = KeyRange::prefix(Bytes::from_static(b"s"));
+    let range = KeyRange::prefix(SecretRowKind::SubjectKey.prefix());
     let found = view.range(&Range::of(Space::SECRET, range))?.kvs;
     let each = found.into_iter().filter_map(|kv| {
         let id = kv.key.get(1..)?.try_into().ok()?;
@@ -302,8 +302,8 @@ pub fn delete_subject(id: SubjectId) -> Vec<Op> {
 
 /// Deletes the keys of all data subjects, and the rows that name their secrets.
 pub fn delete_all_subjects() -> [Op; 2] {
-    let of_letter = |letter: &'static [u8]| KeyRange::prefix(Bytes::from_static(letter));
-    [b"s", b"o"].map(|letter| Op::delete(Space::SECRET, of_letter(letter)))
+    [SecretRowKind::SubjectKey, SecretRowKind::SubjectSecret]
+        .map(|kind| Op::delete(Space::SECRET, KeyRange::prefix(kind.prefix())))
 }
 
 /// Records that a secret belongs to a subject.

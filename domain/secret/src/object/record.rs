@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use meridian_configuration::key::SecretRowKind;
 use meridian_configuration::name::Environment;
 use meridian_configuration::rejection::ConfigRejection;
 use meridian_core::codec::StoredRow;
@@ -66,9 +67,19 @@ encoding! {
 impl StoredRow for ObjectRecord {}
 
 impl ObjectRecord {
+    /// The metadata with Vault's names, for plans and the history.
+    pub(super) fn metadata(&self) -> Vec<(&'static str, String)> {
+        let custom = self.custom.iter().map(|(name, text)| format!("{name:?}: {text:?}"));
+        vec![
+            ("cas_required", self.is_cas_required.to_string()),
+            ("max_versions", self.versions_max.to_string()),
+            ("custom_metadata", custom.collect::<Vec<_>>().join(", ")),
+        ]
+    }
+
     /// The beginning of the keys of all records whose path begins with a text.
     pub(super) fn prefix(path: &str) -> Bytes {
-        format!("j{path}").into()
+        [&SecretRowKind::Object.prefix(), path.as_bytes()].concat().into()
     }
 
     /// The key of a row. Without an environment it is also the prefix for all environments.

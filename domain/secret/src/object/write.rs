@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use meridian_access::description::{Describe, Description};
 use meridian_access::principal::Caller;
-use meridian_access::reach::Reach;
+use meridian_access::reach::{DirectWrite, Reach, Setting};
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Required};
 use meridian_configuration::name::{Application, Environment, SecretName};
 use meridian_configuration::paths::path;
@@ -204,6 +204,30 @@ impl ObjectWrite {
         }
     }
 
+    /// What programs notice of the write apart from secrets. `None` if its secrets show all of it.
+    fn setting(&self, view: &dyn View) -> Result<Option<Setting>, Rejection> {
+        let reader = RowReader::of(view);
+        let state = self.state(&reader)?;
+        let stored = state.record().map(|(record, _)| record.clone());
+        let before = stored.as_ref().map(ObjectRecord::metadata).unwrap_or_default();
+        let stored = stored.unwrap_or_default();
+        let after = match &self.operation {
+            ObjectOperation::Configure(edit) => edit.applied_to(stored)?.metadata(),
+            ObjectOperation::Forget => vec![],
+            ObjectOperation::Put { .. }
+            | ObjectOperation::Patch { .. }
+            | ObjectOperation::Delete => before.clone(),
+        };
+        // An object without keys still has versions.
+        if before == after && !self.parts(&state)?.is_empty() {
+            return Ok(None);
+        }
+        let place = self.environment.as_ref().map(|name| format!("@{name}")).unwrap_or_default();
+        let what = format!("metadata of {}{place}", self.path);
+        let path = permission_path(&self.path, self.environment.as_ref());
+        Ok(Some(Setting { what, path, before, after }))
+    }
+
     /// The record after the write; `None` if there is none.
     fn next_record(
         &self,
@@ -299,11 +323,10 @@ impl FeatureWrite for ObjectWrite {
         Ok(required)
     }
 
-    fn reach(&self, _: &dyn View) -> Reach {
-        match self.operation {
-            ObjectOperation::Configure(_) => Reach::Nothing,
-            _ => Reach::direct(self.describe().operation, None),
-        }
+    fn reach(&self, view: &dyn View) -> Reach {
+        // If the rows cannot be read, the plan fails.
+        let setting = self.setting(view).ok().flatten();
+        Reach::Direct(DirectWrite { summary: self.describe().operation, exception: None, setting })
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -1,8 +1,15 @@
 //! Edits of objectives: what they do to figures, and which of them the guard allows while the budget is used up.
 
+use meridian_configuration::change::budget;
 use meridian_configuration::change::set::{Edit, Scope};
-use meridian_configuration::name::ChangeId;
+use meridian_configuration::format::json;
+use meridian_configuration::layer::{Layer, Place};
+use meridian_configuration::name::{Application, ChangeId, Document, Environment};
+use meridian_configuration::row::EnvironmentState;
+use meridian_core::codec::StoredRow as _;
+use meridian_core::key::Space;
 use meridian_core::level;
+use meridian_core::txn::Txn;
 
 use super::*;
 use crate::month::MonthResult;
@@ -193,5 +200,62 @@ fn only_edits_that_keep_a_freeze_pass_it() {
         assert_eq!(outcome.err().map(|it| it.code()), (!passes).then_some("FROZEN"), "{new}");
         cluster.count(50);
         assert!(cluster.store.set("shop", "limits", r#"{"a": 1}"#).is_err(), "{new}");
+    }
+}
+
+#[test]
+fn a_used_budget_restricts_the_descendants_of_its_environment() {
+    let environment = |name: &str| Environment::new(name).unwrap();
+    let create = |name: &str, parent: &str| Edit::SetEnvironment {
+        name: environment(name),
+        state: EnvironmentState { parent: Environment::new(parent).ok(), ..Default::default() },
+        base: None,
+    };
+    let shop = Application::new("shop").unwrap();
+    let set = |document: &str, name: &str, content: &str| Edit::SetContent {
+        layer: Layer {
+            application: Some(shop.clone()),
+            document: Document::new(document).unwrap(),
+            place: Place::Environment(environment(name)),
+        },
+        content: json::read(content.as_bytes()).unwrap(),
+        source: None,
+        base: None,
+    };
+    let limits = |name: &str| set("limits", name, r#"{"fee": 9}"#);
+    for (restriction, code) in [
+        (budget::Restriction::Freeze, "FROZEN"),
+        (budget::Restriction::Approval, "APPROVAL_NEEDED"),
+    ] {
+        let mut store = Cluster::new(QUERIES).store;
+        let tree = [("prod", ""), ("eu", "prod"), ("berlin", "eu"), ("dev", "")];
+        store.commit(tree.map(|(name, parent)| create(name, parent)).into()).unwrap();
+        let used_up = budget::BudgetRestriction {
+            restriction,
+            objective: "shop/pages@prod".into(),
+            since_ms: start(),
+            until_ms: start() + DAY_MS,
+            reason: "used up".into(),
+        };
+        let key = budget::key(&shop, Some(&environment("prod")));
+        assert!(
+            store.apply(&Txn::guarded(
+                vec![],
+                vec![Space::SERVICE_LEVEL.put(key, used_up.encode())]
+            ))
+        );
+        for name in ["prod", "eu", "berlin"] {
+            assert_eq!(
+                store.commit(vec![limits(name)]).map_err(|it| it.code()),
+                Err(code),
+                "{name}"
+            );
+            // As a rollout asks for it.
+            let found = budget::find(&store, &shop, Some(&environment(name))).unwrap();
+            assert_eq!(found.as_ref(), Some(&used_up), "{name}");
+        }
+        let new_child = store.commit(vec![create("us", "prod"), limits("us")]);
+        assert_eq!(new_child.map_err(|it| it.code()), Err(code));
+        store.commit(vec![limits("dev")]).unwrap();
     }
 }

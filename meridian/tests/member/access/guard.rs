@@ -319,3 +319,205 @@ async fn a_write_names_what_it_removes_and_where_it_does_not_arrive() {
     assert_eq!(run_without_login(&member, &show).await.json()["effect"]["effects"], had);
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn protection_is_added_alone_and_removed_with_approvals() {
+    let (secured, editor, approver) = team().await;
+    let (editor, approver) = (&*editor, &*approver);
+    run_all(&secured, &["env create base", "env create live --parent base"]).await;
+    let window = |name: &str, place: &str, from: u8, until: u8| {
+        format!(
+            "freeze set {name}{place} --from 2099-12-{from}T00:00:00Z --until 2099-12-{until}T00:00:00Z"
+        )
+    };
+    let steps = [
+        (editor, &*window("xmas", " --env prod", 24, 27), "ok"),
+        (editor, &window("xmas", " --env prod", 23, 28), "ok"),
+        (editor, &window("xmas", " --env prod", 24, 28), "no approval"),
+        (editor, &window("xmas", " --env prod", 23, 27), "no approval"),
+        (editor, &window("xmas", " --env prod", 10, 15), "no approval"),
+        (editor, &window("xmas", " --env dev", 23, 28), "no approval"),
+        (editor, &window("xmas", "", 23, 28), "ok"),
+        (editor, &window("xmas", " --env dev", 23, 28), "no approval"),
+        (editor, "freeze delete xmas", "no approval"),
+        (editor, "freeze delete xmas --propose=thaw", "ok"),
+        (approver, "change plan thaw", "ok - 2099-12-23T00:00:00Z"),
+        (approver, "change approve thaw", "ok"),
+        (editor, "change apply thaw", "ok"),
+        (editor, &window("own", " --env dev", 24, 27), "ok"),
+        (editor, "freeze delete own", "ok"),
+        (editor, "freeze set past --env prod --from 2001-01-01 --until 2001-01-02", "ok"),
+        (editor, "freeze delete past", "ok"),
+        // A protected child keeps what it gets from a parent without protection.
+        (editor, "env change live --approvals 1", "ok"),
+        (editor, &window("above", " --env base", 24, 27), "ok"),
+        (editor, "freeze delete above", "no approval"),
+        (editor, "env change base --refuse secret-replacement", "ok"),
+        (editor, "env change base --refuse none", "no approval"),
+        (editor, "env change base --approvals 1", "no approval"),
+        // Also in an open window.
+        (editor, "freeze set now --env prod --for 1h", "ok"),
+        (editor, "freeze set now --env prod --from 2001-01-01 --until 2099-01-01", "ok"),
+        (editor, "env change prod --approvals 2", "ok"),
+        (editor, "env change prod --approvals 1", "no approval"),
+        (editor, "env change prod --approvals 3 --profile other", "no approval"),
+        (editor, "env change prod --accept-reviews-of program:ci", "no approval"),
+    ];
+    expect(&secured, &steps).await;
+    assert!(open_exceptions(&secured, approver).await.is_empty());
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_binding_protects_a_document_that_has_no_content_yet() {
+    let (secured, editor, _) = team().await;
+    let folder = tempfile::tempdir().unwrap();
+    let put = format!("schema put cart {}", file(&folder, "cart.json", r#"{"type": "object"}"#));
+    let steps = [
+        (&*editor, &*put, "ok"),
+        (&editor, "schema bind cart shop/cart", "ok"),
+        (&editor, "schema unbind shop/cart", "no approval"),
+        (&editor, "schema bind cart shop/limits", "no approval"),
+        (&editor, "schema bind cart shop/limits --env dev", "ok"),
+        (&editor, "schema unbind shop/limits --env dev", "ok"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+/// A text in the JSON output of a command.
+async fn field(secured: &SecuredMember, session: &str, line: &str, pointer: &str) -> String {
+    let (succeeded, output) = run(secured, session, &format!("{line} -o json")).await;
+    assert!(succeeded, "{line}: {output}");
+    let mut documents =
+        serde_json::Deserializer::from_str(&output).into_iter::<serde_json::Value>();
+    documents.next().unwrap().unwrap().pointer(pointer).unwrap().as_str().unwrap().to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_hash_names_an_effect() {
+    let (secured, editor, approver) = team().await;
+    let (editor, approver) = (&*editor, &*approver);
+    let hashes = async || {
+        let listed = field(&secured, approver, "change list", "/changes/0/hash").await;
+        for pointer in ["/hash", "/effect_hash"] {
+            assert_eq!(field(&secured, approver, "change plan late", pointer).await, listed);
+        }
+        listed
+    };
+    // prod has its own value.
+    let propose = "config set shop/limits /max 999 --propose=late";
+    let harmless = field(&secured, editor, propose, "/hash").await;
+    assert_eq!(hashes().await, harmless);
+    let unset = "config unset shop/limits /max --env prod --propose=unset";
+    let hash = field(&secured, editor, unset, "/hash").await;
+    let stale = &*format!("change approve late --hash {harmless}");
+    let steps = [
+        (approver, &*format!("change approve unset --hash {hash}"), "ok"),
+        (editor, "change apply unset", "ok"),
+        (approver, stale, "no its effect was modified"),
+        (editor, "change rebase late", "ok"),
+        (approver, stale, "no its effect was modified"),
+    ];
+    expect(&secured, &steps).await;
+    let present = hashes().await;
+    let (_, plan) = run(&secured, approver, "change plan late").await;
+    assert_eq!(plan.matches("hash").count(), 1, "{plan}");
+    let steps = [
+        (editor, "config set shop/limits /max 5 --env dev", "ok"),
+        (approver, &*format!("change approve late --hash {present}"), "ok"),
+        (editor, "change apply late", "ok"),
+        (approver, "change show late", "ok approved by user:ap"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_approver_learns_what_the_approval_does() {
+    let (secured, editor, approver) = team().await;
+    let (editor, approver) = (&*editor, &*approver);
+    let second = &*join(&secured, "se", &["meridian:approver"]).await;
+    let local = "meridian:approver --config --path defaults";
+    let local = &*join(&secured, "lo", &[local]).await;
+    let set = "config set shop/limits /max 2 --env prod";
+    let steps = [
+        (editor, "config set shop/limits /new 1 --propose=wide", "ok"),
+        (local, "change approve wide", "ok your approval of change wide does not count for prod"),
+        (approver, "change plan wide", "ok approving does not apply it"),
+        (approver, "change approve wide -o table", "ok + /new 1\nchange wide approved\n"),
+        (editor, "env change prod --approvals 2", "ok"),
+        (editor, &format!("{set} --propose=auto --apply-when-approved -m sale --ticket T-7"), "ok"),
+        (
+            approver,
+            "change plan auto",
+            "ok reason: sale\nticket: T-7\nthe last approval applies it",
+        ),
+        (approver, "change approve auto", "ok it takes effect as soon as"),
+        (second, "change approve auto", "ok has taken effect at revision"),
+        (editor, "config get shop/limits --env prod", "ok max: 2"),
+        (editor, "change create later --set shop/limits#/a=1 --not-before 2h", "ok"),
+        (approver, "change plan later", "ok it is applied at its time"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_transfer_names_its_target() {
+    let secured = start().await;
+    let editor = &*join(&secured, "ed", &["meridian:editor --config --path environment/dev"]).await;
+    let team = &*join(&secured, "te", &["meridian:editor/shop"]).await;
+    run_all(&secured, &["app create mail"]).await;
+    let id = field(&secured, editor, "config set shop/limits /max 2 --env dev", "/id").await;
+    let steps = [
+        (editor, &*format!("change promote {id} --to prod"), "no environment/prod/shop/limits"),
+        (team, "config rename shop/limits mail/limits", "no environment/dev/mail/limits"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_review_elsewhere_covers_no_secrets() {
+    let (secured, _, approver) = team().await;
+    let (approver, root) = (&*approver, &*secured.root);
+    let issue = "access token issue program:ci --role meridian:editor --ttl 1h";
+    let job = &*field(&secured, root, issue, "/secret").await;
+    let folder = tempfile::tempdir().unwrap();
+    let steps = [
+        (root, "env change prod --accept-reviews-of program:ci --propose=ci", "ok"),
+        (approver, "change approve ci", "ok"),
+        (root, "change apply ci", "ok"),
+        (root, &*format!("export {}/conf", folder.path().display()), "ok"),
+    ];
+    expect(&secured, &steps).await;
+    let mut number = 1;
+    // Each commit has another value in the document of prod, and each secret another one, too.
+    let mut apply = |environment: &str| {
+        number += 1;
+        let (at, value) = (folder.path(), folder.path().join("value"));
+        let document = at.join("conf/documents/shop/limits/environment/prod.yaml");
+        std::fs::write(document, format!("max: {number}\n")).unwrap();
+        std::fs::write(&value, format!("password-{number}")).unwrap();
+        format!(
+            "apply -f {}/conf --reviewed-at https://git.example/pull/8 --commit 0a1b2c4 --secret shop/pw@{environment}={}",
+            at.display(),
+            value.display()
+        )
+    };
+    let last = "config history --limit 1 -o json";
+    expect(&secured, &[(job, &apply("dev"), "ok"), (root, last, "ok reviewed-elsewhere")]).await;
+    assert!(open_exceptions(&secured, approver).await.is_empty());
+    let steps = [
+        (job, &*apply("prod"), "ok"),
+        (root, last, "ok \"exception\":\"secret-replacement\""),
+        (root, last, "ok files reviewed as commit 0a1b2c4"),
+        (root, "env change prod --refuse secret-replacement", "ok"),
+    ];
+    expect(&secured, &steps).await;
+    assert_eq!(open_exceptions(&secured, approver).await.len(), 1);
+    expect(&secured, &[(job, &apply("prod"), "no approval")]).await;
+    expect(&secured, &[(job, &apply("dev"), "ok")]).await;
+    secured.member.stop().await;
+}

@@ -177,6 +177,43 @@ async fn writes_need_the_permissions_and_approvals_of_every_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn metadata_needs_the_approvals_of_its_environment_and_waits_for_its_freeze() {
+    let secured = start().await;
+    run_all(&secured, &["app create shop", "env create prod", "env create dev"]).await;
+    let approver = &*join(&secured, "bob", &["meridian:approver"]).await;
+    let root = Client::root(&secured);
+    let prod = Client { headers: &["X-Vault-Namespace: prod"], ..root };
+    let (post, get) = ("POST /v1/secret/metadata/shop/db", "GET /v1/secret/metadata/shop/db");
+    let (owner, cas) = (r#"{"custom_metadata":{"owner":"ann"}}"#, r#"{"cas_required":true}"#);
+    prod.expect(&[("PUT /v1/secret/data/shop/db", r#"{"data":{"a":"1"}}"#, 200, "")]).await;
+    prod.expect(&[("POST /v1/secret/metadata/shop/empty", cas, 204, "")]).await;
+    run_all(&secured, &["env change prod --approvals 1"]).await;
+    let steps = [
+        (post, owner, 400, "approval"),
+        (post, cas, 400, "approval"),
+        ("POST /v1/secret/metadata/shop", cas, 400, "approval"),
+        ("DELETE /v1/secret/metadata/shop/empty", "", 400, "approval"),
+        ("PUT /v1/secret/data/shop/new", r#"{"data":{}}"#, 400, "approval"),
+        // Programs such as Terraform repeat what is stored.
+        ("POST /v1/secret/metadata/shop/empty", cas, 204, ""),
+    ];
+    prod.expect(&steps).await;
+    let proposer = Client { headers: &["X-Vault-Namespace: prod", "meridian-propose: m"], ..root };
+    proposer.expect(&[(post, owner, 202, "waits for approvals")]).await;
+    let steps = [
+        (approver, "change plan m", "ok metadata of shop/db@prod\n  ~ /custom_metadata"),
+        (approver, "change approve m", "ok"),
+        (&secured.root, "change apply m", "ok"),
+    ];
+    expect(&secured, &steps).await;
+    prod.expect(&[(get, "", 200, r#""owner":"ann""#)]).await;
+    let dev = Client { headers: &["X-Vault-Namespace: dev"], ..root };
+    dev.expect(&[(post, owner, 204, ""), ("POST /v1/secret/metadata/shop", cas, 204, "")]).await;
+    run_all(&secured, &["freeze now --env dev --reason outage"]).await;
+    dev.expect(&[(post, cas, 400, "frozen")]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_login_returns_a_verified_jwt_as_the_token() {
     let (secured, authority) = (SecuredMember::start().await, Authority::start().await);
     change(&secured.member, &secured.root, trust(vec![authority.issuer()])).await;

@@ -100,7 +100,7 @@ impl Pipeline {
     }
 }
 
-/// The hash to which approvals of a proposed change refer. If the request was repeated, its secrets were sealed again, but the
+/// The hash of the edits of a proposed change. If the request was repeated, its secrets were sealed again, but the
 /// change is stored as it was the first time.
 pub fn stored_hash(tenant: &Arc<Tenant>, set: &ChangeSet) -> String {
     if set.is_completed_by_proposal() {

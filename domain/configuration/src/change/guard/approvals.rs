@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_access::principal::Principal;
+use meridian_access::request::Call;
 use meridian_core::actor;
 use meridian_core::codec::{Encoding as _, Writer};
 use meridian_core::hex::hex;
@@ -18,7 +19,7 @@ use meridian_secret_value::MASK;
 use sha2::{Digest as _, Sha256};
 
 use super::rights::Scope;
-use crate::change::blast::{Blast, Effect, blast};
+use crate::change::blast::{Blast, Effect, blast, blast_within};
 use crate::change::diff::Difference;
 use crate::change::protection::{Restrictions, lineage, protected_environments, restrictions};
 use crate::change::reapply::SamePath;
@@ -29,6 +30,9 @@ use crate::layer::{Labels, Target};
 use crate::name::{Environment, Region};
 use crate::pointer::Pointer;
 use crate::reader::{DecodedRow, Draft, RowReader};
+use crate::rejection::ConfigRejection;
+use crate::row::WriteStamp;
+use crate::visibility::{Disclosure, Visibility};
 
 /// The beginning of a SHA-256 hash of the differences in an environment.
 type Digest = [u8; 16];
@@ -57,21 +61,72 @@ pub(in crate::change) fn seen_by(
 ) -> Result<Option<SeenEffect>, Rejection> {
     // The approval records the effect, so it need not depend on the rows from which the effect follows.
     let reader = RowReader::of(reader.view());
-    let mut draft = Draft::over(&reader);
-    let planned = waiting::apply(&mut draft, waiting, SamePath::IsReplaced, &waiting.stamp())
-        .and_then(|()| blast(&draft, &|_| false));
-    let seen = if let Ok(blast) = planned {
-        let present = effect_hash(&waiting.set, &blast, &restrictions(&draft, &blast, now_ms)?);
-        if hash != present {
-            waiting.check_hash(hash)?;
+    let set = &waiting.set;
+    let is_of_edits = hash == set.hash();
+    let modified = |found| ConfigRejection::ChangeModified { id: set.id.to_string(), found };
+    let seen = if let Ok((draft, blast)) = present_effect(&reader, waiting, now_ms, None) {
+        let restrictions = restrictions(&draft, &blast, now_ms)?;
+        let of = |visibility| effect_hash(set, &blast, &restrictions, visibility);
+        let own = of(Visibility::of(principal).in_review());
+        // The hash of the author can cover more than the approver sees.
+        let is_present = hash == own
+            || hash == of(Visibility::of(&Principal::System))
+            || (is_of_edits && reader.view().cluster().level() < level::EFFECT_HASHES);
+        if !is_present {
+            return Err(modified(own).into());
         }
-        SeenEffect::of((&draft, &blast), &waiting.set, principal, approver)?
-    } else {
+        SeenEffect::of((&draft, &blast), set, principal, approver)?
+    } else if is_of_edits {
         // The change does not fit the configuration, and has no plan.
-        waiting.check_hash(hash)?;
         SeenEffect { approver: approver.into(), environments: BTreeMap::new() }
+    } else {
+        return Err(modified(set.hash()).into());
     };
     Ok((reader.view().cluster().level() >= level::GUARD_RECORDS).then_some(seen))
+}
+
+/// The rows and the effect of a waiting change as its plan shows them, optionally with a lower limit for the affected values.
+fn present_effect<'s, 'v>(
+    reader: &'s RowReader<'v>,
+    waiting: &WaitingChange,
+    now_ms: u64,
+    values_max: Option<usize>,
+) -> Result<(Draft<'s, 'v>, Blast), Rejection> {
+    let mut draft = Draft::over(reader);
+    let now = WriteStamp { at_ms: now_ms, ..waiting.stamp() };
+    waiting::apply(&mut draft, waiting, SamePath::IsReplaced, &now)?;
+    let blast = match values_max {
+        Some(limit) => blast_within(&draft, &|_| false, limit)?,
+        None => blast(&draft, &|_| false)?,
+    };
+    Ok((draft, blast))
+}
+
+/// The [`effect_hash`] of a waiting change without its plan. Fails if it affects more than `values_max` values.
+pub(crate) fn present_hash(
+    call: Call<'_>,
+    waiting: &WaitingChange,
+    visibility: Visibility<'_>,
+    values_max: Option<usize>,
+) -> Result<String, Rejection> {
+    let reader = RowReader::of(call.view);
+    let (draft, blast) = present_effect(&reader, waiting, call.now_ms, values_max)?;
+    Ok(effect_hash(&waiting.set, &blast, &restrictions(&draft, &blast, call.now_ms)?, visibility))
+}
+
+/// Whether an approval by the caller can count for an environment.
+pub(in crate::change) fn may_approve(
+    draft: &Draft<'_, '_>,
+    blast: &Blast,
+    principal: &Principal,
+    environment: &Environment,
+) -> Result<bool, Rejection> {
+    Ok(match principal {
+        Principal::Caller(caller) => {
+            Scope::of(draft, blast, environment)?.is_allowed(&caller.rights, Verb::Approve)
+        }
+        Principal::Anonymous | Principal::System => true,
+    })
 }
 
 impl SeenEffect {
@@ -85,13 +140,8 @@ impl SeenEffect {
         names.extend(blast.reached.iter().flatten().cloned());
         let mut environments = BTreeMap::new();
         for name in names {
-            let is_permitted = match principal {
-                Principal::Caller(caller) => {
-                    Scope::of(draft, blast, &name)?.is_allowed(&caller.rights, Verb::Approve)
-                }
-                Principal::Anonymous | Principal::System => true,
-            };
-            let seen = is_permitted.then(|| digest(blast, set, &name));
+            let is_permitted = may_approve(draft, blast, principal, &name)?;
+            let seen = is_permitted.then(|| digest(blast, set, &name, &|_| true));
             environments.insert(name, seen);
         }
         Ok(Self { approver: approver.into(), environments })
@@ -126,7 +176,7 @@ impl Tally {
         let (mut tally, mut counted) = (Self::default(), BTreeSet::new());
         for (environment, _) in &restrictions.approvals {
             let scope = Scope::of(draft, blast, environment)?;
-            let present = digest(blast, &waiting.set, environment);
+            let present = digest(blast, &waiting.set, environment, &|_| true);
             let parents = lineage(draft, environment)?;
             for Approval { approver, .. } in &valid {
                 // Approvals of earlier versions have no digest. An environment that was created since then has that of its parent.
@@ -163,22 +213,40 @@ impl Tally {
 }
 
 /// A hash of the edits of a change and of its effect on the environments that demand approvals. An approval with it fails if either
-/// has changed since the approver read the plan.
-pub fn effect_hash(set: &ChangeSet, blast: &Blast, restrictions: &Restrictions) -> String {
+/// has changed since the approver read the plan. It omits the values that the caller may not see, which could be guessed from it.
+pub fn effect_hash(
+    set: &ChangeSet,
+    blast: &Blast,
+    restrictions: &Restrictions,
+    visibility: Visibility<'_>,
+) -> String {
+    if restrictions.approvals.is_empty() {
+        return set.hash();
+    }
+    let is_shown = |effect: &Effect| {
+        visibility.effective(&effect.application, &effect.document, &effect.target)
+            == Disclosure::Full
+    };
     let mut hash = Sha256::new();
     hash.update(b"meridian effect 1\0");
     hash.update(set.hash());
     for (environment, _) in &restrictions.approvals {
         hash.update([environment.as_str().as_bytes(), b"\0"].concat());
-        hash.update(digest(blast, set, environment));
+        hash.update(digest(blast, set, environment, &is_shown));
     }
     hex(hash.finalize())
 }
 
-fn digest(blast: &Blast, set: &ChangeSet, environment: &Environment) -> Digest {
+fn digest(
+    blast: &Blast,
+    set: &ChangeSet,
+    environment: &Environment,
+    is_shown: &dyn Fn(&Effect) -> bool,
+) -> Digest {
     let is_here = |place: &Option<Environment>| place.as_ref() == Some(environment);
     let mut found: BTreeMap<_, Vec<&Target>> = BTreeMap::new();
-    for effect in blast.effects.iter().filter(|effect| is_here(&effect.target.environment)) {
+    for effect in blast.effects.iter().filter(|it| is_here(&it.target.environment) && is_shown(it))
+    {
         for Difference { pointer, after, .. } in effect.differences() {
             if !is_scheduled_value(set, effect, &pointer) {
                 // The number of a new version of a secret is only final when it is stored.

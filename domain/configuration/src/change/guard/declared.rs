@@ -13,6 +13,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use sha2::{Digest as _, Sha256};
 
+use super::effective_rows::has_effect;
 use super::prepared::PreparedWrite;
 use super::{Claim, decide, scope};
 use crate::change::blast::Blast;
@@ -37,39 +38,12 @@ pub fn enforce(call: Call<'_>, reach: Reach, txn: Txn) -> Result<Txn, Rejection>
     }
     let is_declared = match reach {
         Reach::Direct(write) => return pass(call, &write, txn),
-        Reach::Nothing => !txn.success.iter().any(has_effect),
+        Reach::Nothing => !has_effect(&txn),
         // Only `record::ops` writes such a row, and it needs the decision of the guard.
-        Reach::Change => txn.success.iter().any(is_record) || !txn.success.iter().any(has_effect),
+        Reach::Change => txn.success.iter().any(is_record) || !has_effect(&txn),
         Reach::Shred => true,
     };
     if is_declared { Ok(txn) } else { Err(ConfigRejection::UndeclaredEffect.into()) }
-}
-
-/// Whether an operation changes a row that decides what environments get, or removes history.
-fn has_effect(op: &Op) -> bool {
-    /// Rows that only describe changes.
-    const WITHOUT_EFFECT: [RowKind; 6] = [
-        RowKind::Applied,
-        RowKind::Waiting,
-        RowKind::Rollout,
-        RowKind::EndedRollout,
-        RowKind::OpenException,
-        RowKind::ReviewedException,
-    ];
-    let is_effective = |space: Space, key: &[u8]| match (space, key.first()) {
-        (Space::CONFIG, Some(kind)) => !WITHOUT_EFFECT.iter().any(|other| *other as u8 == *kind),
-        // The values of secrets, and their rotations.
-        (Space::SECRET, Some(b'v'))
-        | (Space::ROTATION, Some(b'x'))
-        | (Space::CONFIG | Space::SECRET | Space::ROTATION, None) => true,
-        _ => false,
-    };
-    match op {
-        Op::Put(put) => !is_record(op) && is_effective(put.space, &put.key),
-        Op::Delete(delete) => is_effective(delete.space, &delete.range.start),
-        Op::Txn(inner) => inner.success.iter().chain(&inner.failure).any(has_effect),
-        Op::Range(_) => false,
-    }
 }
 
 fn is_record(op: &Op) -> bool {
@@ -102,7 +76,7 @@ fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection>
     let claim = Claim { mandate: None, principal, waiting: None, exception, now_ms };
     let blast = Blast::without_documents(&draft)?;
     let passage = decide(&draft, &blast, &claim)?;
-    let reached = scope::reached((&draft, &blast), &passage, now_ms)?;
+    let reached = scope::reached((&draft, &blast))?;
     if passage.exception.is_none() && reached.iter().flatten().next().is_none() {
         return with_more(txn, &reader, vec![]);
     }

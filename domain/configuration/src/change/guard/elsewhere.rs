@@ -2,19 +2,22 @@
 //! pull requests, instead of its approvals.
 //!
 //! Members never talk to Git, so they record the commit and the address, and cannot verify them. The exception replaces only approvals.
-//! It does not pass freeze windows, and does not change how an environment is protected.
+//! It covers what a directory of files contains: no secrets, and nothing that weakens the protection of an environment.
+
+use std::collections::BTreeSet;
 
 use meridian_access::principal::Principal;
 use meridian_core::actor::Actor;
 use meridian_core::rejection::Rejection;
 
 use super::Obstacle;
+use crate::change::blast::Blast;
 use crate::change::protection::lineage;
 use crate::key::Key;
 use crate::name::Environment;
 use crate::reader::{Draft, Rows as _};
 use crate::rejection::ConfigRejection;
-use crate::row::{EnvironmentState, RefusalState};
+use crate::row::RefusalState;
 
 /// The maximum length of an address and of the name of a program, in bytes.
 const TEXT_BYTES_MAX: usize = 512;
@@ -67,26 +70,32 @@ pub(super) fn check_program(program: &str) -> Result<(), ConfigRejection> {
     is_valid.then_some(()).ok_or(ConfigRejection::Incomplete { what })
 }
 
-/// Fails with the first obstacle that the review of this caller does not remove.
+/// Fails with the first obstacle of an environment that does not accept the reviews of this caller.
 pub(super) fn check(
     draft: &Draft<'_, '_>,
     principal: &Principal,
     obstacles: &[Obstacle],
 ) -> Result<(), Rejection> {
     let caller = Actor::parse(&principal.recorded_name(draft.stored().view()));
-    let is_eligible = keeps_protections(draft)?;
     for obstacle in obstacles {
-        let is_removed = match (&obstacle.rejection, &obstacle.environment) {
-            (ConfigRejection::ApprovalNeeded { .. }, Some(environment)) => {
-                is_eligible && accepts(draft, environment, &caller)?
-            }
-            _ => false,
-        };
-        if !is_removed {
-            return Err(obstacle.rejection.clone().into());
+        match &obstacle.environment {
+            Some(environment) if accepts(draft, environment, &caller)? => {}
+            _ => return Err(obstacle.rejection.clone().into()),
         }
     }
     Ok(())
+}
+
+/// The environments that get a version of a secret that the change itself writes.
+pub(super) fn with_replaced_secrets<'b>(
+    draft: &Draft<'_, '_>,
+    blast: &'b Blast,
+) -> BTreeSet<&'b Environment> {
+    let written: BTreeSet<Key> = draft.changed().filter_map(|(key, _)| Key::decode(key)).collect();
+    let replaced = blast.secrets.iter().filter(|secret| {
+        secret.after.as_ref().is_some_and(|new| written.contains(&Key::Secret(new.name.clone())))
+    });
+    replaced.filter_map(|secret| secret.environment.as_ref()).collect()
 }
 
 /// Whether each environment that demands the approvals has declared the caller, so that a child cannot weaken its parent.
@@ -112,31 +121,6 @@ fn is_program(caller: &Actor, program: &str) -> bool {
         Some(group) => caller.groups.iter().flatten().any(|own| **own == *group),
         None => *caller.person == *program,
     }
-}
-
-/// Whether the change leaves alone what decides about later changes and their records.
-fn keeps_protections(draft: &Draft<'_, '_>) -> Result<bool, Rejection> {
-    for (key, after) in draft.changed() {
-        let is_kept = match Key::decode(key) {
-            Some(key @ Key::Environment(_)) => {
-                let before: Option<EnvironmentState> = draft.stored().state(&key)?;
-                let after: Option<EnvironmentState> = after.map(|row| row.state()).transpose()?;
-                before.is_none_or(|before| {
-                    after.is_some_and(|after| {
-                        after.approvals >= before.approvals && after.parent == before.parent
-                    })
-                })
-            }
-            Some(Key::Refusals(_) | Key::Retention | Key::Exchange | Key::Detection(_)) | None => {
-                false
-            }
-            Some(_) => true,
-        };
-        if !is_kept {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }
 
 #[cfg(test)]

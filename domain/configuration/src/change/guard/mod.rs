@@ -10,6 +10,8 @@
 //! |---|---|
 //! | [`approvals`] | which approvals count for an environment |
 //! | `declared` | checks the [`Reach`](meridian_access::reach::Reach) of every write, and passes direct writes to [`decide`] |
+//! | `effective_rows` | which spaces and kinds of rows have an effect |
+//! | `row_class` | the kinds of rows that exceptions allow; changes that only add protection |
 //! | [`elsewhere`] | reviews that a declared program reports |
 //! | [`prepared`] | a direct write that waits for approvals |
 //! | [`refusals`] | exceptions that an environment refuses |
@@ -21,20 +23,23 @@
 
 pub mod approvals;
 mod declared;
+mod effective_rows;
 pub mod elsewhere;
 pub mod exchange;
 pub mod prepared;
 pub mod refusals;
 mod rights;
+mod row_class;
 pub mod scope;
 pub mod uses;
 
 pub use declared::enforce;
+pub use row_class::only_adds_protection;
 
 use std::collections::BTreeSet;
 
 use meridian_access::principal::Principal;
-use meridian_access::reach::Exception;
+use meridian_access::reach::{Barrier, Exception, RowClass};
 use meridian_core::actor;
 use meridian_core::rejection::Rejection;
 
@@ -42,8 +47,7 @@ use self::approvals::Tally;
 use crate::change::blast::Blast;
 use crate::change::budget::disables_flag;
 use crate::change::protection::{self, Restrictions};
-use crate::change::{Approval, WaitingChange, review, standing};
-use crate::key::Key;
+use crate::change::{Approval, WaitingChange, record, review, standing};
 use crate::name::{Document, Environment};
 use crate::reader::{DecodedRow, Draft};
 use crate::rejection::ConfigRejection;
@@ -78,6 +82,7 @@ pub struct Passage {
 
 /// A reason why a write cannot take effect without an exception.
 struct Obstacle {
+    barrier: Barrier,
     environment: Option<Environment>,
     description: String,
     rejection: ConfigRejection,
@@ -99,29 +104,37 @@ pub fn decide(
     let Some(first) = found.first() else {
         return Ok(Passage { approvals: tally.approvals, ..Passage::default() });
     };
-    let exception = match claim.exception {
-        None => return Err(first.rejection.clone().into()),
-        Some(Exception::EmergencyChange) if only_disables_flags(draft, blast) => {
-            Exception::KillSwitch
-        }
-        Some(Exception::ReviewedElsewhere) => {
-            elsewhere::check(draft, claim.principal, &found)?;
-            Exception::ReviewedElsewhere
-        }
-        Some(exception) => exception,
-    };
-    let mut environments = BTreeSet::new();
+    let Some(mut exception) = claim.exception else { return Err(first.rejection.clone().into()) };
+    let rows = record::changed_rows(draft)?;
+    let mut classes = rows.iter().map(row_class::class_of).collect::<Result<BTreeSet<_>, _>>()?;
+    if exception == Exception::EmergencyChange
+        && classes == [RowClass::Flags].into()
+        && is_kill_switch(blast)
+    {
+        exception = Exception::KillSwitch;
+    }
+    // No file contains a secret, so the review says nothing about these. They need their own exception.
+    let mut replaced = BTreeSet::new();
+    if exception == Exception::ReviewedElsewhere {
+        elsewhere::check(draft, claim.principal, &found)?;
+        classes.remove(&RowClass::SecretVersions);
+        replaced = elsewhere::with_replaced_secrets(draft, blast);
+    }
+    check_allowed(exception, &classes, &found)?;
+    let (claimed, mut environments) = (exception, BTreeSet::new());
     for environment in blast.reached.iter().flatten() {
         let own = restrictions.of(draft, environment, claim.now_ms)?;
         let Some(obstacle) = obstacles(&own, &tally).into_iter().next() else { continue };
-        if refusals::is_refused(draft, environment, exception)? {
-            return Err(obstacle.rejection.into());
+        let replacement = replaced.contains(environment).then_some(Exception::SecretReplacement);
+        for used in [claimed].into_iter().chain(replacement) {
+            if refusals::is_refused(draft, environment, used)? {
+                return Err(obstacle.rejection.into());
+            }
+            check_not_denied(draft, blast, claim, environment, used)?;
         }
-        check_not_denied(draft, blast, claim, environment, exception)?;
+        // A record has one exception: the one that waits for a review.
+        exception = replacement.unwrap_or(exception);
         environments.insert(environment.clone());
-    }
-    for environment in protection::under_edited_freezes(draft, claim.now_ms)? {
-        check_not_denied(draft, blast, claim, &environment, exception)?;
     }
     environments.extend(found.iter().filter_map(|obstacle| obstacle.environment.clone()));
     let bypassed = found.into_iter().map(|obstacle| obstacle.description.into()).collect();
@@ -129,8 +142,21 @@ pub fn decide(
     Ok(Passage { approvals, exception, bypassed, environments, review: None })
 }
 
+/// Fails with an obstacle unless the table of exceptions allows all of these rows, and passes all of these obstacles.
+fn check_allowed(
+    exception: Exception,
+    classes: &BTreeSet<RowClass>,
+    obstacles: &[Obstacle],
+) -> Result<(), ConfigRejection> {
+    let rule = exception.rule();
+    let has_other_rows = classes.iter().any(|class| !rule.allows.contains(class));
+    let stays = |obstacle: &&Obstacle| has_other_rows || !rule.passes.contains(&obstacle.barrier);
+    obstacles.iter().find(stays).map_or(Ok(()), |obstacle| Err(obstacle.rejection.clone()))
+}
+
 fn objections(waiting: &WaitingChange) -> Vec<Obstacle> {
     let each = waiting.objections().map(|remark| Obstacle {
+        barrier: Barrier::Objection,
         environment: None,
         description: format!("declined by {}: {}", actor::name(&remark.author), remark.text),
         rejection: review::declined(waiting, remark),
@@ -142,6 +168,7 @@ fn obstacles(restrictions: &Restrictions, tally: &Tally) -> Vec<Obstacle> {
     let missing = restrictions.approvals.iter().filter_map(|(environment, needed)| {
         let (needed, have) = (*needed, tally.count(environment));
         (have < needed).then(|| Obstacle {
+            barrier: Barrier::Approvals,
             environment: Some(environment.clone()),
             description: format!("{have} of {needed} approvals for environment {environment}"),
             rejection: ConfigRejection::ApprovalNeeded {
@@ -152,6 +179,7 @@ fn obstacles(restrictions: &Restrictions, tally: &Tally) -> Vec<Obstacle> {
         })
     });
     let frozen = restrictions.freezes.iter().map(|freeze| Obstacle {
+        barrier: freeze.barrier,
         environment: Environment::new(&freeze.environment).ok(),
         description: format!("freeze window {}", freeze.window),
         rejection: ConfigRejection::Frozen {
@@ -196,13 +224,6 @@ fn check_not_denied(
     }
     let environment = environment.to_string();
     Err(ConfigRejection::ExceptionDenied { exception: exception.name(), verb, environment }.into())
-}
-
-/// Whether a change edits only feature flags, and switches them off.
-fn only_disables_flags(draft: &Draft<'_, '_>, blast: &Blast) -> bool {
-    let mut rows = draft.changed().map(|(key, _)| Key::decode(key));
-    rows.all(|key| matches!(key, Some(Key::Content(layer)) if is_flags(&layer.document)))
-        && is_kill_switch(blast)
 }
 
 /// Whether all that programs notice of a change is that feature flags are off.

@@ -16,10 +16,8 @@ use meridian_core::rejection::Rejection;
 use meridian_core::txn::Op;
 use meridian_core::view::View;
 
-use super::Passage;
 use crate::change::blast::Blast;
 use crate::change::history::{ChangedRow, Record};
-use crate::change::protection;
 use crate::name::Environment;
 use crate::reader::Draft;
 use crate::row::{Row, RowState as _, WriteStamp};
@@ -49,15 +47,9 @@ pub(in crate::change) fn tagged(
 /// The value of [`Record::reached`].
 pub(in crate::change) fn reached(
     (draft, blast): (&Draft<'_, '_>, &Blast),
-    passage: &Passage,
-    now_ms: u64,
 ) -> Result<Option<BTreeSet<Environment>>, Rejection> {
     let Some(mut found) = tagged(draft.stored().view())? else { return Ok(None) };
-    let opened = match passage.exception {
-        Some(_) => protection::under_edited_freezes(draft, now_ms)?,
-        None => vec![],
-    };
-    found.retain(|name| blast.reached.contains(&Some(name.clone())) || opened.contains(name));
+    found.retain(|name| blast.reached.contains(&Some(name.clone())));
     Ok(Some(found))
 }
 

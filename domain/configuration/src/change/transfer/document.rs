@@ -61,7 +61,7 @@ impl Expander<'_, '_> {
         to: Layer,
     ) -> Result<(), Rejection> {
         let Some(content) = self.source(&from)? else { return Ok(()) };
-        if self.target(&to)?.is_some() && !copying.replaces {
+        if self.own_target(&to)?.is_some() && !copying.replaces {
             return Err(target_exists(&to));
         }
         let content = match &from.application {

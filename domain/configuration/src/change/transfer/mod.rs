@@ -138,6 +138,14 @@ impl Read for ExpandTransfers {
         let mut expander = Expander::new(&reader, caller)?;
         // The answer gives the reason.
         let _ = expander.expand(&self.0);
+        // Otherwise the denial would hide a path that only the stored rows lead to.
+        if let (Some(caller), Some((last, earlier))) = (caller, expander.required.split_last())
+            && expander.target_path.is_some_and(|at| *last == path(last.verb, at))
+            && is_allowed(&caller.rights, earlier)
+            && !is_allowed(&caller.rights, std::slice::from_ref(last))
+        {
+            return Err(Rejection::Forbidden { needs: Box::new(last.clone()) });
+        }
         if expander.required.is_empty() {
             expander.required.push(crate::paths::any_key(Verb::List));
         }
@@ -167,6 +175,8 @@ struct Expander<'s, 'v> {
     /// With a caller, the work ends at the first permission that is missing.
     caller: Option<&'s Caller>,
     required: Requirements,
+    /// The permission path of the latest target. The caller has named all its parts or may see them, so a denial can name it.
+    target_path: Option<String>,
     /// The source and the target of each copied secret.
     secrets: Vec<(SecretName, SecretName)>,
     found: Expansion,
@@ -180,6 +190,7 @@ impl<'s, 'v> Expander<'s, 'v> {
             stamp: WriteStamp { revision: 0, author: "".into(), at_ms: 0, change },
             caller,
             required: Requirements::new(),
+            target_path: None,
             secrets: vec![],
             found: Expansion::default(),
         })
@@ -235,6 +246,12 @@ impl<'s, 'v> Expander<'s, 'v> {
         let verbs = [Verb::Write, Verb::Propose, Verb::Read];
         self.require(&verbs, &layer_path(layer))?;
         self.content(layer)
+    }
+
+    /// As [`Self::target`], for the layer that receives the values of a [source](Self::source).
+    fn own_target(&mut self, layer: &Layer) -> Result<Option<Arc<Value>>, Rejection> {
+        self.target_path = Some(layer_path(layer));
+        self.target(layer)
     }
 
     fn content(&self, layer: &Layer) -> Result<Option<Arc<Value>>, Rejection> {

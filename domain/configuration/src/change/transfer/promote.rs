@@ -94,7 +94,7 @@ impl Expander<'_, '_> {
         let before = item.before.as_deref().map(Value::decode).transpose()?;
         let after = item.after.as_deref().map(Value::decode).transpose()?;
         let layer = Layer { place: Place::Environment(to.clone()), ..source.clone() };
-        self.target(&layer)?;
+        self.own_target(&layer)?;
         let mut differences = diff(before.as_ref(), after.as_ref());
         let present = self.content(source)?;
         let is_outdated = |difference: &Difference| {

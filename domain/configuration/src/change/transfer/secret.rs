@@ -103,6 +103,7 @@ impl Expander<'_, '_> {
             )
             .into());
         }
+        self.target_path = Some(secret_path(&target));
         self.require(&[Verb::Write, Verb::Propose], &secret_path(&target))?;
         let key = Key::Secret(target.clone());
         let current = |held: Option<Versions>| held.and_then(|held| held.labelled(Label::Current));

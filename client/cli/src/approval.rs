@@ -1,0 +1,82 @@
+//! `meridian change approve`: approves the effect of a waiting change, and says what has come of it.
+
+use std::time::Duration;
+
+use meridian_client::Client;
+use meridian_client::config::api;
+use serde_json::json;
+
+use crate::config::{effects, hash_of};
+use crate::failure::Failure;
+use crate::out::{Out, plain};
+
+/// How often, and with which pause, the command looks for a change that its approval applies. The leader does so within a second.
+const LOOKS_MAX: u32 = 25;
+const PAUSE: Duration = Duration::from_millis(200);
+
+pub(crate) async fn waiting_plan(
+    client: &Client,
+    id: &str,
+) -> Result<api::PlanChangeResponse, Failure> {
+    let change = Some(api::Planned::Waiting(id.to_owned()));
+    Ok(client.change_plan(api::PlanChangeRequest { change }).await?)
+}
+
+/// Without a hash, the present effect is approved, and a terminal shows it.
+pub(crate) async fn approve(
+    client: &Client,
+    out: &mut Out,
+    id: &str,
+    given: Option<&str>,
+) -> Result<(), Failure> {
+    let before = match (waiting_plan(client, id).await, given) {
+        (Ok(plan), _) => plan,
+        // The approval itself says what is wrong.
+        (Err(_), Some(_)) => api::PlanChangeResponse::default(),
+        (Err(failure), None) => return Err(failure),
+    };
+    let hash = given.unwrap_or(hash_of(&before)).to_owned();
+    client.change_approve(api::ApproveChangeRequest { id: id.into(), hash }).await?;
+    let denied = before.environments.iter().filter(|one| one.approval_denied);
+    let denied: Vec<&str> = denied.map(|one| one.name.as_str()).collect();
+    let is_automatic = before.trigger == "approval";
+    let revision = if is_automatic { applied_at(client, id).await } else { None };
+    let text = match revision {
+        Some(revision) => {
+            format!("change {id} approved, and has taken effect at revision {revision}")
+        }
+        None if !denied.is_empty() => format!(
+            "your approval of change {id} does not count for {}: you may not approve everything that changes there",
+            denied.join(", ")
+        ),
+        None if is_automatic => format!(
+            "change {id} approved; it takes effect as soon as it has all that `meridian change plan {id}` asks for"
+        ),
+        None => format!("change {id} approved"),
+    };
+    out.show(&json!({"id": id, "revision": revision, "not_counted_for": denied}), |out| {
+        if given.is_none() {
+            out.for_people(|out| effects(out, &before))?;
+        }
+        Ok(out.line(plain(&text))?)
+    })
+}
+
+/// The revision at which the cluster has applied a change by itself. `None` if it still waits. The approval is stored, so a failure
+/// here is no failure of the command.
+async fn applied_at(client: &Client, id: &str) -> Option<i64> {
+    let is_met =
+        |one: &api::ReachedEnvironment| one.approvals_given >= one.approvals_needed && !one.frozen;
+    let plan = waiting_plan(client, id).await;
+    if plan.is_ok_and(|plan| !plan.environments.iter().all(is_met)) {
+        return None;
+    }
+    for _ in 0..LOOKS_MAX {
+        let request = api::ChangeHistoryRequest { id: id.into(), ..Default::default() };
+        if let Ok(found) = client.change_history(request).await {
+            return found.changes.first().map(|change| change.revision);
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    None
+}
