@@ -3783,6 +3783,8 @@ export interface components {
             secrets: components["schemas"]["SecretEffect"][];
             /** @description The ID or URL of the ticket. */
             ticket: string;
+            /** @description What applies a waiting change: "approval" if the last approval does, "time" if the cluster does at a later time, "request" if somebody has to call Apply. */
+            trigger: string;
             /** @description Members that did not return a complete list of their instances, so there may be more than `instances_count`. */
             unheard: string[];
             /** @description Where edited values do not arrive. */
@@ -3974,6 +3976,8 @@ export interface components {
         };
         /** @description An environment in which a change alters something. */
         ReachedEnvironment: {
+            /** @description Whether an approval by the caller would not count, because they may not approve everything that changes there. */
+            approval_denied: boolean;
             /**
              * Format: int64
              * @description The number of approvals that count for it.

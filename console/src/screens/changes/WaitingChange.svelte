@@ -1,7 +1,7 @@
 <!-- A change that waits: its plan, comments, and approving, declining, applying or withdrawing it. -->
 <script lang="ts">
-  import { awaits, hasDeclined, objectionsOf } from '../../api/approval';
-  import { hashOf, readApplied, readWaiting, readWaitingPlan, WHEN_APPROVED } from '../../api/configuration';
+  import { awaits, deniedEnvironments, hasDeclined, objectionsOf } from '../../api/approval';
+  import { hashOf, readApplied, readWaitingPlan } from '../../api/configuration';
   import { connection } from '../../api/connection.svelte';
   import { May, onLayer } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
@@ -29,11 +29,7 @@
   const { id }: { id: string } = $props();
 
   const plan = new Resource(() => (signal) => readWaitingPlan(id, signal), ['changes', 'config']);
-  const isWaiting = $derived(!!plan.data);
   const isGone = $derived(plan.problem?.status === 404);
-  /** A plan does not say when its change is applied. */
-  const listed = new Resource(() => (isWaiting ? readWaiting : undefined), ['changes']);
-  const isAutomatic = $derived(listed.data?.find((one) => one.id === id)?.not_before_unix_ms === WHEN_APPROVED);
   const rollouts = new ActiveRollouts();
   // Links in messages are often opened after the change has been applied.
   const applied = new Resource(() => (isGone ? (signal) => readApplied(id, signal) : undefined));
@@ -137,11 +133,15 @@
               </dd>
             </div>
             {#if data.ticket}<div><dt>Ticket</dt><dd><Ticket ticket={data.ticket} /></dd></div>{/if}
+            <div><dt>Hash</dt><dd class="data" title={hashOf(data)}>{hashOf(data).slice(0, 12)}…</dd></div>
           </dl>
           {#if rollouts.has(id)}
             <p><State tone="neutral"><span>This change is being <a href={router.to('rollouts', { change: id })}>rolled out</a>. The rollout applies it at its end.</span></State></p>
-          {:else if isAutomatic}<p><State tone="warning">It is applied as soon as it has all approvals.</State></p>{/if}
-          {#if canApprove && data.effects_hidden > 0}
+          {:else if data.trigger === 'approval'}<p><State tone="warning">It is applied as soon as it has all approvals.</State></p>
+          {:else if canApprove && data.trigger === 'request'}<p class="muted">Approving does not apply it.</p>{/if}
+          {#if canApprove && deniedEnvironments(data)}
+            <p class="data"><State tone="warning">Your approval will not count for {deniedEnvironments(data)}: you may not approve everything that changes there.</State></p>
+          {:else if canApprove && data.effects_hidden > 0}
             <p><State tone="warning">It also changes documents that you may not see. Where it does, it needs the approval of somebody who may approve those, too.</State></p>
           {/if}
           {#each objections as one (one.who)}

@@ -83,7 +83,7 @@
           <p class="data"><State tone="bad">declined by <bdi>{personOf(one.who_name || one.who)}</bdi></State>: {one.text}</p>
         {/each}
         {#if rollouts.has(change.id)}<p><State tone="neutral"><span>is being <a href={router.to('rollouts', { change: change.id })}>rolled out</a></span></State></p>
-        {:else if change.not_before_unix_ms === WHEN_APPROVED}<p><State tone="neutral">is applied when approved</State></p>
+        {:else if change.not_before_unix_ms === WHEN_APPROVED || change.plan?.trigger === 'approval'}<p><State tone="neutral">is applied when approved</State></p>
         {:else if change.plan && isReady(change.plan, clock.now)}<p><State tone="good">can be applied</State></p>{/if}
         {#if missing(change).length > 0}<p class="data"><State tone="warning">needs {missingText(missing(change))}</State></p>{/if}
         {#if change.plan?.moved.length && !isSmall(change)}<p><State tone="warning">others have changed the same values meanwhile</State></p>{/if}
