@@ -341,7 +341,7 @@ async fn protection_is_added_alone_and_removed_with_approvals() {
         (editor, &window("xmas", " --env dev", 23, 28), "no approval"),
         (editor, "freeze delete xmas", "no approval"),
         (editor, "freeze delete xmas --propose=thaw", "ok"),
-        (approver, "change plan thaw", "ok - 2099-12-23T00:00:00Z"),
+        (approver, "change plan thaw", "ok - 2099-12-23T00:00:00.000Z"),
         (approver, "change approve thaw", "ok"),
         (editor, "change apply thaw", "ok"),
         (editor, &window("own", " --env dev", 24, 27), "ok"),
