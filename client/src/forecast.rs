@@ -53,7 +53,7 @@ pub struct ForecastGrant {
 pub struct Forecast {
     /// The name, as app or app@environment.
     pub name: String,
-    /// `ok`, `waiting`, `unanswered`, `fallback`, `disabled` or `suspended`.
+    /// `ok`, `waiting`, `unanswered`, `fallback`, `disabled`, `suspended` or `blocked`.
     pub state: String,
     /// Why; empty if there is no problem.
     pub problem: String,
@@ -69,6 +69,8 @@ pub struct Forecast {
     pub grant: Option<ForecastGrant>,
     /// The last change that was made or proposed; empty: none.
     pub change: String,
+    /// Whether a new range needs approvals.
+    pub needs_approval: bool,
 }
 
 /// A value of a metric, or of its forecast.
@@ -134,7 +136,8 @@ impl Client {
         })
     }
 
-    /// Allows the cluster to change the value that follows a forecast. `proposes`: changes wait for a person.
+    /// Allows the cluster to change the value that follows a forecast. `proposes`: each change waits for a person.
+    /// To propose the range itself, use [`Client::with_guard`].
     pub async fn forecast_grant(
         &self,
         name: impl Into<String>,
@@ -177,5 +180,6 @@ fn read_forecast(forecast: api::Forecast) -> Forecast {
             author: grant.author,
         }),
         change: forecast.change,
+        needs_approval: forecast.needs_approval,
     }
 }

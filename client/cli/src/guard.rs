@@ -1,4 +1,4 @@
-//! The options with which commands for secrets and rotations pass approvals and freeze windows.
+//! The options with which commands for secrets, rotations and forecasts pass approvals and freeze windows.
 
 use clap::Args;
 use meridian_client::config::api;
@@ -24,14 +24,21 @@ pub(crate) struct DirectOptions {
     /// Create a change that waits for approval instead; without a name, one is generated
     #[arg(long, value_name = "CHANGE", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "", value_parser = change_name)]
-    propose: Option<String>,
+    propose: Option<ChangeName>,
 }
 
-fn change_name(given: &str) -> Result<String, String> {
-    Ok(match given {
+#[derive(Clone, Debug)]
+struct ChangeName {
+    id: String,
+    is_generated: bool,
+}
+
+fn change_name(given: &str) -> Result<ChangeName, String> {
+    let id = match given {
         "" => format!("c-{:012x}", rand::random::<u64>() >> 16),
         name => name.to_owned(),
-    })
+    };
+    Ok(ChangeName { id, is_generated: given.is_empty() })
 }
 
 impl DirectOptions {
@@ -49,7 +56,7 @@ impl DirectOptions {
         let mut options = GuardOptions::default();
         options.reason.clone_from(&self.reason);
         options.ticket.clone_from(&self.ticket);
-        options.propose.clone_from(&self.propose);
+        options.propose = self.propose.as_ref().map(|name| name.id.clone());
         options.break_glass = self.break_glass;
         Ok(client.with_guard(options))
     }
@@ -59,13 +66,22 @@ impl DirectOptions {
         self.propose.is_some()
     }
 
+    /// Whether `--propose` was given without a name.
+    pub(crate) fn proposes_unnamed(&self) -> bool {
+        self.propose.as_ref().is_some_and(|name| name.is_generated)
+    }
+
+    pub(crate) fn without_proposal(&self) -> Self {
+        Self { propose: None, ..self.clone() }
+    }
+
     /// Names the waiting change, if the write has become one. Returns whether it has.
     pub(crate) async fn show_proposal(
         &self,
         client: &Client,
         out: &mut Out,
     ) -> Result<bool, Failure> {
-        let Some(id) = &self.propose else { return Ok(false) };
+        let Some(ChangeName { id, .. }) = &self.propose else { return Ok(false) };
         let change = Some(api::Planned::Waiting(id.clone()));
         // The author may not be allowed to read it.
         let planned = client.change_plan(api::PlanChangeRequest { change }).await;

@@ -84,6 +84,8 @@ pub enum Exception {
     ExperimentGuardrail,
     /// A program that the environment has declared applies what people have reviewed elsewhere, such as a merged pull request.
     ReviewedElsewhere,
+    /// The leader moves the value of a forecast within a range that has passed the guard.
+    ForecastScaling,
 }
 
 encoding! {
@@ -98,6 +100,7 @@ encoding! {
         7 => TenantExchange,
         8 => ExperimentGuardrail,
         9 => ReviewedElsewhere,
+        10 => ForecastScaling,
     }
 }
 
@@ -151,7 +154,7 @@ pub enum Barrier {
 }
 
 impl Exception {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::EmergencyChange,
         Self::KillSwitch,
         Self::SecretReplacement,
@@ -162,6 +165,7 @@ impl Exception {
         Self::TenantExchange,
         Self::ExperimentGuardrail,
         Self::ReviewedElsewhere,
+        Self::ForecastScaling,
     ];
 
     /// The table of exceptions.
@@ -177,6 +181,7 @@ impl Exception {
             Self::TenantExchange => ("tenant-exchange", Verb::BackupRestore, false),
             Self::ExperimentGuardrail => ("experiment-guardrail", Verb::Bypass, false),
             Self::ReviewedElsewhere => ("reviewed-elsewhere", Verb::Write, false),
+            Self::ForecastScaling => ("forecast-scaling", Verb::Write, false),
         };
         ExceptionRule {
             name,
@@ -208,6 +213,8 @@ impl Exception {
             Self::ChaosRollback => &[Flags, Documents],
             Self::Erasure => &[SecretVersions, SecretRemovals, Settings],
             Self::TenantExchange => &[Settings],
+            // Its only write checks the path and the range.
+            Self::ForecastScaling => &[Documents],
             // What a directory of files can contain.
             Self::ReviewedElsewhere => &[Flags, Documents, Schemas, Structure],
         }
@@ -223,7 +230,7 @@ impl Exception {
             | Self::Erasure
             | Self::SecretRestore
             | Self::TenantExchange => &[Approvals, Freeze],
-            Self::ReviewedElsewhere => &[Approvals],
+            Self::ReviewedElsewhere | Self::ForecastScaling => &[Approvals],
         }
     }
 

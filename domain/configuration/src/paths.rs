@@ -39,6 +39,17 @@ pub fn layer_path(layer: &Layer) -> String {
     format!("{}/{application}/{}", layer.place, layer.document)
 }
 
+/// The layer of one application that has this permission path.
+pub fn layer_of_path(path: &str) -> Option<Layer> {
+    let (rest, document) = path.rsplit_once('/')?;
+    let (place, application) = rest.rsplit_once('/')?;
+    Some(Layer {
+        application: Some(Application::new(application).ok()?),
+        document: Document::new(document).ok()?,
+        place: Place::parse(place).ok()?,
+    })
+}
+
 /// The permission path of a row; `None` for rows without one.
 pub fn row_path(key: &Key) -> Option<String> {
     Some(match key {

@@ -82,6 +82,8 @@ impl Space {
     pub const BUDGET_RESTRICTIONS: u8 = b'f';
     /// The first byte of the keys of [`Space::ROTATION`] with short-lived accounts, which belong to their holders.
     pub const ROTATION_ACCOUNTS: u8 = b'a';
+    /// The first byte of the keys of [`Space::FORECAST`] with states, which allow nothing.
+    pub const FORECAST_STATES: u8 = b's';
 
     /// `None` if this version does not know the space.
     #[must_use]

@@ -112,9 +112,12 @@ impl KnownForecast {
         if let Some(present) = self.present.filter(|_| self.grant.is_some()) {
             self.state.suspended_until_ms = self.observed_until_ms(present, now_ms).max(1);
             self.state.seen = present.value;
+        } else if self.grant.is_none() {
+            // A grant that waits for approvals cannot write the state, and must not find an old value in it.
+            self.state.suspended_until_ms = 0;
         }
-        if self.state.status == Status::Ok && self.next_value(now_ms).is_none() {
-            // An obstacle to a change does not matter any more.
+        if self.state.status == Status::Ok {
+            // Earlier versions stored the obstacle to a change here.
             self.state.problem = "".into();
         }
     }

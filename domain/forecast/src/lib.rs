@@ -7,8 +7,8 @@
 //!   grant of a user: one path, with bounds ---------------------------------------------------------+--> change of this path
 //! ```
 //!
-//! A change is made in the name of the user who granted it, with the checks of every other change: approvals, freeze windows, schemas,
-//! and halts of automation. It ends with the permission of this user.
+//! A change is made in the name of the user who granted it, with the checks of every other change: freeze windows, schemas, and halts of
+//! automation. Only approvals are given once, for the range. It ends with the permission of this user.
 //!
 //! Deliberately absent: I/O, clocks, and the history itself, which Prometheus keeps.
 
@@ -25,6 +25,7 @@ pub mod present;
 mod rejection;
 pub mod state;
 
+mod approval;
 pub mod decision;
 
 pub mod request;

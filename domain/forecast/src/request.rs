@@ -9,9 +9,11 @@
 use std::sync::Arc;
 
 use meridian_access::principal::Caller;
-use meridian_access::reach::Reach;
+use meridian_access::reach::{DirectWrite, Reach, Setting};
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
-use meridian_configuration::change::plan::{author, commit_for, propose_for, read_waiting};
+use meridian_configuration::change::plan::{
+    author, commit_for, propose_for, read_waiting, scale_for,
+};
 use meridian_configuration::change::set::{ChangeSet, Edit};
 use meridian_configuration::change::{ChangeOperation, standing::Mandate};
 use meridian_configuration::layer::Target;
@@ -19,12 +21,13 @@ use meridian_configuration::name::{Application, ChangeId};
 use meridian_configuration::paths::any_key;
 use meridian_configuration::permissions;
 use meridian_configuration::reader::RowReader;
+use meridian_configuration::rejection::ConfigRejection;
 use meridian_configuration::resolve::Resolver;
 use meridian_configuration::value::{Number, Value};
 use meridian_configuration::visibility::{Disclosure, Visibility};
 use meridian_core::codec::StoredRow;
 use meridian_core::key::KeyRange;
-use meridian_core::level::OPERATING_RECORDS;
+use meridian_core::level::{APPROVED_FORECASTS, OPERATING_RECORDS};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirements, system_only};
 use meridian_core::revision::Revision;
@@ -32,11 +35,12 @@ use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
+use crate::approval;
 use crate::decision::KnownForecast;
 use crate::documents::{ForecastName, KnownForecasts, Scaling};
-use crate::present::Present;
+use crate::present::{Present, change_id};
 use crate::rejection::ForecastRejection;
-use crate::state::{ForecastState, Grant, ROWS, STATE_PREFIX, Status, grant_key, read, state_key};
+use crate::state::{Approvals, ForecastState, Grant, ROWS, grant_key, read, state_key};
 
 /// A forecast as a caller sees it.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,6 +48,10 @@ pub struct ShownForecast {
     pub known: KnownForecast,
     /// The present value; none if there is none, or if the caller may not read it.
     pub present: Option<i64>,
+    /// Why the cluster cannot write the value that it wants.
+    pub obstacle: Option<String>,
+    /// Whether a new range needs approvals.
+    pub needs_approval: bool,
 }
 
 /// Lists the forecasts that the caller may see, ordered by name.
@@ -75,9 +83,18 @@ pub struct LeaderView {
     pub forecasts: Vec<KnownForecast>,
 }
 
-/// Finds the forecasts that the value a week earlier has replaced. Only for the cluster itself.
+/// Finds the forecasts that people must look at. Only for the cluster itself.
 #[derive(Clone, Copy, Debug)]
-pub struct FindDisabled;
+pub struct FindProblems;
+
+/// The answer to [`FindProblems`].
+#[derive(Clone, Debug, Default)]
+pub struct Problems {
+    /// The forecasts that the value a week earlier has replaced.
+    pub disabled: Vec<ForecastName>,
+    /// Those that cannot write their value, with the reason.
+    pub blocked: Vec<(ForecastName, String)>,
+}
 
 /// Allows the cluster to change the value that follows a forecast, or ends this.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -147,9 +164,53 @@ fn known(reader: &RowReader<'_>, scaling: &Scaling) -> Result<KnownForecast, Rej
 }
 
 fn shown(call: Call<'_>, scaling: &Scaling) -> Result<ShownForecast, Rejection> {
-    let known = known(&RowReader::of(call.view), scaling)?;
+    let reader = RowReader::of(call.view);
+    let known = known(&reader, scaling)?;
     let may_read = may_read_value(Visibility::of(call.principal), scaling);
-    Ok(ShownForecast { present: known.present.filter(|_| may_read).map(|it| it.value), known })
+    Ok(ShownForecast {
+        present: known.present.filter(|_| may_read).map(|it| it.value),
+        obstacle: obstacle(call, &known)?,
+        needs_approval: call.view.cluster().level() >= APPROVED_FORECASTS
+            && !approval::demanded(&reader, &scaling.name)?.is_empty(),
+        known,
+    })
+}
+
+/// Why the step that is due would be rejected. The same obstacle has the same text each time, because an alert stores it.
+fn obstacle(call: Call<'_>, forecast: &KnownForecast) -> Result<Option<String>, Rejection> {
+    let Scaling { name, document, path, scales, .. } = &forecast.scaling;
+    let Some(grant) = forecast.grant.as_ref().filter(|_| *scales) else { return Ok(None) };
+    if forecast.present.is_none() {
+        let application = &name.application;
+        return Ok(Some(format!(
+            "{application}/{document}{path} is no integer; set a first value"
+        )));
+    }
+    let Some(value) = forecast.next_value(call.now_ms) else { return Ok(None) };
+    let change = change_id(call.now_ms)?;
+    let step = FollowForecast { name: name.clone(), value, change, reason: "a step".into() };
+    let Err(why) = step.plan_for(call.by_system(), &forecast.scaling) else { return Ok(None) };
+    if let Some(ForecastRejection::Waiting { .. }) = why.feature() {
+        return Ok(None);
+    }
+    let place = name.environment.as_ref().map(|it| format!(" --env {it}")).unwrap_or_default();
+    let Grant { min, max, .. } = grant;
+    let command =
+        format!("meridian forecast grant {}{place} --min {min} --max {max}", name.application);
+    Ok(Some(match why.feature() {
+        Some(ConfigRejection::Frozen { window, reason, .. }) => {
+            format!("changes are frozen by {window:?}: {reason}")
+        }
+        Some(ConfigRejection::ApprovalNeeded { environment, .. }) => {
+            format!(
+                "its range is not approved for {environment}; propose it with `{command} --propose`"
+            )
+        }
+        Some(ConfigRejection::NoMandate { person, why }) => {
+            format!("{person}, who granted it, {why}; take it over with `{command}`")
+        }
+        _ => why.to_string(),
+    }))
 }
 
 impl Read for ListForecasts {
@@ -219,25 +280,43 @@ impl Read for ReadForLeader {
     }
 }
 
-impl Read for FindDisabled {
-    type Answer = Vec<ForecastName>;
+impl Read for FindProblems {
+    type Answer = Problems;
 
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(system_only(Verb::Read))
     }
 
-    fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
-        let mut rows = ROWS.rows(call.view, KeyRange::prefix(STATE_PREFIX.into()))?;
-        rows.retain(|row| {
-            ForecastState::decode(&row.value)
-                .is_some_and(|it| it.accuracy.is_worse_than_last_week())
-        });
-        if rows.is_empty() {
-            return Ok(vec![]);
+    fn answer(&self, call: Call<'_>) -> Result<Problems, Rejection> {
+        let mut found = Problems::default();
+        if ROWS.count(call.view, KeyRange::all())? == 0 {
+            return Ok(found);
         }
-        // A state stays when its forecast is removed.
-        let names = KnownForecasts::read(call.view)?.forecasts.into_iter().map(|it| it.name);
-        Ok(names.filter(|name| rows.iter().any(|row| row.key == state_key(name))).collect())
+        for scaling in KnownForecasts::read(call.view)?.forecasts {
+            let forecast = known(&RowReader::of(call.view), &scaling)?;
+            if forecast.state.accuracy.is_worse_than_last_week() {
+                found.disabled.push(scaling.name.clone());
+            }
+            found.blocked.extend(obstacle(call, &forecast)?.map(|why| (scaling.name, why)));
+        }
+        Ok(found)
+    }
+}
+
+impl ChangeGrant {
+    /// The range for the guard, and the approvals that the grant has after it. An approved range can be granted again without the
+    /// guard, which ends a suspension or gives it another author.
+    fn approval(&self, view: &dyn View) -> Result<(Option<Setting>, Approvals), Rejection> {
+        let is_possible = view.cluster().level() >= APPROVED_FORECASTS;
+        let Some((min, max, false)) = self.bounds.filter(|_| is_possible) else {
+            return Ok((None, Approvals::new()));
+        };
+        let all = KnownForecasts::read(view)?;
+        let demanded = approval::demanded(&RowReader::of(view), &self.name)?;
+        let (before, _) = read::<Grant>(view, grant_key(&self.name))?;
+        let before = before.filter(|grant| grant.is_approved(&demanded));
+        let setting = approval::setting(all.find(&self.name)?, before.as_ref(), min, max);
+        Ok((Some(setting).filter(|it| it.before != it.after), demanded))
     }
 }
 
@@ -255,8 +334,12 @@ impl FeatureWrite for ChangeGrant {
         required_to_change(view, scaling, &ChangeId::new("forecast")?)
     }
 
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
+    fn reach(&self, view: &dyn View) -> Reach {
+        let verb = if self.bounds.is_some() { "grant" } else { "revoke" };
+        let summary = format!("{verb} the range of the forecast {}", self.name);
+        // If this fails, so does the plan.
+        let setting = self.approval(view).ok().and_then(|(setting, _)| setting);
+        Reach::Direct(DirectWrite { summary, exception: None, setting })
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -287,15 +370,22 @@ impl FeatureWrite for ChangeGrant {
             proposes,
             author: author(call)?,
             granted_ms: call.now_ms,
+            approvals: self.approval(view)?.1,
         };
+        let guards = vec![ROWS.unchanged(key.clone(), revision)];
+        let mut txn = Txn::guarded(guards, vec![ROWS.put(key, grant.encode())]);
+        if call.guard.propose.is_some() {
+            // The leader writes the state every half-hour, which would be a conflict for the waiting change.
+            return Ok(txn);
+        }
         // A grant accepts the present value, and so ends a suspension.
         let KnownForecast { mut state, revision: stored, present, .. } =
             known(&RowReader::of(view), scaling)?;
         (state.seen, state.suspended_until_ms) = present.map_or((0, 0), |it| (it.value, 1));
         let row = state_key(&self.name);
-        let guards =
-            vec![ROWS.unchanged(key.clone(), revision), ROWS.unchanged(row.clone(), stored)];
-        Ok(Txn::guarded(guards, vec![ROWS.put(key, grant.encode()), ROWS.put(row, state.encode())]))
+        txn.compares.push(ROWS.unchanged(row.clone(), stored));
+        txn.success.push(ROWS.put(row, state.encode()));
+        Ok(txn)
     }
 }
 
@@ -346,9 +436,13 @@ impl FeatureWrite for FollowForecast {
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+        self.plan_for(call, KnownForecasts::read(call.view)?.find(&self.name)?)
+    }
+}
+
+impl FollowForecast {
+    fn plan_for(&self, call: Call<'_>, scaling: &Scaling) -> Result<Txn, Rejection> {
         let view = call.view;
-        let all = KnownForecasts::read(view)?;
-        let scaling = all.find(&self.name)?;
         let refuse = |why: String| {
             let name = self.name.to_string();
             Rejection::from(ForecastRejection::NotGranted { name, why })
@@ -384,13 +478,12 @@ impl FeatureWrite for FollowForecast {
             propose_for(view, mandate, call.now_ms, &set)?
         } else {
             state.seen = self.value;
-            commit_for(view, mandate, call.now_ms, &set)?
+            let demanded = approval::demanded(&reader, &self.name)?;
+            let is_approved = !demanded.is_empty() && grant.is_approved(&demanded);
+            let commit = if is_approved { scale_for } else { commit_for };
+            commit(view, mandate, call.now_ms, &set)?
         };
         state.change = self.change.as_str().into();
-        if state.status == Status::Ok {
-            // An obstacle to earlier changes has ended.
-            state.problem = "".into();
-        }
         txn.success.push(ROWS.put(state_key(&self.name), state.encode()));
         txn.compares.extend(reader.guards()?);
         txn.compares.push(ROWS.unchanged(state_key(&self.name), revision));

@@ -5,7 +5,10 @@
 //!   g <forecast>     what a user allows the cluster to change
 //! ```
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
+use meridian_configuration::name::Environment;
 use meridian_core::codec::{StoredRow, big_endian};
 use meridian_core::encoding;
 use meridian_core::key::Space;
@@ -17,7 +20,6 @@ use crate::accuracy::Accuracy;
 use crate::documents::ForecastName;
 
 pub(crate) const ROWS: Space = Space::FORECAST;
-pub(crate) const STATE_PREFIX: &str = "s";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Status {
@@ -79,6 +81,31 @@ pub struct Grant {
     pub proposes: bool,
     pub author: Box<str>,
     pub granted_ms: u64,
+    /// The approvals with which its range has passed the guard. Grants of earlier versions have none.
+    pub approvals: Approvals,
+}
+
+/// Environments that demand approvals themselves, with their numbers.
+pub type Approvals = BTreeMap<Environment, u32>;
+
+/// Earlier versions cannot read this last field, so an empty one is omitted.
+mod last_approvals {
+    use meridian_core::codec::{Encoding, Reader, Writer};
+
+    use super::Approvals;
+
+    pub fn write(approvals: &Approvals, row: &mut Writer) {
+        if !approvals.is_empty() {
+            approvals.write(row);
+        }
+    }
+
+    pub fn read(row: &mut Reader<'_>) -> Option<Approvals> {
+        if row.is_at_end() {
+            return Some(Approvals::new());
+        }
+        Approvals::read(row).filter(|approvals| !approvals.is_empty())
+    }
 }
 
 encoding! {
@@ -88,14 +115,14 @@ encoding! {
     }
     enum Status { 0 => Waiting, 1 => Ok, 2 => Unanswered, 3 => Fallback, 4 => Disabled }
     struct Accuracy { relative_error as big_endian, exceeded as big_endian, slack as big_endian, values, worse_days }
-    struct Grant { document, path, min, max, proposes, author, granted_ms }
+    struct Grant { document, path, min, max, proposes, author, granted_ms, approvals as last_approvals }
 }
 
 impl StoredRow for ForecastState {}
 impl StoredRow for Grant {}
 
 pub(crate) fn state_key(name: &ForecastName) -> Bytes {
-    format!("{STATE_PREFIX}{name}").into()
+    format!("{}{name}", char::from(Space::FORECAST_STATES)).into()
 }
 
 pub(crate) fn grant_key(name: &ForecastName) -> Bytes {
@@ -127,10 +154,16 @@ mod tests {
             proposes: true,
             author: "a".into(),
             granted_ms: 7,
+            approvals: Approvals::new(),
         };
         let frozen = b"\x01\x01d\x02/p\x01\xac\x02\x01\x01a\x07";
         assert_eq!(grant.encode(), &frozen[..]);
-        assert_eq!(Grant::decode(frozen), Some(grant));
+        assert_eq!(Grant::decode(frozen), Some(grant.clone()));
+        let approvals = Environment::new("prod").into_iter().map(|name| (name, 2)).collect();
+        let approved = Grant { proposes: false, approvals, ..grant };
+        let frozen = b"\x01\x01d\x02/p\x01\xac\x02\0\x01a\x07\x01\x04prod\x02";
+        assert_eq!(approved.encode(), &frozen[..]);
+        assert_eq!(Grant::decode(frozen), Some(approved));
         let state = ForecastState { plan: vec![2, 300], seen: 1, ..ForecastState::default() };
         let frozen = b"\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x02\x02\xac\x02\x01\0\0";
         assert_eq!(state.encode(), &frozen[..]);

@@ -97,7 +97,16 @@ fn forecast() -> KnownForecast {
         zone: ZONE,
     };
     let (document, path, author) = ("compute-scaling".into(), "/minReplicas".into(), "ann".into());
-    let grant = Grant { document, path, min: 2, max: 100, proposes: false, author, granted_ms: 1 };
+    let grant = Grant {
+        document,
+        path,
+        min: 2,
+        max: 100,
+        proposes: false,
+        author,
+        granted_ms: 1,
+        approvals: [].into(),
+    };
     let present = Present { value: 12, writer: Writer::Person, written_ms: 0, overridden_ms: 0 };
     let state = ForecastState::default();
     KnownForecast { scaling, state, revision: 0, grant: Some(grant), present: Some(present) }

@@ -1,12 +1,17 @@
 //! Forecasts yield to edits of their value, by every route. Only rows are used, as by a new leader.
 
+use meridian_domain::access::reach::GuardOptions;
+use meridian_domain::change::guard::enforce;
+use meridian_domain::config::name::FreezeName;
 use meridian_domain::forecast::decision::{SUSPENSION_MS, Suspension};
 use meridian_domain::forecast::history::SLOT_MS;
 use meridian_domain::forecast::present::change_id as forecast_change;
-use meridian_domain::forecast::request::{ChangeGrant, FollowForecast, ShowForecast, StoreState};
+use meridian_domain::forecast::request::{
+    ChangeGrant, FindProblems, FollowForecast, ShowForecast, StoreState,
+};
 use meridian_domain::forecast::{ForecastName, History, KnownForecast};
 use meridian_domain::intent::FeatureWrite;
-use meridian_domain::level::OPERATING_RECORDS;
+use meridian_domain::level::{APPROVED_FORECASTS, OPERATING_RECORDS};
 use meridian_domain::txn::Txn;
 
 use super::*;
@@ -68,10 +73,36 @@ impl ConfigFixture {
         let store =
             StoreState { name: name(), state: forecast.state.clone(), revision: forecast.revision };
         assert!(self.tenant.apply(&self.plan_as_leader(&store).unwrap()));
-        if let Some(value) = forecast.next_value(now_ms) {
+        if let Some(value) = forecast.next_value(now_ms).filter(|_| self.obstacle().is_empty()) {
             assert!(self.tenant.apply(&self.plan_value(value).unwrap()));
         }
         self.forecast().present.unwrap().value
+    }
+
+    /// Why the forecast is blocked; empty if it is not. Its alert has the same text.
+    fn obstacle(&self) -> String {
+        let shown = self.read(&ShowForecast(name())).unwrap().obstacle;
+        let blocked = FindProblems.answer(self.tenant.call(&Principal::System)).unwrap().blocked;
+        assert_eq!(blocked.first().map(|(_, why)| why), shown.as_ref());
+        shown.unwrap_or_default()
+    }
+
+    /// Grants a range up to `max`, as a waiting change if `propose` names one.
+    fn grant_up_to(&mut self, max: i64, propose: Option<&str>) -> Result<(), Rejection> {
+        self.tenant.now_ms += 1_000;
+        let grant = ChangeGrant { name: name(), bounds: Some((2, max, false)) };
+        let guard = GuardOptions { propose, ..GuardOptions::default() };
+        let call = Call { claimed_name: "ann", guard, ..self.tenant.call(&Principal::Anonymous) };
+        let txn = enforce(call, grant.reach(call.view), grant.plan(call)?)?;
+        assert!(self.tenant.apply(&txn));
+        Ok(())
+    }
+
+    fn approve_and_apply(&mut self, id: &str) {
+        let change = change_id(id);
+        let hash = self.plan(&change).hash.into();
+        self.operation("bob", ChangeOperation::Approve { change: change.clone(), hash }).unwrap();
+        self.operation("ann", ChangeOperation::Apply { change }).unwrap();
     }
 
     fn suspension(&self) -> Option<Suspension> {
@@ -139,4 +170,84 @@ fn a_grant_ends_a_suspension_and_other_edits_begin_none() {
     assert_eq!(fixture.round(), 2);
     fixture.grant();
     assert_eq!((fixture.suspension(), fixture.round()), (None, 4));
+}
+
+/// A forecast that wants four replicas, has two, and no grant.
+fn without_grant() -> ConfigFixture {
+    let mut fixture = ConfigFixture::with_sample_data();
+    fixture.tenant.level = APPROVED_FORECASTS;
+    let scaling = content("shop/predictive-scaling@environment/prod", SCALING);
+    fixture.commit("ann", vec![scaling, replicas(OWN, "2")]).unwrap();
+    fixture
+}
+
+#[test]
+fn a_range_needs_the_approvals_of_the_environments_that_inherit_the_value() {
+    for (name, parent, expected) in [
+        ("base", "", "APPROVAL_NEEDED"),
+        ("prod", "base", "APPROVAL_NEEDED"),
+        ("prod-eu", "prod", "APPROVAL_NEEDED"),
+        ("dev", "base", "accepted"),
+    ] {
+        let mut fixture = without_grant();
+        fixture.commit("ann", vec![environment(name, parent, 1)]).unwrap();
+        assert_eq!(code(fixture.grant_up_to(3, None)), expected, "{name}");
+        if expected != "accepted" {
+            fixture.grant_up_to(3, Some("range")).unwrap();
+            // The leader stores the state while the change waits.
+            assert_eq!(fixture.round(), 2, "{name}");
+            fixture.approve_and_apply("range");
+            let again = [3, 4, 2].map(|max| code(fixture.grant_up_to(max, None)));
+            assert_eq!(again, ["accepted", expected, expected], "{name}");
+        }
+        assert_eq!(code(fixture.plan_value(4)), "FORECAST_NOT_GRANTED", "{name}");
+        assert_eq!(fixture.round(), 3, "{name}");
+    }
+}
+
+#[test]
+fn a_range_that_nobody_has_approved_blocks_the_forecast() {
+    // Granted before the protection, or by an earlier release.
+    for is_earlier in [false, true] {
+        let mut fixture = without_grant();
+        if is_earlier {
+            fixture.tenant.level = APPROVED_FORECASTS - 1;
+            fixture.protect(1);
+        }
+        fixture.grant_up_to(60, None).unwrap();
+        fixture.tenant.level = APPROVED_FORECASTS;
+        if !is_earlier {
+            fixture.protect(1);
+        }
+        assert_eq!(fixture.round(), 2);
+        let command = "`meridian forecast grant shop --env prod --min 2 --max 60 --propose`";
+        assert!(fixture.obstacle().contains(command), "{}", fixture.obstacle());
+        assert_eq!(code(fixture.plan_value(4)), "APPROVAL_NEEDED");
+        assert_eq!(code(fixture.grant_up_to(60, None)), "APPROVAL_NEEDED");
+        fixture.grant_up_to(60, Some("range")).unwrap();
+        fixture.approve_and_apply("range");
+        assert_eq!((fixture.round(), fixture.obstacle()), (4, String::new()));
+    }
+}
+
+#[test]
+fn an_approved_range_passes_neither_a_freeze_nor_further_approvals() {
+    let (from_ms, until_ms) = (NOW_MS, NOW_MS + SUSPENSION_MS);
+    let state = FreezeState { environment: None, from_ms, until_ms, reason: "sale".into() };
+    for (edit, expected) in [
+        (Edit::SetFreeze { name: FreezeName::new("sale").unwrap(), state }, "frozen by \"sale\""),
+        (environment("prod", "base", 2), "not approved for prod"),
+        (environment("prod-eu", "prod", 1), "not approved for prod"),
+        (content(OWN, r#"{"minReplicas":"two"}"#), "is no integer"),
+    ] {
+        let mut fixture = without_grant();
+        fixture.protect(1);
+        fixture.round();
+        fixture.grant_up_to(60, Some("range")).unwrap();
+        fixture.approve_and_apply("range");
+        assert_eq!(code(fixture.plan_value(4)), "accepted");
+        fixture.break_glass("ann", vec![edit]).unwrap();
+        assert!(fixture.obstacle().contains(expected), "{expected}: {}", fixture.obstacle());
+        assert!(fixture.plan_value(4).is_err(), "{expected}");
+    }
 }

@@ -106,3 +106,34 @@ async fn a_forecast_that_disables_itself_raises_an_alert() {
     );
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_protected_environment_approves_a_range_once() {
+    let (member, _dir) = start("steady").await;
+    // The freeze keeps the forecast from scaling before `prod` is protected.
+    for line in ["env create prod", "freeze now --reason sale --for 1h"] {
+        run(&member, line).await.ok();
+    }
+    let grant = "--as ann forecast grant shop --min 2 --max 30";
+    assert!(run(&member, &format!("{grant} --propose")).await.ok().contains("proposes changes"));
+    run(&member, &format!("{grant} --break-glass -m early")).await.ok();
+    for line in ["env change prod --approvals 1", "freeze delete emergency"] {
+        run(&member, &format!("{line} --break-glass -m setup")).await.ok();
+    }
+    let exceptions = run(&member, "change exceptions -o json").await.json();
+    until(&member, "alert list -o json", "ForecastBlocked").await;
+    assert_eq!(listed(&member).await["state"], "blocked");
+
+    let proposed = run(&member, &format!("{grant} --propose -o json")).await.json();
+    let id = proposed["id"].as_str().unwrap();
+    let plan = run(&member, &format!("change plan {id}")).await;
+    assert!(plan.ok().contains("compute-scaling/minReplicas from 2 to 30"), "{}", plan.ok());
+    run(&member, &format!("--as bob change approve {id}")).await.ok();
+    run(&member, &format!("--as ann change apply {id}")).await.ok();
+    until(&member, "config get shop/compute-scaling /minReplicas --env prod", "30").await;
+    assert_eq!(listed(&member).await["state"], "ok");
+    let history = run(&member, "config history --limit 1 -o json").await.json();
+    assert_eq!(history["changes"][0]["exception"], "forecast-scaling");
+    assert_eq!(run(&member, "change exceptions -o json").await.json(), exceptions);
+    member.stop().await;
+}

@@ -11,18 +11,13 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::forecast::history::{DAY, SLOT_MS};
 use meridian_domain::forecast::present::change_id;
 use meridian_domain::forecast::request::{FollowForecast, ReadForLeader, StoreState};
-use meridian_domain::forecast::{
-    ForecastName, ForecastRejection, History, KnownForecast, KnownForecasts, Scaling,
-};
-use meridian_domain::incident::IncidentRejection;
+use meridian_domain::forecast::{ForecastName, History, KnownForecast, KnownForecasts, Scaling};
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View as _;
 use meridian_notifier::prometheus::{NoAnswer, range};
 use meridian_notifier::settings::find_prometheus;
@@ -206,12 +201,8 @@ impl Leader {
             }
             forecast.revision = is_stored?;
         }
-        if let Some(value) = forecast.next_value(now_ms)
-            && let Some(problem) = self.follow(tenant, &forecast.scaling.name, value).await?
-            && *forecast.state.problem != problem
-        {
-            forecast.state.problem = problem.into();
-            self.store(tenant, &forecast).await?;
+        if let Some(value) = forecast.next_value(now_ms) {
+            self.follow(tenant, &forecast.scaling.name, value).await?;
         }
         Ok(())
     }
@@ -228,13 +219,13 @@ impl Leader {
         Ok(self.pipeline.write(&ctx, Intent::feature(store)).await?.revision)
     }
 
-    /// Writes a value. Returns the obstacle if people should know it.
+    /// Writes a value, unless the step is rejected.
     async fn follow(
         &self,
         tenant: &TenantName,
         name: &ForecastName,
         value: i64,
-    ) -> Result<Option<String>, RequestError> {
+    ) -> Result<(), RequestError> {
         let change = change_id(unix_ms())?;
         let follow = FollowForecast {
             name: name.clone(),
@@ -247,28 +238,12 @@ impl Leader {
             Ok(_) => {
                 tracing::info!(%tenant, forecast = %name, %change, value, "a value follows its forecast");
             }
-            // It continues after the halt.
-            Err(RequestError::Rejection(why))
-                if matches!(why.feature(), Some(IncidentRejection::Halted { .. })) => {}
-            // The proposal is still there, or a person was faster.
-            Err(RequestError::Rejection(why))
-                if matches!(
-                    why.feature(),
-                    Some(ForecastRejection::Waiting { .. } | ForecastRejection::Outdated)
-                ) => {}
-            Err(RequestError::Rejection(why)) => return Ok(Some(obstacle(&why))),
+            // The next round tries again. Meanwhile, reads of the forecast and its alert name a lasting obstacle.
+            Err(RequestError::Rejection(why)) => {
+                tracing::debug!(%tenant, forecast = %name, code = why.code(), "a step of a forecast is rejected");
+            }
             Err(error) => return Err(error),
         }
-        Ok(None)
-    }
-}
-
-/// Why a change is not possible. The same obstacle has the same text each time, because each new one is stored.
-fn obstacle(why: &Rejection) -> String {
-    match why.feature() {
-        Some(ConfigRejection::Frozen { window, reason, .. }) => {
-            format!("changes are frozen by {window:?}: {reason}")
-        }
-        _ => why.to_string(),
+        Ok(())
     }
 }

@@ -25,14 +25,18 @@ fn grant(grant: &Grant, application: &str) -> v1::ForecastGrant {
 pub fn forecast(shown: &ShownForecast, now_ms: u64) -> v1::Forecast {
     let known = &shown.known;
     let (name, state) = (&known.scaling.name, &known.state);
-    let suspension = known.suspension(now_ms);
+    let (status, problem) = match (known.suspension(now_ms), &shown.obstacle) {
+        (Some(why), _) => ("suspended", why.to_string()),
+        (None, Some(why)) => ("blocked", why.clone()),
+        (None, None) => (state.status.name(), state.problem.to_string()),
+    };
     let accuracy = &state.accuracy;
     v1::Forecast {
         name: name.to_string(),
         application: name.application.to_string(),
         environment: name.environment.as_ref().map(ToString::to_string).unwrap_or_default(),
-        state: suspension.map_or(state.status.name(), |_| "suspended").into(),
-        problem: suspension.map_or_else(|| state.problem.to_string(), |why| why.to_string()),
+        state: status.into(),
+        problem,
         method: state.method.to_string(),
         accuracy: (accuracy.values > 0).then_some(v1::ForecastAccuracy {
             relative_error: accuracy.relative_error,
@@ -45,6 +49,7 @@ pub fn forecast(shown: &ShownForecast, now_ms: u64) -> v1::Forecast {
         grant: known.grant.as_ref().map(|held| grant(held, name.application.as_str())),
         read_unix_ms: state.read_ms,
         change: state.change.to_string(),
+        needs_approval: shown.needs_approval,
     }
 }
 

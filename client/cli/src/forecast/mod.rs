@@ -8,6 +8,7 @@ use meridian_client::forecast::{Forecast, ForecastDetails, ForecastPoint, Foreca
 use serde_json::{Value, json};
 
 use super::failure::Failure;
+use super::guard::DirectOptions;
 use super::out::Out;
 use crate::time::rfc3339;
 
@@ -43,24 +44,50 @@ enum Verb {
         days: u32,
     },
     /// Allow the cluster to change the value that follows a forecast, or end a suspension
-    Grant {
-        #[command(flatten)]
-        name: Name,
-        /// The smallest value that it may write
-        #[arg(long)]
-        min: i64,
-        /// The largest value that it may write
-        #[arg(long)]
-        max: i64,
-        /// Only propose changes, which wait for a person
-        #[arg(long)]
-        propose: bool,
-    },
+    Grant(Grant),
     /// End this permission; the value stays as it is
     Revoke {
         #[command(flatten)]
         name: Name,
     },
+}
+
+#[derive(Debug, clap::Args)]
+struct Grant {
+    #[command(flatten)]
+    name: Name,
+    /// The smallest value that it may write
+    #[arg(long)]
+    min: i64,
+    /// The largest value that it may write
+    #[arg(long)]
+    max: i64,
+    /// Only propose each change, which then waits for a person. --propose without a name means this if no approvals are required
+    #[arg(long, conflicts_with = "propose")]
+    propose_steps: bool,
+    #[command(flatten)]
+    guard: DirectOptions,
+}
+
+impl Grant {
+    async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+        let Self { name, min, max, .. } = self;
+        // Earlier releases had only this meaning of --propose. It stays where the range has nothing to wait for.
+        let is_earlier = self.guard.proposes_unnamed() && {
+            let all = client.forecasts(name.application.clone()).await?.forecasts;
+            all.iter().any(|it| it.name == name.full() && !it.needs_approval)
+        };
+        let guard = if is_earlier { &self.guard.without_proposal() } else { &self.guard };
+        let proposes = self.propose_steps || is_earlier;
+        guard.client(client).await?.forecast_grant(name.full(), *min, *max, proposes).await?;
+        if guard.show_proposal(client, out).await? {
+            return Ok(());
+        }
+        let verb = if proposes { "proposes" } else { "makes" };
+        let text =
+            format!("the cluster {verb} changes between {min} and {max} for {}", name.full());
+        out.done(&json!({"ok": true}), text)
+    }
 }
 
 impl Name {
@@ -82,11 +109,7 @@ impl ForecastCommand {
             Verb::Show { name, days } => {
                 return show(out, &client.forecast(name.full(), *days).await?);
             }
-            Verb::Grant { name, min, max, propose } => {
-                client.forecast_grant(name.full(), *min, *max, *propose).await?;
-                let verb = if *propose { "proposes" } else { "makes" };
-                format!("the cluster {verb} changes between {min} and {max} for {}", name.full())
-            }
+            Verb::Grant(grant) => return grant.run(client, out).await,
             Verb::Revoke { name } => {
                 client.forecast_revoke(name.full()).await?;
                 format!("the cluster changes nothing for {} any more", name.full())

@@ -11,7 +11,7 @@ use meridian_configuration::change::{standing, summary};
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Place;
 use meridian_configuration::name::{Application, Environment};
-use meridian_configuration::paths::{effective_path, path, secret_of_path};
+use meridian_configuration::paths::{effective_path, layer_of_path, path, secret_of_path};
 use meridian_configuration::reader::RowReader;
 use meridian_configuration::resolve::Resolver;
 use meridian_configuration::row::WriteStamp;
@@ -146,7 +146,10 @@ fn application_of(key: &Key) -> Option<Application> {
         Key::Content(layer) | Key::Binding(layer) => layer.application.clone(),
         Key::Application(name) => Some(name.clone()),
         Key::Secret(name) => Some(name.application.clone()),
-        Key::Setting { path, .. } => secret_of_path(path).map(|name| name.application),
+        Key::Setting { path, .. } => match secret_of_path(path) {
+            Some(name) => Some(name.application),
+            None => layer_of_path(path)?.application,
+        },
         _ => None,
     }
 }

@@ -117,7 +117,12 @@ fn events_of_record(exception: Option<Exception>, rows: &[Key], blast: &Blast) -
             return vec![ChangeEvent::SecretReplaced];
         }
         // Reviewed files can come with secrets.
-        None | Some(Exception::ReviewedElsewhere | Exception::SecretReplacement) => false,
+        None
+        | Some(
+            Exception::ReviewedElsewhere
+            | Exception::SecretReplacement
+            | Exception::ForecastScaling,
+        ) => false,
         Some(_) => true,
     };
     let is_secret = |key: &Key| matches!(key, Key::Secret(_));
@@ -159,8 +164,11 @@ fn decisions(past: &HistoryEntry) -> Vec<String> {
     let approved = approvals.map(|given| format!("approved by {}", actor::name(&given.approver)));
     let used =
         past.exception.as_ref().filter(|used| used.exception == Exception::ReviewedElsewhere);
+    let is_step =
+        past.exception.as_ref().is_some_and(|used| used.exception == Exception::ForecastScaling);
     let others = match used.and_then(|used| used.review.as_ref()) {
         Some(review) => Some(format!("reviewed as {}", review.text)),
+        None if is_step => Some("within the approved range of the forecast".into()),
         None if past.record.bypassed.is_empty() => None,
         None => Some(format!("bypassed: {}", past.record.bypassed.join("; "))),
     };

@@ -234,7 +234,9 @@ fn each_exception_of_the_guard_needs_what_it_lacks() {
         };
         let (open, pass) = (Status::NeedsAttestation, Status::Pass);
         let (new, old) = match exception {
-            Exception::ScheduledRotation => (([pass, pass], pass), [pass, pass]),
+            Exception::ScheduledRotation | Exception::ForecastScaling => {
+                (([pass, pass], pass), [pass, pass])
+            }
             Exception::ReviewedElsewhere => (([open, pass], pass), [open, pass]),
             // An attestation of C16 is no review: anybody could make it.
             _ => (([open, open], open), [Status::Fail; 2]),

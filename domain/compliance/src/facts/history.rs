@@ -95,7 +95,11 @@ impl UsedException {
     pub fn needs_review(&self) -> bool {
         match self.exception {
             // People have approved the settings of the rotation, or the change itself.
-            Some(Exception::ScheduledRotation | Exception::ReviewedElsewhere) => false,
+            Some(
+                Exception::ScheduledRotation
+                | Exception::ReviewedElsewhere
+                | Exception::ForecastScaling,
+            ) => false,
             Some(
                 Exception::EmergencyChange
                 | Exception::KillSwitch

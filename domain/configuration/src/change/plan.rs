@@ -219,6 +219,24 @@ pub fn commit_for(
     commit_by_system(view, (mandate.author, Some(mandate)), Exception::EmergencyChange, now_ms, set)
 }
 
+/// Plans a step of a forecast for the person who has granted it. The caller has checked that it is within an approved range.
+pub fn scale_for(
+    view: &dyn View,
+    mandate: Mandate<'_>,
+    now_ms: u64,
+    step: &ChangeSet,
+) -> Result<Txn, Rejection> {
+    mandate.check_change(view, step, now_ms)?;
+    let set = ChangeSet { break_glass: true, ..step.clone() };
+    commit_by_system(
+        view,
+        (mandate.author, Some(mandate)),
+        Exception::ForecastScaling,
+        now_ms,
+        &set,
+    )
+}
+
 /// Plans the revert of a fault that a chaos experiment has injected. It is the only work that needs no permission of its author: a
 /// fault must not stay because somebody has left.
 pub fn end_fault_for(

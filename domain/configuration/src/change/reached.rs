@@ -13,7 +13,7 @@
 //!   the setting for credentials        those in which it becomes weaker
 //!   a shorter retention of history,    all
 //!     the agreement to an exchange
-//!   a setting of another feature       those that get its secret, or all
+//!   a setting of another feature       those that get its secret or its layer, or all
 //! ```
 
 use std::collections::BTreeSet;
@@ -22,9 +22,9 @@ use meridian_core::rejection::Rejection;
 use meridian_secret_value::{Label, Selector};
 
 use crate::key::{Key, RowKind};
-use crate::layer::Place;
+use crate::layer::{Layer, Place};
 use crate::name::{Environment, SecretName};
-use crate::paths::secret_of_path;
+use crate::paths::{layer_of_path, secret_of_path};
 use crate::reader::{Draft, Rows};
 use crate::rejection::ConfigRejection;
 use crate::resolve::Resolver;
@@ -149,6 +149,9 @@ fn of_setting(
 ) -> Result<BTreeSet<Option<Environment>>, Rejection> {
     if let Some(name) = secret_of_path(path) {
         return Ok(served_by(draft, &name)?.into_iter().collect());
+    }
+    if let Some(Layer { place: Place::Environment(name), .. }) = layer_of_path(path) {
+        return with_descendants(sides, &name);
     }
     match path.strip_prefix("secret/environment/").and_then(|rest| rest.split_once('/')) {
         Some((name, _)) => with_descendants(sides, &Environment::new(name)?),

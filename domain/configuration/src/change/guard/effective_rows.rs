@@ -43,7 +43,8 @@ fn of_row(space: Space, key: &[u8]) -> Effective {
         SpaceKind::Config => RowKind::of(key).map_or(Effective::Always, of_configuration),
         SpaceKind::Secret => SecretRowKind::of(key).map_or(Effective::Always, of_secrets),
         SpaceKind::Rotation if key.first() == Some(&Space::ROTATION_ACCOUNTS) => Effective::Never,
-        SpaceKind::Rotation => Effective::Always,
+        SpaceKind::Forecast if key.first() == Some(&Space::FORECAST_STATES) => Effective::Never,
+        SpaceKind::Rotation | SpaceKind::Forecast => Effective::Always,
         // These belong to no environment, and have permissions of their own.
         SpaceKind::Raw
         | SpaceKind::Access
@@ -54,7 +55,6 @@ fn of_row(space: Space, key: &[u8]) -> Effective {
         // Work that these rows start changes environments only with changes, which pass the guard.
         | SpaceKind::Incident
         | SpaceKind::Experiment
-        | SpaceKind::Forecast
         // Measurements and records.
         | SpaceKind::Alert
         | SpaceKind::Subject

@@ -115,7 +115,8 @@ pub(in crate::change) fn put(
             text: review.to_string().into(),
         }),
     };
-    let is_reviewed = used.review.is_some();
+    // People have approved the range of a forecast, so its steps do not wait for a review.
+    let is_reviewed = used.review.is_some() || exception == Exception::ForecastScaling;
     let key = Key::Exception { is_reviewed, change: stamp.change.clone(), at_ms: stamp.at_ms };
     let row = Row { state: used.encode(), stamps: vec![stamp.clone()], blame: vec![] };
     Some(Space::CONFIG.put(key.encode(), row.encode()))
