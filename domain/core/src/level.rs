@@ -190,6 +190,9 @@ features! {
     /// The range of a forecast is approved once. Older members cannot read the exception that its changes use.
     APPROVED_FORECASTS = 5, "forecasts that scale a protected environment unattended";
 
+    /// The condition of an analysis can have a delay. Older members cannot read such a rollout.
+    DELAYED_ANALYSES = 5, "`initialDelay` in the plans of rollouts";
+
     /// Audit records have typed facts beside their description. Older members would derive another record.
     AUDITED_FACTS = 5, "typed facts in audit records";
 

@@ -3,14 +3,18 @@
 //! ```text
 //!   result[0] < 0.01           the form of Argo Rollouts
 //!   >= 0.99 && <= 1            the same without the name of the result
+//!   result[0] < 0.01 after 5m  it applies from five minutes after the start of the rollout
 //! ```
 
 use meridian_core::text_encoding;
+use meridian_schema::format::duration;
 
 use crate::rejection::RolloutRejection;
 
 /// The longest condition, in bytes.
 const BYTES_MAX: usize = 256;
+/// What precedes the delay.
+const AFTER: &str = " after ";
 /// The operators. A longer one is before the one with which it begins.
 const OPERATORS: [(&str, Operator); 6] = [
     ("<=", Operator::AtMost),
@@ -35,22 +39,40 @@ enum Operator {
 pub struct Condition {
     text: Box<str>,
     comparisons: Vec<(Operator, f64)>,
+    delay_ms: Option<u64>,
 }
 
 impl Condition {
     pub fn parse(text: &str) -> Result<Self, RolloutRejection> {
         let parse = || {
-            let parts = text.split("&&").map(comparison);
-            parts.collect::<Option<Vec<_>>>()
+            let (comparisons, delay_ms) = match text.split_once(AFTER) {
+                Some((comparisons, delay)) => (comparisons, Some(duration(delay)? / 1_000_000)),
+                None => (text, None),
+            };
+            let comparisons = comparisons.split("&&").map(comparison).collect::<Option<_>>()?;
+            Some(Self { text: text.into(), comparisons, delay_ms })
         };
-        let comparisons = (text.len() <= BYTES_MAX).then(parse).flatten();
-        let comparisons = comparisons.ok_or_else(|| RolloutRejection::Invalid {
+        (text.len() <= BYTES_MAX).then(parse).flatten().ok_or_else(|| RolloutRejection::Invalid {
             what: format!(
                 "{:?} is not a condition; it must have the form `result[0] < 0.01`",
                 text.chars().take(80).collect::<String>()
             ),
-        })?;
-        Ok(Self { text: text.into(), comparisons })
+        })
+    }
+
+    /// The same condition from a time after the start of the rollout on, such as `5m`.
+    pub fn after(&self, delay: &str) -> Result<Self, RolloutRejection> {
+        Self::parse(&format!("{}{AFTER}{delay}", self.without_delay().text))
+    }
+
+    #[must_use]
+    pub fn without_delay(&self) -> Self {
+        let text = self.text.split(AFTER).next().unwrap_or_default().into();
+        Self { text, comparisons: self.comparisons.clone(), delay_ms: None }
+    }
+
+    pub fn delay_ms(&self) -> Option<u64> {
+        self.delay_ms
     }
 
     /// As it was written.
@@ -103,6 +125,7 @@ mod tests {
             ("result == 1", 1.0, true),
             ("result != 1", 1.0, false),
             ("> -5", 0.0, true),
+            ("< 1 after 5m", 1.0, false),
             ("< 1", f64::NAN, false),
         ] {
             let condition = Condition::parse(text).unwrap();
@@ -113,7 +136,9 @@ mod tests {
     #[test]
     fn other_texts_are_rejected() {
         let long = format!("< 1{}", " ".repeat(300));
-        for text in ["", "0.01", "< x", "< NaN", "result[1] < 1", "< 1 || > 2", &long] {
+        for text in
+            ["", "0.01", "< x", "< NaN", "result[1] < 1", "< 1 || > 2", "< 1 after x", &long]
+        {
             assert!(Condition::parse(text).is_err(), "{text}");
         }
     }

@@ -42,7 +42,7 @@ pub struct Check {
     /// The name of the analysis.
     pub name: Box<str>,
     pub finding: Finding,
-    /// When the measurement began, in milliseconds since 1970-01-01T00:00:00Z.
+    /// The moment that was measured, in milliseconds since 1970-01-01T00:00:00Z.
     pub measured_ms: u64,
 }
 
@@ -50,7 +50,8 @@ pub struct Check {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Finding {
     Passed,
-    Failed,
+    /// The text has the result and the condition; it is empty for a webhook.
+    Failed(Box<str>),
     /// There was no valid answer. It never counts as success. The text is the reason.
     NoAnswer(Box<str>),
 }
@@ -145,6 +146,8 @@ pub struct Evidence {
     /// The number of instances that have more errors with the new values than with the old ones.
     pub failing: u64,
     pub checks: Vec<Check>,
+    /// From when on all analyses can measure the end of the stage, in milliseconds since 1970-01-01T00:00:00Z.
+    pub measurable_ms: u64,
     pub obstacle: Option<Obstacle>,
     /// Why each stage takes twice as long; none if it does not.
     pub slowed: Option<Box<str>>,

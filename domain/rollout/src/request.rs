@@ -315,7 +315,14 @@ impl FeatureWrite for StartRollout {
         let view = call.view;
         view.cluster().require_level(level::CONFIGURATION)?;
         let (change, now_ms) = (&self.change, call.now_ms);
-        let rollout = Rollout::start(change.as_str(), self.plan.clone(), now_ms)?;
+        let mut rollout = Rollout::start(change.as_str(), self.plan.clone(), now_ms)?;
+        if view.cluster().level() < level::DELAYED_ANALYSES {
+            for analysis in &mut rollout.plan.analyses {
+                if let Source::Prometheus { condition, .. } = &mut analysis.source {
+                    *condition = condition.without_delay();
+                }
+            }
+        }
         let reader = RowReader::of(view);
         let held = reader.get(&Key::Waiting(change.clone()))?;
         let held = held.ok_or_else(|| ConfigRejection::NotFound {

@@ -1,6 +1,8 @@
 //! Staged rollouts: selected instances use a change before it is committed.
 
 use std::future::Future;
+use std::ops::Range;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use meridian_client::config::Live;
@@ -284,6 +286,18 @@ async fn exclude_a_crashing_instance(client: &Client, authority: &str, channel: 
     status(client, "crash", "aborted", "crashed").await;
 }
 
+/// A member with the endpoint `metrics`.
+async fn with_metrics(address: &str) -> (TestMember, tempfile::TempDir) {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("meridian.toml");
+    let endpoint = format!(
+        "[[endpoints]]\nname = \"metrics\"\nkind = \"prometheus\"\nurl = \"http://{address}\"\n"
+    );
+    std::fs::write(&file, endpoint).unwrap();
+    let member = TestMember::with(&[("config", file.to_str().unwrap())]).await;
+    (member, dir)
+}
+
 /// Answers each query with the next result; the last one is repeated.
 async fn serve_metrics(results: &'static [&'static str]) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -325,13 +339,7 @@ async fn an_analysis_without_an_answer_is_no_success_and_a_failed_one_aborts() {
         r#"{"metric":{},"value":[1,"0.5"]}"#,
     ])
     .await;
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("meridian.toml");
-    let endpoint = format!(
-        "[[endpoints]]\nname = \"metrics\"\nkind = \"prometheus\"\nurl = \"http://{address}\"\n"
-    );
-    std::fs::write(&file, endpoint).unwrap();
-    let member = TestMember::with(&[("config", file.to_str().unwrap())]).await;
+    let (member, _dir) = with_metrics(&address).await;
     let client = client_of(&member).await;
     let first = follow(&client, "web-1").await;
     propose(&member.authority(), "sale", 6).await;
@@ -359,7 +367,54 @@ async fn an_analysis_without_an_answer_is_no_success_and_a_failed_one_aborts() {
         rollout.waits_for.contains("no answer").then_some(())
     })
     .await;
-    status(&client, "sale", "aborted", "analysis").await;
+    let why = status(&client, "sale", "aborted", "analysis").await.explanation;
+    assert!(why.contains("errors (0.5 at 20") && why.contains("`result[0] < 0.01`"), "{why}");
     uses(&first, 5).await;
     member.stop().await;
+}
+
+/// The first step that is decided, of five seconds, if the metric is bad in these seconds after the start of the rollout.
+async fn outcome_of_a_step(bad_seconds: Range<f64>, query: &str, condition: &str) -> (String, u32) {
+    let started = Arc::new(OnceLock::new());
+    let known = Arc::clone(&started);
+    let answer = move |body: String| {
+        let at: f64 =
+            body.split('&').find_map(|it| it.strip_prefix("time=")?.parse().ok()).unwrap();
+        let value = if bad_seconds.contains(&(at - known.get().unwrap())) { "0.2" } else { "0" };
+        let data =
+            json!({"resultType": "vector", "result": [{"metric": {}, "value": [at, value]}]});
+        std::future::ready(axum::Json(json!({"status": "success", "data": data})))
+    };
+    let router = axum::Router::new().route("/api/v1/query", axum::routing::post(answer));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (member, _dir) = with_metrics(&listener.local_addr().unwrap().to_string()).await;
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    let client = client_of(&member).await;
+    let _first = follow(&client, "web-1").await;
+    propose(&member.authority(), "sale", 6).await;
+    let plan = json!({
+        "steps": [{"instances": ["web-1"], "hold_seconds": 5, "gate": "resume"}],
+        "analyses": [{"name": "errors", "endpoint": "metrics", "query": query, "condition": condition}],
+    });
+    accepted(&member.authority(), "/v1/rollouts", json!({"change": "sale", "plan": plan})).await;
+    started.set(client.rollout("sale").await.unwrap().started_unix_ms as f64 / 1_000.0).unwrap();
+    // No query can see the step earlier.
+    tokio::time::sleep(Duration::from_secs(30)).await;
+    let decided = until("the step is decided", || async {
+        Some(client.rollout("sale").await.unwrap()).filter(|rollout| rollout.status != "running")
+    })
+    .await;
+    member.stop().await;
+    (decided.reason, decided.step)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_step_is_judged_by_its_own_values() {
+    let (late, before, slow) = tokio::join!(
+        Box::pin(outcome_of_a_step(4.9..1e6, "errors", "< 0.01 after 0s")),
+        Box::pin(outcome_of_a_step(-1e6..2.9, "rate(errors[3s])", "< 0.01")),
+        Box::pin(outcome_of_a_step(-1e6..7.9, "rate(errors[1s])", "< 0.01 after 8s")),
+    );
+    assert_eq!(late, ("analysis".into(), 1));
+    assert_eq!([before, slow], [("confirmation".into(), 1), ("confirmation".into(), 1)]);
 }

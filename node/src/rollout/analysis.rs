@@ -1,15 +1,16 @@
 //! The analyses of a rollout: queries to metrics systems, and webhooks.
 //!
 //! One measurement runs at a time for each rollout, beside its observations, so that a slow endpoint delays nothing else. A result
-//! only counts for the stage in which it was measured. Each analysis is measured once more when the time of the stage is over.
+//! only counts for the stage in which it was measured. Each analysis also measures the end of the stage. A query asks about an earlier
+//! moment than the present one ([`Analysis::lag_ms`]), so a stage with metrics lasts that much longer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::name::TenantName;
-use meridian_domain::rollout::{Analysis, Check, Finding, Rollout, Source, Stage};
+use meridian_domain::rollout::{Analysis, Check, Condition, Finding, Rollout, Source, Stage};
 use meridian_notifier::settings::find;
 use meridian_notifier::{Client, prometheus, webhook};
 use serde_json::json;
@@ -21,8 +22,6 @@ use crate::pipeline::Pipeline;
 
 /// The time limit of a measurement.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
-/// Metrics systems receive the latest samples late, so queries ask for an earlier time.
-const SAMPLES_LATE_MS: u64 = 30_000;
 /// The longest explanation of a missing answer that is stored, in characters.
 const WHY_CHARS_MAX: usize = 200;
 
@@ -34,7 +33,7 @@ type StageStart = (Stage, u64);
 struct Measurements {
     /// The result in the present stage.
     finding: Option<Finding>,
-    /// When its measurement began, in milliseconds since 1970-01-01T00:00:00Z.
+    /// The moment that it is about, in milliseconds since 1970-01-01T00:00:00Z.
     measured_ms: u64,
     /// Failed measurements in a row.
     failures: u32,
@@ -60,6 +59,26 @@ struct Measured {
     at_ms: u64,
 }
 
+/// The first moment that an analysis measures: earlier ones say nothing about the new values.
+fn first_ms(analysis: &Analysis, rollout: &Rollout, started_ms: u64) -> u64 {
+    match analysis.source {
+        Source::Webhook { .. } => 0,
+        Source::Prometheus { .. } if rollout.is_preparing() => u64::MAX,
+        Source::Prometheus { .. } => {
+            started_ms.max(rollout.switch_ms).saturating_add(analysis.delay_ms())
+        }
+    }
+}
+
+/// See [`meridian_domain::rollout::Evidence::measurable_ms`].
+pub fn measurable_ms(rollout: &Rollout, started_ms: u64) -> u64 {
+    let each = rollout.plan.analyses.iter().map(|analysis| {
+        let end_ms = rollout.due_ms().max(first_ms(analysis, rollout, started_ms));
+        end_ms.saturating_add(analysis.lag_ms())
+    });
+    each.max().unwrap_or_default()
+}
+
 impl Analyses {
     pub fn new(pipeline: Arc<Pipeline>, tenant: TenantName, change: ChangeId) -> Self {
         Self {
@@ -74,7 +93,7 @@ impl Analyses {
     }
 
     /// The results so far. Starts the next measurement that is due.
-    pub fn results(&mut self, rollout: &Rollout) -> Vec<Check> {
+    pub fn results(&mut self, rollout: &Rollout, started_ms: u64) -> Vec<Check> {
         let stage = (rollout.stage, rollout.since_ms);
         if self.stage != Some(stage) {
             self.stage = Some(stage);
@@ -90,7 +109,7 @@ impl Analyses {
                 self.note(rollout, measured);
             }
         }
-        self.measure_next(rollout, stage);
+        self.measure_next(rollout, stage, started_ms);
         let analyses = rollout.plan.analyses.iter();
         let results = analyses.filter_map(|analysis| {
             let measurements = self.measured.get(&analysis.name)?;
@@ -112,10 +131,10 @@ impl Analyses {
         let measurements = self.measured.entry(measured.name).or_default();
         measurements.measured_ms = measured.at_ms;
         measurements.finding = Some(match measured.finding {
-            Finding::Failed => {
+            Finding::Failed(result) => {
                 measurements.failures += 1;
                 if measurements.failures > analysis.failures_max {
-                    Finding::Failed
+                    Finding::Failed(result)
                 } else {
                     Finding::NoAnswer("it failed, which the plan tolerates for a while".into())
                 }
@@ -129,7 +148,7 @@ impl Analyses {
     }
 
     /// Starts the next measurement that is due, unless another one is running.
-    fn measure_next(&mut self, rollout: &Rollout, stage: StageStart) {
+    fn measure_next(&mut self, rollout: &Rollout, stage: StageStart, started_ms: u64) {
         let is_leader = self.pipeline.leadership.borrow().is_leader;
         if !self.running.is_empty() || !is_leader || rollout.has_ended() {
             return;
@@ -141,8 +160,10 @@ impl Analyses {
         };
         let is_due = |analysis: &&Analysis| {
             let next = self.measured.get(&analysis.name).and_then(|known| known.next);
-            let is_last = now_ms >= due_ms && measured_ms(analysis) < due_ms;
-            is_last || next.is_none_or(|next| next <= now)
+            let at_ms = now_ms.saturating_sub(analysis.lag_ms());
+            let is_last = at_ms >= due_ms && measured_ms(analysis) < due_ms;
+            at_ms >= first_ms(analysis, rollout, started_ms)
+                && (is_last || next.is_none_or(|next| next <= now))
         };
         // The one with the oldest result, so that a frequent one does not displace the others.
         let due = rollout.plan.analyses.iter().filter(is_due);
@@ -159,11 +180,21 @@ impl Analyses {
             analysis: analysis.clone(),
             stage,
         };
+        let at_ms = now_ms.saturating_sub(analysis.lag_ms());
         self.running.spawn(async move {
-            let finding = measurement.measure().await;
-            Measured { stage, name: measurement.analysis.name, finding, at_ms: now_ms }
+            let finding = measurement.measure(at_ms).await;
+            Measured { stage, name: measurement.analysis.name, finding, at_ms }
         });
     }
+}
+
+fn judge(result: f64, condition: &Condition, at_ms: u64) -> Finding {
+    if condition.holds(result) {
+        return Finding::Passed;
+    }
+    let at = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(at_ms));
+    let condition = condition.without_delay();
+    Finding::Failed(format!("{result} at {at}, but `{}` is required", condition.text()).into())
 }
 
 struct Measurement {
@@ -176,7 +207,7 @@ struct Measurement {
 }
 
 impl Measurement {
-    async fn measure(&self) -> Finding {
+    async fn measure(&self, at_ms: u64) -> Finding {
         let (Source::Prometheus { endpoint, .. } | Source::Webhook { endpoint }) =
             &self.analysis.source;
         let endpoints = &self.pipeline.settings.endpoints;
@@ -185,16 +216,14 @@ impl Measurement {
         };
         let result = match &self.analysis.source {
             Source::Prometheus { query, condition, .. } => {
-                let time_ms = unix_ms().saturating_sub(SAMPLES_LATE_MS).max(self.stage.1);
-                let number = prometheus::number(&self.client, endpoint, query, time_ms).await;
-                let number = number.map(|number| condition.holds(number));
+                let number = prometheus::number(&self.client, endpoint, query, at_ms).await;
+                let number = number.map(|number| judge(number, condition, at_ms));
                 number.map_err(|error| error.to_string())
             }
             Source::Webhook { .. } => self.ask(endpoint).await,
         };
         match result {
-            Ok(true) => Finding::Passed,
-            Ok(false) => Finding::Failed,
+            Ok(finding) => finding,
             Err(why) => {
                 let (tenant, change, name) = (&self.tenant, &self.change, &self.analysis.name);
                 tracing::info!(%tenant, %change, %name, %why, "an analysis of a rollout has no answer");
@@ -205,7 +234,7 @@ impl Measurement {
     }
 
     /// Asks a webhook whether the rollout may continue.
-    async fn ask(&self, endpoint: &meridian_notifier::Endpoint) -> Result<bool, String> {
+    async fn ask(&self, endpoint: &meridian_notifier::Endpoint) -> Result<Finding, String> {
         let (stage, since_ms) = self.stage;
         let step = match stage {
             Stage::Step(step) => step + 1,
@@ -230,8 +259,8 @@ impl Measurement {
             200..=299 if response.reported_error().is_some() => {
                 Err("the webhook reports an error with a status of success".into())
             }
-            200..=299 => Ok(true),
-            409 => Ok(false),
+            200..=299 => Ok(Finding::Passed),
+            409 => Ok(Finding::Failed("".into())),
             other => Err(format!("the webhook responded with status {other}")),
         }
     }

@@ -24,7 +24,7 @@ use meridian_domain::rollout::request::{AdvanceRollout, ReadRollout};
 use meridian_domain::rollout::{Evidence, Rollout, RolloutRejection, Status, StoredRollout};
 use tokio::time::Instant;
 
-use super::analysis::Analyses;
+use super::analysis::{Analyses, measurable_ms};
 use crate::authn::unix_ms;
 use crate::pipeline::{Consistency, Pipeline};
 use crate::service::rollout::reports;
@@ -228,7 +228,8 @@ impl Conductor {
             others: increase.others,
             comparison: increase.comparison,
             failing: increase.failing,
-            checks: self.analyses.results(rollout),
+            checks: self.analyses.results(rollout, observation.stored.started_ms),
+            measurable_ms: measurable_ms(rollout, observation.stored.started_ms),
             obstacle: observation.obstacle.clone(),
             slowed: observation.slowed.clone(),
         }

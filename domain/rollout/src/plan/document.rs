@@ -12,7 +12,7 @@
 //! requests: 10000                 # that each step needs
 //! analysis:
 //!   metrics:
-//!     - {name: errors, endpoint: prometheus, query: .., successCondition: result[0] < 0.01, interval: 1m}
+//!     - {name: errors, endpoint: prometheus, query: .., successCondition: result[0] < 0.01, interval: 1m, initialDelay: 5m}
 //! webhooks:
 //!   - {name: smoke, endpoint: tests, interval: 1m}
 //! ```
@@ -182,12 +182,16 @@ fn read_metric(metric: &Value) -> Result<Analysis> {
     let condition = text(metric, "successCondition")?;
     let condition =
         condition.ok_or_else(|| invalid("a metric needs a `successCondition`".into()))?;
+    let mut condition = Condition::parse(condition)?;
+    if time(metric, "initialDelay")?.is_some() {
+        condition = condition.after(text(metric, "initialDelay")?.unwrap_or_default())?;
+    }
     let query = text(metric, "query")?.unwrap_or_default();
     read_analysis(metric, |endpoint| {
         Ok(Source::Prometheus {
             endpoint: endpoint.unwrap_or(DEFAULT_ENDPOINT).into(),
             query: query.into(),
-            condition: Condition::parse(condition)?,
+            condition,
         })
     })
 }
@@ -312,6 +316,24 @@ webhooks:
         let names = plan.analyses.iter().map(|analysis| &*analysis.name);
         assert_eq!(names.collect::<Vec<_>>(), ["errors", "smoke"]);
         assert_eq!(plan.analyses[1].interval_ms, 5_000);
+    }
+
+    #[test]
+    fn the_first_measurement_waits_until_the_query_sees_only_the_new_values() {
+        for (fields, delay_ms) in [
+            ("query: 'rate(a[5m])', initialDelay: 1m30s", 90_000),
+            ("query: 'rate(a[5m])', initialDelay: 0s", 0),
+            ("query: 'rate(a[30s]) / rate(b[2m])', interval: 1s", 120_000),
+            ("query: 'max_over_time(a[3m:10s])'", 180_000),
+            ("query: 'rate(a[1m]) / rate(a[6h])'", 60_000),
+            ("query: 'a{b=~\"[0-9]\"}', interval: 20s", 20_000),
+            ("query: a, interval: 1h", 600_000),
+        ] {
+            let metric = format!("{{name: m, successCondition: '< 1', {fields}}}");
+            let plan =
+                read(&format!("{{steps: [{{setWeight: 1}}], analysis: {{metrics: [{metric}]}}}}"));
+            assert_eq!(plan.unwrap().analyses[0].delay_ms(), delay_ms, "{fields}");
+        }
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod document;
 use std::collections::BTreeSet;
 
 use meridian_configuration::layer::Labels;
+use meridian_schema::format::duration;
 
 pub use self::document::weight_of;
 use crate::audience::{Audience, WEIGHT_MAX};
@@ -31,6 +32,10 @@ pub const HOLD_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
 pub const INTERVAL_MS_MIN: u64 = 1_000;
 
 const MINUTE_MS: u64 = 60_000;
+/// Metrics systems receive the latest samples late, so queries ask for an earlier time.
+const SAMPLES_LATE_MS: u64 = 30_000;
+/// The longest delay of an analysis that names none. Longer ranges of a query are baselines to compare with.
+const DEFAULT_DELAY_MS_MAX: u64 = 10 * MINUTE_MS;
 
 /// Who decides that the next step begins. A later variant is stricter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,6 +77,28 @@ pub struct Analysis {
     pub interval_ms: u64,
     /// The number of failed measurements in a row that are tolerated.
     pub failures_max: u32,
+}
+
+impl Analysis {
+    /// The time between the start of the rollout and the first moment that is measured. By default a query waits until its ranges
+    /// contain nothing from before the start. A recording rule does not show its range, so it waits for one interval.
+    pub fn delay_ms(&self) -> u64 {
+        let Source::Prometheus { query, condition, .. } = &self.source else { return 0 };
+        condition.delay_ms().unwrap_or_else(|| {
+            let ranges = query.split('[').skip(1).filter_map(|rest| rest.split([']', ':']).next());
+            let ranges = ranges.filter_map(|range| Some(duration(range.trim())? / 1_000_000));
+            let longest = ranges.filter(|ms| *ms <= DEFAULT_DELAY_MS_MAX).max();
+            longest.unwrap_or(self.interval_ms.min(DEFAULT_DELAY_MS_MAX))
+        })
+    }
+
+    /// How long after a moment it can be measured.
+    pub fn lag_ms(&self) -> u64 {
+        match self.source {
+            Source::Prometheus { .. } => SAMPLES_LATE_MS,
+            Source::Webhook { .. } => 0,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -188,6 +215,9 @@ impl Plan {
                 return Err(invalid(format!(
                     "the interval of the analysis {name:?} must be a second to 30 days"
                 )));
+            }
+            if analysis.delay_ms() > HOLD_MS_MAX {
+                return Err(invalid(format!("the delay of the analysis {name:?} is over 30 days")));
             }
             let is_valid = match &analysis.source {
                 Source::Prometheus { endpoint, query, .. } => {

@@ -242,6 +242,15 @@ mod tests {
         }
     }
 
+    /// Rows of this format exist in clusters: the sample must never change.
+    #[test]
+    fn a_delay_is_part_of_the_text_of_its_condition() {
+        let frozen = b"\x0c< 1 after 5m";
+        let condition = Condition::read(&mut Reader::unversioned(frozen)).unwrap();
+        assert_eq!(condition.delay_ms(), Some(300_000));
+        assert_eq!(Condition::parse("< 1").unwrap().after("5m"), Ok(condition));
+    }
+
     const FROZEN: &str = "01630303616e6e0102010473686f70066c696d697473010470726f6401640102657503613d3101017705020106073fe00000\
         00000000080902016d0001700171033c2031e80702016e010168e807020023016d0a0b010178010179017a3ff00000000000\
         004000000000000000bff000000000000000000000000000000c0d010e0673797374656d0123016d";

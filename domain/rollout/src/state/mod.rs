@@ -257,8 +257,11 @@ impl Rollout {
 
     fn abort_reason(&self, evidence: &Evidence) -> Option<AbortReason> {
         let counts = &evidence.instances;
-        let mut checks = evidence.checks.iter();
-        let failed = checks.find(|check| check.finding == Finding::Failed);
+        let failed = evidence.checks.iter().find_map(|check| match &check.finding {
+            Finding::Failed(result) if result.is_empty() => Some(check.name.clone()),
+            Finding::Failed(result) => Some(format!("{} ({result})", check.name).into()),
+            Finding::Passed | Finding::NoAnswer(_) => None,
+        });
         if evidence.obstacle == Some(Obstacle::Overtaken) {
             Some(AbortReason::Overtaken)
         } else if counts.rejected > 0 {
@@ -266,8 +269,8 @@ impl Rollout {
         } else if counts.are_disappearing() && counts.lost > 1 && counts.others > 0 {
             // With nobody to compare with, a person decides whether it is a deployment.
             Some(AbortReason::Crashed)
-        } else if let Some(check) = failed {
-            Some(AbortReason::Analysis(check.name.clone()))
+        } else if let Some(analysis) = failed {
+            Some(AbortReason::Analysis(analysis))
         } else if self.has_more_errors() && (evidence.failing > 1 || counts.selected == 1) {
             // If only one of several instances has errors, it may be the fault of its host. A single instance would keep them until
             // a person decides.
@@ -326,7 +329,8 @@ impl Rollout {
                 self.waits_for = missing;
                 // An instance that has restarted gets the time that it needs to prove itself.
                 let proof_ms = if evidence.instances.restarted > 0 { PROOF_MS_MAX } else { 0 };
-                if late_ms >= self.plan.deadline_ms.saturating_add(proof_ms) {
+                let waited_ms = now_ms.checked_sub(self.due_ms().max(evidence.measurable_ms));
+                if waited_ms >= Some(self.plan.deadline_ms.saturating_add(proof_ms)) {
                     self.status = Status::Paused(PauseReason::Inconclusive);
                 }
             }
@@ -345,9 +349,9 @@ impl Rollout {
                 Finding::NoAnswer(why) => Some(format!("the analysis {name} has no answer: {why}")),
                 // An earlier result does not cover the rest of the time.
                 _ if check.measured_ms < self.due_ms() => {
-                    Some(format!("the analysis {name} was not repeated at the end of the step yet"))
+                    Some(format!("the analysis {name} has not measured the end of the step yet"))
                 }
-                Finding::Passed | Finding::Failed => None,
+                Finding::Passed | Finding::Failed(_) => None,
             }
         });
         // Without a running instance in the audience, nobody has tried the new values.

@@ -32,7 +32,7 @@ pub enum AbortReason {
     Crashed,
     /// The audience has more errors than the other instances.
     Errors,
-    /// The analysis with this name failed.
+    /// An analysis failed. The text is its name, followed by its result if it has one.
     Analysis(Box<str>),
     /// Another change has modified what this one is based on.
     Overtaken,

@@ -85,7 +85,7 @@ fn problems_abort_and_missing_data_asks_a_person() {
     let aborted = Status::Aborted;
     assert_eq!(outcome(|e| e.instances.rejected = 1, 1), aborted(AbortReason::Rejected));
     assert_eq!(
-        outcome(|e| e.checks = smoke(Finding::Failed), 1),
+        outcome(|e| e.checks = smoke(Finding::Failed("".into())), 1),
         aborted(AbortReason::Analysis("smoke".into()))
     );
     const ERRORS: Option<Comparison> =
@@ -285,4 +285,20 @@ fn a_synchronised_switch_needs_every_instance() {
     assert_eq!(delivery(&switching), Delivery::Use { from_ms: 32_000 });
     assert_eq!(switching.advance(&good(), 31_000).stage, Stage::Step(0));
     assert_eq!(switching.advance(&good(), 32_000).stage, Stage::Bake);
+}
+
+#[test]
+fn the_deadline_begins_when_the_end_of_the_step_can_be_measured() {
+    let (rollout, measurable_ms) = (start(), 100 * HOLD_MS);
+    let mut early = Evidence { measurable_ms, ..good() };
+    early.checks[0].measured_ms = HOLD_MS - 1;
+    let deadline_ms = measurable_ms + rollout.plan.deadline_ms;
+    for (now_ms, status) in [
+        (HOLD_MS, Status::Running),
+        (deadline_ms - 1, Status::Running),
+        (deadline_ms, Status::Paused(PauseReason::Inconclusive)),
+    ] {
+        let next = rollout.advance(&early, now_ms);
+        assert_eq!((next.stage, next.status), (Stage::Step(0), status), "{now_ms}");
+    }
 }
