@@ -9,7 +9,8 @@
 //! Traffic that ends slowly, for example at night, is therefore no outage. While a rule has no data, its alerts do not end, because
 //! nobody knows whether the problem is solved. If the data has disappeared, that is an alert of its own.
 
-use crate::label::{ALERT_NAME, Id, LabelSet, expand};
+use crate::label::{ALERT_NAME, Id, LabelSet};
+use crate::template::expand;
 
 /// The name of the alerts.
 const NO_DATA: &str = "NoData";

@@ -54,31 +54,6 @@ impl std::fmt::Display for Id {
     }
 }
 
-/// Replaces `{{ $labels.NAME }}` and `{{ $value }}` in a text, as Prometheus does. Other templates stay as they are.
-pub fn expand(text: &str, labels: &LabelSet, value: &str) -> Box<str> {
-    let mut expanded = String::new();
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once("{{") {
-        expanded += before;
-        let Some((template, after)) = after.split_once("}}") else {
-            expanded += "{{";
-            rest = after;
-            continue;
-        };
-        let name = template.trim();
-        if name == "$value" {
-            expanded += value;
-        } else if let Some(label) = name.strip_prefix("$labels.") {
-            expanded += labels.get(label).map_or("", |value| value);
-        } else {
-            expanded += &format!("{{{{{template}}}}}");
-        }
-        rest = after;
-    }
-    expanded += rest;
-    expanded.into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -97,20 +72,6 @@ mod tests {
         assert_eq!(Id::parse(&known.to_string()), Some(known));
         for bad in ["", "12", &"+".repeat(32), &"g".repeat(32)] {
             assert_eq!(Id::parse(bad), None, "{bad}");
-        }
-    }
-
-    #[test]
-    fn known_templates_are_expanded() {
-        let labels = labels(&[("instance", "web-1")]);
-        for (text, expanded) in [
-            ("{{ $labels.instance }} has {{$value}} errors", "web-1 has 7 errors"),
-            ("{{ $labels.other }}.", "."),
-            ("{{ $value | humanize }}", "{{ $value | humanize }}"),
-            ("{{ open", "{{ open"),
-            ("", ""),
-        ] {
-            assert_eq!(&*expand(text, &labels, "7"), expanded);
         }
     }
 }

@@ -7,6 +7,7 @@
 
 pub mod label;
 pub mod matcher;
+pub mod template;
 
 mod document;
 

@@ -8,11 +8,13 @@
 //!   audit trail             everything else, and the numbers of the records that prove it     for callers who may read it
 //! ```
 //!
+//! An incident of one environment leaves out what concerns only environments that are neither its parents nor its children.
+//!
 //! A timeline belongs to a revision: the same revision gives the same events, whenever it is read. Records of the audit trail
 //! count if their log entry is not later than that revision. Denied requests and logins reach the trail with a delay, so they are
 //! not part of a timeline.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
@@ -21,7 +23,11 @@ use meridian_access::request::{Call, Read, Required};
 use meridian_audit::record::{AuditAction, Outcome, Record};
 use meridian_configuration::change::history;
 use meridian_configuration::key::Key;
-use meridian_configuration::paths::row_path;
+use meridian_configuration::layer::Place;
+use meridian_configuration::name::Environment;
+use meridian_configuration::paths::{layer_of_path, row_path, secret_of_path};
+use meridian_configuration::reader::RowReader;
+use meridian_configuration::resolve::Resolver;
 use meridian_configuration::row::{Row, RowState as _};
 use meridian_configuration::visibility::Visibility;
 use meridian_core::key::{KeyRange, RangeEnd, Space};
@@ -96,6 +102,51 @@ pub struct Timeline {
     pub omitted: u64,
     /// Whether records of the audit trail are included.
     pub is_audited: bool,
+    pub environments: Environments,
+}
+
+/// The environment of an incident with its parents and children; empty if it has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Environments(BTreeSet<Environment>);
+
+impl Environments {
+    fn of(view: &dyn View, stored: &StoredIncident) -> Result<Self, Rejection> {
+        let Some(own) = &stored.incident.environment else { return Ok(Self::default()) };
+        let reader = RowReader::at(view, stored.revision);
+        let resolver = Resolver::new(&reader);
+        let family = resolver.with_descendants(own)?;
+        if family.is_empty() {
+            // It was deleted, so its parents are not known.
+            return Ok(Self::default());
+        }
+        Ok(Self(family.into_iter().chain(resolver.lineage(Some(own))?).collect()))
+    }
+
+    /// Whether something in an environment can matter. `None`: it belongs to no single one.
+    pub fn contains(&self, environment: Option<&Environment>) -> bool {
+        self.0.is_empty() || environment.is_none_or(|name| self.0.contains(name))
+    }
+
+    /// Whether a write has edited only rows of other environments.
+    fn are_others(&self, keys: &[Key]) -> bool {
+        let mut edited = keys.iter().filter(|key| row_path(key).is_some()).peekable();
+        edited.peek().is_some() && edited.all(|key| !self.contains(environment_of(key).as_ref()))
+    }
+}
+
+/// The only environment that a row reaches, apart from its children.
+fn environment_of(key: &Key) -> Option<Environment> {
+    let place = match key {
+        Key::Content(layer) | Key::Binding(layer) => layer.place.clone(),
+        Key::Environment(name) | Key::Refusals(name) => return Some(name.clone()),
+        Key::Secret(name) => return name.environment.clone(),
+        Key::Setting { path, .. } => match secret_of_path(path) {
+            Some(name) => return name.environment,
+            None => layer_of_path(path)?.place,
+        },
+        _ => return None,
+    };
+    if let Place::Environment(name) = place { Some(name) } else { None }
 }
 
 impl Event {
@@ -130,7 +181,8 @@ impl Read for ReadTimeline {
         let view = call.view;
         let incident = self.0.answer(call)?;
         let (from_ms, until_ms) = span(&incident);
-        let mut events = changes(view, call.principal, incident.revision, from_ms, until_ms)?;
+        let environments = Environments::of(view, &incident)?;
+        let mut events = changes(call, &incident, &environments)?;
         events.extend(halts(view, incident.revision)?);
         events.extend(runs(view, incident.revision)?);
         events.extend(incident.log.iter().map(|entry| {
@@ -138,7 +190,8 @@ impl Read for ReadTimeline {
             Event::new(EventSource::Incident, entry.at_ms, &entry.author, text)
         }));
         events.retain(|event| (from_ms..until_ms).contains(&event.at_ms));
-        let mut timeline = Timeline { incident, events, omitted: 0, is_audited: false };
+        let mut timeline =
+            Timeline { incident, events, omitted: 0, is_audited: false, environments };
         timeline.sort();
         Ok(timeline)
     }
@@ -151,15 +204,14 @@ impl Read for ReadTimeline {
 
 /// The changes of configuration that the caller may see.
 fn changes(
-    view: &dyn View,
-    principal: &Principal,
-    at: Revision,
-    from_ms: u64,
-    until_ms: u64,
+    Call { view, principal, .. }: Call<'_>,
+    incident: &StoredIncident,
+    environments: &Environments,
 ) -> Result<Vec<Event>, Rejection> {
+    let (from_ms, until_ms) = span(incident);
     let key = |ms: u64| Bytes::from([b"h", &ms.to_be_bytes()[..]].concat());
     let range = KeyRange { start: key(from_ms), end: RangeEnd::Before(key(until_ms)) };
-    let range = Range { revision: at, ..Range::of(Space::CONFIG, range) };
+    let range = Range { revision: incident.revision, ..Range::of(Space::CONFIG, range) };
     let visibility = Visibility::of(principal);
     let mut events = vec![];
     for row in view.range(&range)?.kvs {
@@ -172,7 +224,7 @@ fn changes(
         let visible = keys.iter();
         let visible = visible.filter(|key| visibility.allows_row(Verb::ReadMeta, key));
         let visible: Vec<String> = visible.filter_map(row_path).collect();
-        if visible.is_empty() && !keys.is_empty() {
+        if visible.is_empty() && !keys.is_empty() || environments.are_others(&keys) {
             continue;
         }
         let reason = match &*record.reason {
@@ -315,7 +367,10 @@ impl AuditedTimeline {
             event.record = Some(number);
             return ControlFlow::Continue(());
         }
-        let Some(text) = describe(record) else {
+        let rows = record.rows.iter().filter(|row| row.space == Space::CONFIG);
+        let keys: Vec<Key> = rows.filter_map(|row| Key::decode(&row.key)).collect();
+        let Some(text) = describe(record).filter(|_| !self.timeline.environments.are_others(&keys))
+        else {
             return ControlFlow::Continue(());
         };
         let similar = (record.actor.clone(), text.clone());
@@ -465,6 +520,7 @@ mod tests {
             events: vec![],
             omitted: 0,
             is_audited: false,
+            environments: Environments::default(),
         };
         let mut timeline = timeline.audit();
         for number in 1..=RECORDS {

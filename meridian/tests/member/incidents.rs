@@ -232,3 +232,39 @@ async fn a_halt_reaches_all_tenants_and_the_report_of_a_revision_stays_the_same(
     assert_ne!(api.get("/v1/incidents/1/report").await, report);
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_timeline_of_an_environment_leaves_out_the_others() {
+    use crate::access::SecuredMember;
+    use crate::access::configuration::{run, run_all};
+
+    let secured = SecuredMember::start().await;
+    let setup = ["env create base", "env create prod --parent base", "env create eu --parent prod"];
+    run_all(&secured, &setup).await;
+    run_all(&secured, &["env create dev --parent base", "app create shop"]).await;
+    for name in ["base", "prod", "eu", "dev"] {
+        let set = format!("config set shop/{name} /max 1 --env {name}");
+        let start = format!("rollout start to-{name}");
+        let lines = [
+            &*format!("{set} -m in-{name}"),
+            &format!("{} --propose=to-{name}", set.replace("/max", "/min")),
+            &start,
+        ];
+        run_all(&secured, &lines).await;
+    }
+    run_all(
+        &secured,
+        &["incident open slow --severity 3 --env prod", "incident open slow --severity 3"],
+    )
+    .await;
+    for (number, has_dev) in [(1, false), (2, true)] {
+        let (_, text) = run(&secured, &secured.root, &format!("incident timeline {number}")).await;
+        for (name, expected) in [("base", true), ("prod", true), ("eu", true), ("dev", has_dev)] {
+            let found = [format!("in-{name}"), format!("rollout of to-{name}")]
+                .map(|it| text.contains(&it));
+            assert_eq!(found, [expected; 2], "{name}: {text}");
+        }
+        assert!(!text.contains("changed the configuration"), "{text}");
+    }
+    secured.member.stop().await;
+}

@@ -418,3 +418,28 @@ async fn a_step_is_judged_by_its_own_values() {
     assert_eq!(late, ("analysis".into(), 1));
     assert_eq!([before, slow], [("confirmation".into(), 1), ("confirmation".into(), 1)]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_alert_of_an_abort_ends_with_the_next_attempt_or_with_its_change() {
+    let member = TestMember::start().await;
+    let (client, authority) = (client_of(&member).await, member.authority());
+    let _first = follow(&client, "web-1").await;
+    let fires_for = async |expected: &[&str]| {
+        until(&format!("alerts for {expected:?}"), || async {
+            let listed = send_request(&authority, "GET /v1/alerts", &[], "").await.json();
+            let alerts = listed["alerts"].as_array().cloned().unwrap_or_default();
+            let firing = alerts.iter().filter(|alert| alert["state"] != "resolved");
+            firing.map(|alert| &alert["labels"]["change"]).eq(expected).then_some(())
+        })
+        .await;
+    };
+    for change in ["first", "second"] {
+        propose(&authority, change, 60).await;
+        start(&client, change, vec![]).await;
+        status(&client, change, "aborted", "rejected").await;
+        fires_for(&[change]).await;
+    }
+    crate::command_line::run(&member, "change withdraw second").await.ok();
+    fires_for(&[]).await;
+    member.stop().await;
+}

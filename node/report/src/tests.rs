@@ -4,7 +4,7 @@
 
 use meridian_domain::incident::request::StoredIncident;
 use meridian_domain::incident::state::{Action, Incident, Role, Severity, Targets};
-use meridian_domain::incident::timeline::{Event, EventSource, Timeline};
+use meridian_domain::incident::timeline::{Environments, Event, EventSource, Timeline};
 
 use super::*;
 
@@ -53,6 +53,7 @@ fn timeline() -> Timeline {
         ],
         omitted: 0,
         is_audited: true,
+        environments: Environments::default(),
     }
 }
 

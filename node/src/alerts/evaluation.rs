@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use meridian_domain::alert::alert::{ActiveCondition, Delays, Source, State};
 use meridian_domain::alert::documents::data::DataState;
+use meridian_domain::alert::documents::template::expand;
 use meridian_domain::alert::documents::thresholds::Rule;
-use meridian_domain::alert::label::expand;
 use meridian_domain::alert::step::{Observation, observations};
 use meridian_domain::alert::{Documents, Id, Scope, Tables};
 use meridian_domain::name::TenantName;

@@ -1,9 +1,12 @@
 //! Rollouts as a signal: those that wait for a person, and those that were aborted.
 //!
-//! What a person has requested is no news. An aborted rollout is reported for an hour.
+//! What a person has requested is no news. An aborted rollout is reported for an hour, unless somebody has reacted: by
+//! withdrawing or applying its change, or with another rollout of one of its documents.
 
 use meridian_domain::alert::Scope;
 use meridian_domain::alert::alert::ActiveCondition;
+use meridian_domain::change::plan::read_waiting;
+use meridian_domain::config::reader::RowReader;
 use meridian_domain::name::TenantName;
 use meridian_domain::rollout::request::ListRollouts;
 use meridian_domain::rollout::{AbortReason, PauseReason, Status, StoredRollout};
@@ -23,8 +26,17 @@ pub async fn conditions(
     let list = ListRollouts { with_ended: true, at: 0 };
     let found = pipeline.read(&ctx, &list, Consistency::Serializable);
     let found = found.await.ok()?.content;
-    let conditions = found.iter().filter_map(|stored| condition(stored, now_ms));
-    Some(conditions.collect())
+    let view = pipeline.known_tenant(&ctx).ok()?.view();
+    let is_open = |stored: &&StoredRollout| {
+        let is_later = |other: &StoredRollout| {
+            other.started_ms > stored.started_ms && !other.documents.is_disjoint(&stored.documents)
+        };
+        !stored.rollout.has_ended()
+            || read_waiting(&RowReader::of(&view), &stored.change).is_ok()
+                && !found.iter().any(is_later)
+    };
+    let conditions = found.iter().filter_map(|stored| Some((stored, condition(stored, now_ms)?)));
+    Some(conditions.filter(|(stored, _)| is_open(stored)).map(|(_, condition)| condition).collect())
 }
 
 fn condition(stored: &StoredRollout, now_ms: u64) -> Option<ActiveCondition> {

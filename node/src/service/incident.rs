@@ -58,7 +58,13 @@ impl Incidents {
         let read = ReadTimeline(ReadIncident { number, at });
         let mut timeline = self.pipeline.read_for(request, read).await?;
         let rollouts = ListRollouts { with_ended: true, at: timeline.incident.revision };
-        let rollouts = self.pipeline.read_for(request, rollouts).await?;
+        let mut rollouts = self.pipeline.read_for(request, rollouts).await?;
+        rollouts.retain(|stored| {
+            stored
+                .documents
+                .iter()
+                .any(|it| timeline.environments.contains(it.environment.as_ref()))
+        });
         timeline.add(rollouts.iter().flat_map(events));
         let ctx = self.pipeline.context(request)?;
         let tenant = self.pipeline.known_tenant(&ctx)?;

@@ -231,7 +231,7 @@ impl Followed<'_> {
     fn differences(
         &self,
         reader: &RowReader<'_>,
-        Occurrence { rows, blast, has_references, .. }: &Occurrence,
+        Occurrence { rows, blast, has_references, approvals, .. }: &Occurrence,
         now_ms: u64,
     ) -> Result<Vec<String>, Rejection> {
         let (mut lines, mut documents) = (Lines::default(), BTreeSet::new());
@@ -266,6 +266,12 @@ impl Followed<'_> {
                 }
                 Part::Row(at) => match rows.get(at) {
                     Some(Key::Content(_) | Key::Secret(_)) if has_effects => {}
+                    Some(key @ Key::Environment(name)) => {
+                        let edit = approvals
+                            .get(name)
+                            .map(|(before, after)| format!(": approvals {before} -> {after}"));
+                        lines.add(format!("{key}{}", edit.unwrap_or_default()), None);
+                    }
                     Some(key) => lines.add(key.to_string(), None),
                     None => {}
                 },

@@ -1,5 +1,7 @@
 //! An event with everything that a message can say about it, before it is known who follows it.
 
+use std::collections::BTreeMap;
+
 use meridian_access::reach::Exception;
 use meridian_configuration::change::blast::Blast;
 use meridian_configuration::change::guard::is_kill_switch;
@@ -8,6 +10,7 @@ use meridian_configuration::change::news::{News, NewsEffect, Subject};
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Layer;
+use meridian_configuration::name::Environment;
 use meridian_core::actor;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
@@ -38,11 +41,14 @@ pub(super) struct Occurrence {
     pub blast: Blast,
     /// See [`NewsEffect::has_references`].
     pub has_references: bool,
+    /// See [`NewsEffect::approvals`].
+    pub approvals: BTreeMap<Environment, (u32, u32)>,
 }
 
 impl Occurrence {
     pub(super) fn of_news(view: &dyn View, news: &News, now_ms: u64) -> Self {
-        let NewsEffect { rows, blast, has_references, uncounted } = news.effect(view, now_ms);
+        let NewsEffect { rows, blast, has_references, uncounted, approvals } =
+            news.effect(view, now_ms);
         let id = news.change.to_string();
         let (mut change, mut link) = (id.clone(), format!("changes?waiting={id}"));
         let (events, why, lines) = match &news.subject {
@@ -83,7 +89,7 @@ impl Occurrence {
             lines: lines.into_iter().map(Into::into).collect(),
             link: link.into(),
         };
-        Self { message, events, rows, blast, has_references }
+        Self { message, events, rows, blast, has_references, approvals }
     }
 
     pub(super) fn of_rollout(ended: &EndedRollout) -> Self {
@@ -104,6 +110,7 @@ impl Occurrence {
             rows,
             blast: Blast::default(),
             has_references: false,
+            approvals: BTreeMap::new(),
         }
     }
 }

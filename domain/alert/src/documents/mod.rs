@@ -33,7 +33,7 @@ use meridian_core::view::View;
 use serde_json::Value as Json;
 
 pub use meridian_alert_rules::{
-    Scope, calendar, channels, data, escalation, route, schedule, thresholds,
+    Scope, calendar, channels, data, escalation, route, schedule, template, thresholds,
 };
 
 use self::channels::Channels;
@@ -102,6 +102,18 @@ impl KnownDocuments {
 }
 
 impl Documents {
+    /// The rules with templates that would reach people as they are written. The rules still work, so writes accept them.
+    pub fn unknown_templates(&self) -> Vec<Problem> {
+        let each = self.rules().filter_map(|rule| {
+            let mut texts = rule.labels.values().chain(rule.annotations.values());
+            let unknown = texts.find_map(|text| template::unknown(text))?;
+            let Rule { name, scope, .. } = rule;
+            let text = format!("the rule {name} of {scope}: `{{{{ {unknown} }}}}` is not supported, and stays in the text");
+            Some(Problem { application: scope.application.clone(), text: text.into() })
+        });
+        each.collect()
+    }
+
     /// Reads the documents of all applications that have one of them, and of the scopes in `others`.
     pub fn read(
         view: &dyn View,

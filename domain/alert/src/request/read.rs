@@ -205,7 +205,8 @@ impl Read for ListAlerts {
         alerts.sort_by_cached_key(ListedAlert::urgency);
         let documents = documents(call.view, &tables)?;
         let unnotified = unnotified(&tables, &documents);
-        let unusable = documents.unusable_credentials(call.view, call.now_ms);
+        let mut unusable = documents.unusable_credentials(call.view, call.now_ms);
+        unusable.extend(documents.unknown_templates());
         let problems = documents.problems.into_iter().chain(unnotified).chain(unusable);
         let problems = problems.filter(|problem| is_wanted(&problem.application));
         Ok(AlertList { alerts, problems: problems.map(|problem| problem.text).collect() })

@@ -9,6 +9,7 @@
 //! Writes store nothing for this, so they do not become slower, and a kill switch does not depend on it. Earlier versions of rows are
 //! read from the history of keys. If that was compacted within the second, only the last step of a waiting change is news.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use meridian_access::principal::Principal;
@@ -27,8 +28,9 @@ use crate::change::history::{self, ChangedRow, HistoryEntry, Record};
 use crate::change::review::Verdict;
 use crate::change::{WaitingChange, applied, guard, plan, summary};
 use crate::key::{Key, RowKind};
-use crate::name::ChangeId;
+use crate::name::{ChangeId, Environment};
 use crate::reader::{DecodedRow, RowReader, Rows as _};
+use crate::row::{EnvironmentState, RowState as _};
 
 /// The maximum number of versions of one row that are news at once.
 const VERSIONS_MAX: usize = 64;
@@ -215,6 +217,8 @@ pub struct NewsEffect {
     pub has_references: bool,
     /// Which approvals of a change that still waits do not count, as sentences.
     pub uncounted: Vec<String>,
+    /// The approvals of environments before and after it, where they differ.
+    pub approvals: BTreeMap<Environment, (u32, u32)>,
 }
 
 impl NewsEffect {
@@ -225,6 +229,16 @@ impl NewsEffect {
             blast,
             has_references: states.any(|state| summary::has_reference(state)),
             uncounted: vec![],
+            approvals: items.iter().filter_map(changed_approvals).collect(),
         }
     }
+}
+
+fn changed_approvals(item: &ChangedRow) -> Option<(Environment, (u32, u32))> {
+    let Key::Environment(name) = Key::decode(&item.key)? else { return None };
+    let [before, after] = [&item.before, &item.after].map(|state| {
+        let state = state.as_ref().and_then(|state| EnvironmentState::decode(state).ok());
+        state.map_or(0, |state| state.approvals)
+    });
+    (before != after).then_some((name, (before, after)))
 }

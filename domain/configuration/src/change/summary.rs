@@ -10,6 +10,7 @@ use meridian_secret_value::detect::inspect;
 use crate::binding::SchemaReader;
 use crate::change::blast::Effect;
 use crate::change::diff::Difference;
+use crate::change::rule_words;
 use crate::format::json;
 use crate::key;
 use crate::reader::{RowReader, Rows as _};
@@ -44,9 +45,29 @@ pub fn lines(
     let each = differences.iter().take(limit).map(|difference| {
         let path = difference.pointer.to_string();
         let is_sensitive = bound.iter().any(|compiled| compiled.schema.is_sensitive(&path));
-        line(difference, shows_values && !is_sensitive)
+        let shows_values = shows_values && !is_sensitive;
+        let has_rules =
+            effect.document.as_str() == meridian_flags::DOCUMENT && path.ends_with("/rules");
+        match new_rules(difference).filter(|_| shows_values && has_rules) {
+            Some(rules) => format!("{path}: {rules}"),
+            None => line(difference, shows_values),
+        }
     });
     Ok((each.collect(), differences.len()))
+}
+
+/// The rules of a flag that are new or edited. Their conditions can name users, so they are left out.
+fn new_rules(Difference { before, after, .. }: &Difference) -> Option<String> {
+    let Some(Value::List(rules)) = after else { return None };
+    let is_new = |rule: &&Value| !matches!(before, Some(Value::List(old)) if old.contains(rule));
+    let each = rules.iter().filter(is_new).map(|rule| {
+        let mut fields = rule.as_object()?.clone();
+        let condition = fields.remove("if").map_or("", |_| ", under a condition");
+        let words = rule_words::of(&Value::Object(fields))?;
+        let is_harmless = words.len() <= VALUE_BYTES_MAX && inspect("", &words).is_none();
+        is_harmless.then(|| words + condition)
+    });
+    Some(each.collect::<Option<Vec<_>>>()?.join("; ")).filter(|words| !words.is_empty())
 }
 
 fn line(Difference { pointer, before, after }: &Difference, shows_values: bool) -> String {

@@ -49,7 +49,7 @@ async fn each_step_of_a_change_is_one_message() {
     test.run("config set shop/limits /max 9 --env dev").await;
     test.run("env change prod --approvals 1").await;
     let [protected] = test.messages(["applied"]).await;
-    assert_eq!(protected["effect"][0], "environment prod");
+    assert_eq!(protected["effect"][0], "environment prod: approvals 0 -> 1");
 
     let approver = join(&test.secured, "ap", &["meridian:approver"]).await;
     test.run("config set shop/limits /max 2 --propose=sale -m more --ticket T-1").await;
@@ -162,4 +162,22 @@ async fn a_change_of_many_documents_and_the_end_of_a_rollout_are_one_message_eac
         (root, "config set shop/notification-channels /route/group_wait 2s", "ok"),
     ];
     expect(&test.secured, &steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_names_the_new_rules_of_a_flag_without_their_conditions() {
+    let test = Test::following_prod().await;
+    let share = |percent| json!({"name": "rollout", "percent": percent, "serve": "on"});
+    let staff =
+        json!({"name": "staff", "if": {"attribute": "id", "equals": "u-17"}, "serve": "on"});
+    for (rules, expected) in [
+        (json!([share(10)]), r#"rule rollout: for 10 % of the users, serve "on""#),
+        (json!([staff, share(10)]), r#"rule staff: serve "on", under a condition"#),
+        (json!([staff, share(50)]), r#"rule rollout: for 50 % of the users, serve "on""#),
+        (json!([staff]), "changed"),
+    ] {
+        test.run(&format!("config set shop/flags /flags/pay/rules {rules} --env eu")).await;
+        let [applied] = test.messages(["applied"]).await;
+        assert_eq!(applied["effect"][0], format!("shop/flags /flags/pay/rules: {expected} in eu"));
+    }
 }

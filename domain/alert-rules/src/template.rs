@@ -1,0 +1,136 @@
+//! The templates of Prometheus in labels and annotations, as far as they only format a value.
+//!
+//! Conditions, loops and queries are deliberately absent. They stay in the text, and [`unknown`] finds them.
+
+use crate::label::LabelSet;
+
+/// Replaces `{{ $labels.NAME }}` and `{{ $value }}` in a text, also with a function such as `{{ $value | humanize }}`.
+pub fn expand(text: &str, labels: &LabelSet, value: &str) -> Box<str> {
+    let mut expanded = String::new();
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once("{{") {
+        let Some((template, after)) = after.split_once("}}") else { break };
+        expanded += before;
+        expanded +=
+            &evaluate(template, labels, value).unwrap_or_else(|| format!("{{{{{template}}}}}"));
+        rest = after;
+    }
+    expanded += rest;
+    expanded.into()
+}
+
+/// The first template of a text that [`expand`] leaves as it is, without its braces.
+pub fn unknown(text: &str) -> Option<&str> {
+    let mut templates = text.split("{{").skip(1).filter_map(|rest| Some(rest.split_once("}}")?.0));
+    templates.find(|template| evaluate(template, &LabelSet::new(), "0").is_none()).map(str::trim)
+}
+
+fn evaluate(template: &str, labels: &LabelSet, value: &str) -> Option<String> {
+    let template = template.trim();
+    // Both `$value | humanize` and `humanize $value` are usual.
+    let parts = template.split_once('|');
+    let parts =
+        parts.or_else(|| template.rsplit_once(' ').map(|(function, name)| (name, function)));
+    let (name, function) = parts.unwrap_or((template, ""));
+    let text = match name.trim() {
+        "$value" | ".Value" => value,
+        name => {
+            let label = name.strip_prefix("$labels.").or_else(|| name.strip_prefix(".Labels."))?;
+            labels.get(label).map_or("", |value| value)
+        }
+    };
+    if function.is_empty() {
+        return Some(text.into());
+    }
+    let number = text.parse().ok().filter(|number: &f64| number.is_finite());
+    let formatted = format_number(function.trim(), number.unwrap_or_default())?;
+    Some(if number.is_some() { formatted } else { text.into() })
+}
+
+fn format_number(function: &str, number: f64) -> Option<String> {
+    const SMALL: [&str; 4] = ["m", "u", "n", "p"];
+    let is_small = number != 0.0 && number.abs() < 1.0;
+    Some(match function {
+        "humanize" if is_small => scaled(number, 1e-3, &SMALL),
+        "humanize" => scaled(number, 1e3, &["k", "M", "G", "T", "P", "E"]),
+        "humanize1024" => scaled(number, 1024.0, &["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"]),
+        "humanizePercentage" => format!("{}%", four_digits(number * 100.0)),
+        "humanizeDuration" if is_small => format!("{}s", scaled(number, 1e-3, &SMALL)),
+        "humanizeDuration" => duration(number),
+        _ => {
+            let digits = function.strip_prefix("printf \"%.")?.strip_suffix("f\"")?;
+            let digits = digits.parse().ok().filter(|digits: &usize| *digits <= 17)?;
+            format!("{number:.digits$}")
+        }
+    })
+}
+
+fn four_digits(number: f64) -> f64 {
+    format!("{number:.3e}").parse().unwrap_or(number)
+}
+
+/// The number with a prefix, each of which is `base` times the one before.
+fn scaled(mut number: f64, base: f64, prefixes: &[&str]) -> String {
+    let mut chosen = "";
+    for prefix in prefixes {
+        let fits = if base < 1.0 { number.abs() >= 1.0 } else { number.abs() < base };
+        if fits {
+            break;
+        }
+        (number, chosen) = (number / base, prefix);
+    }
+    format!("{}{chosen}", four_digits(number))
+}
+
+fn duration(seconds: f64) -> String {
+    let (sign, whole) = (if seconds < 0.0 { "-" } else { "" }, seconds.abs() as u64);
+    if whole < 60 {
+        return format!("{}s", four_digits(seconds));
+    }
+    let parts = [
+        (whole / 86_400, 'd'),
+        (whole / 3_600 % 24, 'h'),
+        (whole / 60 % 60, 'm'),
+        (whole % 60, 's'),
+    ];
+    let parts = parts.iter().skip_while(|(count, _)| *count == 0);
+    let parts: Vec<String> = parts.map(|(count, unit)| format!("{count}{unit}")).collect();
+    format!("{sign}{}", parts.join(" "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn known_templates_are_expanded() {
+        let labels = [("instance".into(), "web-1".into())].into();
+        for (text, value, expanded) in [
+            ("{{ $labels.instance }} has {{$value}} errors", "7", "web-1 has 7 errors"),
+            ("{{ $labels.other }}.", "7", "."),
+            ("{{ $value | humanizePercentage }}", "0.123456", "12.35%"),
+            ("{{ humanize $value }}", "1234567", "1.235M"),
+            ("{{ $value | humanize }}", "0.012", "12m"),
+            ("{{ $value | humanize }}", "0", "0"),
+            ("{{ .Value | humanize1024 }}B", "1048576", "1MiB"),
+            ("{{ $value | humanizeDuration }}", "3605.5", "1h 0m 5s"),
+            ("{{ $value | humanizeDuration }}", "0.25", "250ms"),
+            ("{{ printf \"%.1f\" $value }}", "2.26", "2.3"),
+            ("{{ $labels.instance | humanize }}", "7", "web-1"),
+            ("{{ open", "7", "{{ open"),
+            ("", "7", ""),
+        ] {
+            assert_eq!(&*expand(text, &labels, value), expanded);
+            assert_eq!(unknown(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn other_templates_stay_and_are_found() {
+        for template in ["if $value", "$value | title", "$labels", "$value | humanize | title"] {
+            let text = format!("a {{{{ {template} }}}}");
+            assert_eq!(*expand(&text, &LabelSet::new(), "7"), *text);
+            assert_eq!(unknown(&text), Some(template));
+        }
+    }
+}
