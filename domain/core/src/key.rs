@@ -73,6 +73,8 @@ spaces! {
     USAGE = 16, Usage, "usage";
     /// Forecasts of metrics and their accuracy.
     FORECAST = 17, Forecast, "forecast";
+    /// Who answers for rotations, experiments and stored queries.
+    OWNER = 18, Owner, "owner";
 }
 
 impl Space {

@@ -193,6 +193,9 @@ features! {
     /// The condition of an analysis can have a delay. Older members cannot read such a rollout.
     DELAYED_ANALYSES = 5, "`initialDelay` in the plans of rollouts";
 
+    /// Rotations, experiments and stored queries have owners. Older members would keep the owner of work that they replace.
+    WORK_OWNERS = 5, "owners of rotations, experiments and stored queries";
+
     /// Audit records have typed facts beside their description. Older members would derive another record.
     AUDITED_FACTS = 5, "typed facts in audit records";
 

@@ -38,9 +38,12 @@ pub mod account;
 pub mod request;
 pub mod rows;
 
+mod orphans;
+
 mod description;
 
 pub use cause::Cause;
+pub use orphans::orphans;
 pub use policy::{Alphabet, Policy, Rotator};
 pub use rejection::RotationRejection;
 pub use request::{

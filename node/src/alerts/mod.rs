@@ -22,6 +22,7 @@ mod emergency;
 mod evaluation;
 mod forecast;
 mod metrics;
+mod ownership;
 mod rollout;
 mod service_level;
 mod signal;

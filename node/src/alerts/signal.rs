@@ -11,6 +11,7 @@
 //! | service levels ([`super::service_level`]) | that of the objective | errors use up the budget, or nothing is measured |
 //! | rollouts ([`super::rollout`]) | that of the change | a rollout waits for a person, or was aborted |
 //! | controls ([`super::control`]) | that of the controls | a compliance control fails |
+//! | owners ([`super::ownership`]) | that of the work | the owner of a rotation, a guardrail or a stored query has left |
 //! | drift ([`super::drift`]) | that of the instances | instances use other content than the declared one |
 //!
 //! They are collected by the leader, which first waits until instances and members have reported to it.
@@ -31,7 +32,7 @@ use meridian_proto::api::v1::MemberOverview;
 use prometheus::proto::MetricFamily;
 
 use super::evaluation::UNANSWERED;
-use super::{Shared, budget, control, drift, forecast, rollout, service_level};
+use super::{Shared, budget, control, drift, forecast, ownership, rollout, service_level};
 use crate::authn::unix_ms;
 use crate::background::growth;
 use crate::pipeline::Pipeline;
@@ -59,6 +60,7 @@ const BUDGETS: Id = Id(*b"budgets.........");
 const CONTROLS: Id = Id(*b"controls........");
 const DRIFT: Id = Id(*b"drift...........");
 const FORECASTS: Id = Id(*b"forecasts.......");
+const OWNERS: Id = Id(*b"owners..........");
 const ROLLOUTS: Id = Id(*b"rollouts........");
 const SERVICE_LEVELS: Id = Id(*b"service-levels..");
 const MEASUREMENTS: Id = Id(*b"measurements....");
@@ -217,6 +219,7 @@ impl Signals {
             CONTROLS,
             DRIFT,
             FORECASTS,
+            OWNERS,
             ROLLOUTS,
             SERVICE_LEVELS,
             MEASUREMENTS,
@@ -236,11 +239,12 @@ impl Signals {
     }
 }
 
-/// Information that all members have to answer for. It is collected again every [`ROUNDS`] rounds.
+/// Information that all members have to answer for, or that is costly. It is collected again every [`ROUNDS`] rounds.
 #[derive(Default)]
 struct ClusterSurvey {
     members: Vec<MemberOverview>,
     drift: BTreeMap<TenantName, Vec<ActiveCondition>>,
+    orphans: BTreeMap<TenantName, Vec<ActiveCondition>>,
 }
 
 impl ClusterSurvey {
@@ -255,7 +259,11 @@ impl ClusterSurvey {
                 drift.extend(conditions.map(|conditions| (record.name, conditions)));
             }
         }
-        Self { members, drift }
+        let tenants = shared.pipeline.store.cluster().tenants().into_iter();
+        let orphans = tenants.filter_map(|(record, _)| {
+            Some((record.name, ownership::conditions(&shared.pipeline, record.id)?))
+        });
+        Self { members, drift, orphans: orphans.collect() }
     }
 }
 
@@ -287,6 +295,8 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
             // Without an answer, the alerts stay as they are.
             let drift = survey.drift.get(&name).cloned();
             observations.extend(drift.map(|found| observation(DRIFT, 5 * MINUTE, found)));
+            let orphans = survey.orphans.get(&name).cloned();
+            observations.extend(orphans.map(|found| observation(OWNERS, 0, found)));
             if usage.keys > 0 {
                 let controls = control::conditions(&shared.pipeline, record.id);
                 observations.extend(controls.map(|found| observation(CONTROLS, 0, found)));
@@ -580,6 +590,6 @@ mod tests {
     #[test]
     fn ids_of_signals_are_unique() {
         let known = Signals::default().of(&TenantName::new("a").unwrap()).known;
-        assert_eq!(known.len(), METRICS.len() + 12);
+        assert_eq!(known.len(), METRICS.len() + 13);
     }
 }

@@ -35,6 +35,7 @@
 //! | [`outside`] | those for documents that lead to requests to outside services |
 //! | [`persons`] | authors, and who counts as somebody else |
 //! | [`standing`] | whether authors and approvers still have their permissions |
+//! | [`ownership`] | who answers for work that continues after its author has left |
 //! | [`history`], `history_index`, `record` | records of applied changes |
 //! | [`owned`] | what directories of files have applied last |
 //! | [`news`], [`summary`] | what has happened since a revision, and its effect for a message |
@@ -72,6 +73,7 @@ pub mod news;
 pub mod notes;
 pub mod outside;
 pub mod owned;
+pub mod ownership;
 mod parent_secrets;
 pub mod permissions;
 pub mod persons;

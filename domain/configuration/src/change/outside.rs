@@ -37,14 +37,9 @@ use crate::value::Value;
 
 pub use meridian_alert_rules::DEFAULT_ENDPOINT;
 
-/// The documents that lead to requests as soon as they are stored.
-const PURPOSES: [Purpose; 5] = [
-    Purpose::NotificationChannels,
-    Purpose::AlertRules,
-    Purpose::ServiceLevels,
-    Purpose::PredictiveScaling,
-    Purpose::KeyFigures,
-];
+/// The documents that lead to queries as soon as they are stored.
+pub(super) const QUERYING: [Purpose; 4] =
+    [Purpose::AlertRules, Purpose::ServiceLevels, Purpose::PredictiveScaling, Purpose::KeyFigures];
 
 /// The maximum number of values in these documents that one change can affect.
 const VALUES_MAX: usize = 10_000_000;
@@ -119,12 +114,31 @@ pub(super) fn require(
             uses.add((&before, &after), purpose, at, &target)?;
         }
     }
-    required.extend(uses.endpoints.iter().map(|name| match name {
-        Some(name) => endpoint_permission(Some(rights), name),
-        None => all_endpoints(rights),
-    }));
+    required.extend(endpoint_permissions(rights, &uses.endpoints));
     required.extend(uses.secrets.iter().map(secret_permission));
     Ok(())
+}
+
+/// The permissions for endpoints. `None` stands for one whose name is not certain.
+pub(super) fn endpoint_permissions<'e>(
+    rights: &CompiledRights,
+    endpoints: impl IntoIterator<Item = &'e Option<String>>,
+) -> Vec<Requirement> {
+    let each = endpoints.into_iter().map(|name| match name {
+        Some(name) => endpoint_permission(Some(rights), name),
+        None => all_endpoints(rights),
+    });
+    each.collect()
+}
+
+/// Whether a document with this name can have queries.
+pub(super) fn has_queries(document: &Document) -> bool {
+    purpose_of(document).is_some_and(|purpose| QUERYING.contains(&purpose))
+}
+
+/// The endpoints that the content of such a document queries.
+pub(super) fn queried_endpoints(document: &Document, content: &Value) -> Vec<Option<String>> {
+    purpose_of(document).map(|purpose| endpoints_of(purpose, content)).unwrap_or_default()
 }
 
 /// What the caller answers for after a change.
@@ -168,8 +182,10 @@ impl Uses {
     }
 }
 
+/// The purpose of a document that leads to requests.
 fn purpose_of(document: &Document) -> Option<Purpose> {
-    PURPOSES.into_iter().find(|purpose| purpose.schema() == document.as_str())
+    let mut all = QUERYING.into_iter().chain([Purpose::NotificationChannels]);
+    all.find(|purpose| purpose.schema() == document.as_str())
 }
 
 /// Whether a change can affect one of the documents. Most changes cannot, and need no draft here.

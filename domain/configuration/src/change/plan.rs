@@ -30,7 +30,7 @@ use crate::change::set::ChangeSet;
 use crate::change::standing::{self, Mandate};
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, credentials, draft, inherited, owned,
-    revert, review, secret, waiting,
+    ownership, revert, review, secret, waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -385,7 +385,7 @@ fn commit(
         None => (key_guards, secret::value_ops(reader, &draft, set)?),
     };
     ops.extend(more_ops);
-    let files = owned::ops(set, &now);
+    let files = [owned::ops(set, &now), ownership::of_change(&draft, set, by.principal)?].concat();
     if waiting.is_some() {
         ops.push(delete(&Key::Waiting(set.id.clone())));
     } else if reader.get(&Key::Waiting(set.id.clone()))?.is_some()

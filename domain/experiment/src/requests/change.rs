@@ -3,6 +3,7 @@
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
+use meridian_configuration::change::ownership::{Orphan, Work};
 use meridian_configuration::name::ChangeId;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
@@ -15,7 +16,7 @@ use super::{EXPERIMENTS_MAX, RUNNING_MAX, existing, on_experiment, on_flags};
 use crate::definition::{Definition, ExperimentName};
 use crate::flag_rule::{ChangeContext, FlagRule, RuleChange};
 use crate::rejection::ExperimentRejection;
-use crate::rows;
+use crate::rows::{self, StoredExperiment};
 use crate::state::{Cause, Experiment, Phase};
 
 /// A request of a user.
@@ -31,7 +32,7 @@ pub struct ChangeExperiment {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Operation {
     Create(Definition),
-    /// Enables the rule and begins to count events.
+    /// Enables the rule and begins to count events. If it is running already, the caller becomes the owner of its guardrails.
     Start,
     Stop {
         /// Whether the rule continues to split the users.
@@ -69,6 +70,23 @@ fn with_experiment(
     txn
 }
 
+fn guardrails<'w>(name: &'w ExperimentName, definition: &'w Definition) -> Work<'w> {
+    Work::Experiment(&name.application, name.name(), &definition.environment)
+}
+
+/// The running experiments with guardrails whose owner has left.
+pub fn orphans(view: &dyn View) -> Result<Vec<Orphan>, Rejection> {
+    let mut found = vec![];
+    for StoredExperiment { name, experiment, .. } in rows::read_all(view, None)? {
+        let Experiment { definition, phase, .. } = &experiment;
+        if *phase == Phase::Running && definition.metrics.iter().any(|metric| metric.is_guardrail) {
+            let takeover = format!("meridian experiment start {name}");
+            found.extend(guardrails(&name, definition).orphan(view, takeover)?);
+        }
+    }
+    Ok(found)
+}
+
 impl ChangeExperiment {
     fn context<'a>(&'a self, reason: &'a str) -> ChangeContext<'a> {
         ChangeContext { id: &self.change, reason, bypasses_approval: false }
@@ -102,14 +120,24 @@ impl ChangeExperiment {
             cause: None,
             decision: None,
         };
-        let txn = Txn::guarded(vec![], vec![]);
-        Ok(with_experiment(txn, name, 0, &experiment))
+        let mut txn = with_experiment(Txn::guarded(vec![], vec![]), name, 0, &experiment);
+        txn.success.extend(guardrails(name, definition).take(view, call.principal)?);
+        Ok(txn)
     }
 
     fn start(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         let (name, before) = (&self.name, existing(view, &self.name)?);
         let mut experiment = before.experiment;
+        if experiment.phase == Phase::Running
+            && let Some(owner) =
+                guardrails(name, &experiment.definition).take(view, call.principal)?
+        {
+            return Ok(Txn::guarded(
+                vec![rows::experiment_unchanged(name, before.revision)],
+                vec![owner],
+            ));
+        }
         experiment.start(name, call.now_ms)?;
         self.check_running(view, &experiment.definition)?;
         let definition = experiment.definition.clone();
@@ -179,15 +207,28 @@ impl ChangeExperiment {
         let before = existing(view, &self.name)?;
         before.experiment.check_removal(&self.name)?;
         let guard = rows::experiment_unchanged(&self.name, before.revision);
-        Ok(Txn::guarded(vec![guard], rows::delete_all(&self.name)))
+        let mut ops = rows::delete_all(&self.name);
+        ops.extend(guardrails(&self.name, &before.experiment.definition).release(view)?);
+        Ok(Txn::guarded(vec![guard], ops))
     }
 }
 
 impl FeatureWrite for ChangeExperiment {
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
-        let Operation::Create(definition) = &self.operation else {
-            let write = on_experiment(view, Verb::Write, &self.name)?;
-            return Ok(Requirements::from_iter([write]));
+        let stored = rows::read(view, &self.name).ok().flatten().map(|stored| stored.experiment);
+        let definition = match (&self.operation, &stored) {
+            (Operation::Create(definition), _) => definition,
+            // A new owner needs the permissions of the first one.
+            (Operation::Start, Some(running)) if running.phase == Phase::Running => {
+                &running.definition
+            }
+            _ => {
+                return Ok(Requirements::from_iter([on_experiment(
+                    view,
+                    Verb::Write,
+                    &self.name,
+                )?]));
+            }
         };
         let on = |verb| on_flags(verb, &self.name.application, &definition.environment);
         let mut required = Requirements::from_iter([on(Verb::Write)?]);

@@ -10,7 +10,7 @@ mod change;
 mod count;
 mod read;
 
-pub use self::change::{ChangeExperiment, HaltExperiment, Operation};
+pub use self::change::{ChangeExperiment, HaltExperiment, Operation, orphans};
 pub use self::count::CountEvents;
 pub use self::read::{
     ListExperiments, ReadExperiment, ReportedExperiment, TrackedExperiments, Violation, Violations,

@@ -15,6 +15,7 @@ use std::cell::Cell;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{Exception, Reach};
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_configuration::change::ownership::Work;
 use meridian_configuration::key::Key;
 use meridian_configuration::name::SecretName;
 use meridian_configuration::paths::{any_key, path, secret_path};
@@ -237,14 +238,16 @@ impl ChangeRotation {
             }
             (rotation, 0)
         };
+        let owner = Work::Rotation(secret).take(view, call.principal)?;
         if before.as_ref().is_some_and(|before| before.rotation == rotation) {
             // A new revision would interrupt the leader, which may be rotating the secret.
-            return Ok(Txn::guarded(vec![], vec![]));
+            return Ok(Txn::guarded(vec![], owner.into_iter().collect()));
         }
         let old = before.as_ref().map(|before| &before.rotation.policy);
         claim_target(view, secret, old, policy, &mut guards, &mut ops)?;
         guards.push(rows::rotation_unchanged(secret, revision));
         ops.push(rows::put_rotation(secret, &rotation));
+        ops.extend(owner);
         Ok(Txn::guarded(guards, ops))
     }
 
@@ -279,6 +282,7 @@ impl ChangeRotation {
         }
         let mut ops = vec![rows::delete_rotation(secret)];
         ops.extend(exclusive(&before.rotation.policy).map(rows::delete_owner));
+        ops.extend(Work::Rotation(secret).release(view)?);
         let guards = vec![rows::rotation_unchanged(secret, before.revision)];
         Ok(Txn::guarded(guards, ops))
     }

@@ -16,6 +16,10 @@ pub(super) fn of_request(view: &dyn View, request: &ChangeRotation) -> Reach {
     let present = || stored().map(|stored| properties(&stored.rotation.policy)).unwrap_or_default();
     let replacement = Some(Exception::SecretReplacement);
     let (verb, exception, sides) = match &request.operation {
+        // The approved settings get another owner.
+        Operation::Set(policy) if stored().is_some_and(|it| it.rotation.policy == *policy) => {
+            ("set", None, None)
+        }
         Operation::Set(policy) => ("set", None, Some((present(), properties(policy)))),
         Operation::Remove => ("remove", None, Some((present(), vec![]))),
         Operation::Run { .. } => ("run", replacement, Some((vec![], vec![("run", "now".into())]))),

@@ -1,6 +1,7 @@
 //! Alerts from the query to the receiver, with a Prometheus, a webhook and a PagerDuty on this host.
 
 mod changes;
+mod owners;
 mod permissions;
 
 use std::os::unix::fs::PermissionsExt as _;

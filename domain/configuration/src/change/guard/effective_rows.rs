@@ -57,6 +57,7 @@ fn of_row(space: Space, key: &[u8]) -> Effective {
         | SpaceKind::Experiment
         // Measurements and records.
         | SpaceKind::Alert
+        | SpaceKind::Owner
         | SpaceKind::Subject
         | SpaceKind::FlagUsage
         | SpaceKind::Compliance
