@@ -176,7 +176,11 @@ pub fn read_change_set(
         match &one.edit {
             Some(Wire::Owner(owner)) => read.owner = owner.as_str().into(),
             Some(Wire::Reviewed(at)) => {
-                read.review = Some(ExternalReview::new(&at.commit, &at.url)?);
+                let review = ExternalReview::new(&at.commit, &at.url)?;
+                read.review = Some(match read.review.take() {
+                    Some(earlier) => earlier.join(review)?,
+                    None => review,
+                });
             }
             Some(Wire::AppliedFile(file)) => read.files.push(AppliedFile {
                 object: bytes::Bytes::copy_from_slice(&file.object),

@@ -8,6 +8,7 @@ use meridian_client::config::api;
 use meridian_client::{Client, Kind};
 use meridian_domain::flags::DOCUMENT as FLAGS;
 use meridian_domain::hex::hex;
+use meridian_domain::limits::REASON_BYTES_MAX;
 use serde_json::json;
 
 use super::base::{self, Recorded};
@@ -71,10 +72,10 @@ pub(crate) struct Plan {
 pub(crate) struct Apply {
     #[command(flatten)]
     files: Files,
-    /// Where people have reviewed the files, such as a pull request. It replaces the approvals of environments that accept your reviews
+    /// Where people have reviewed the files, such as a pull request; can be repeated. It replaces the approvals of environments that accept your reviews
     #[arg(long, value_name = "URL", requires = "commit")]
     #[arg(conflicts_with_all = ["propose", "apply_when_approved", "break_glass"])]
-    reviewed_at: Option<String>,
+    reviewed_at: Vec<String>,
     /// The commit that was reviewed there
     #[arg(long, value_name = "HASH", requires = "reviewed_at")]
     commit: Option<String>,
@@ -157,6 +158,19 @@ impl Files {
             }
         }
     }
+}
+
+/// The addresses of reviews, as many as fit. A change that needs no approvals records them only here.
+fn ticket_of(urls: &[String]) -> String {
+    let mut ticket = String::new();
+    for url in urls {
+        if ticket.len() + url.len() < REASON_BYTES_MAX
+            && !ticket.split(' ').any(|known| known == url)
+        {
+            ticket = ticket + url + " ";
+        }
+    }
+    ticket.trim_end().to_owned()
 }
 
 fn report_kept(kept: &[String]) {
@@ -264,13 +278,14 @@ impl Apply {
             _ => self.files.generated_name(),
         };
         let mut set = self.files.change(&self.options, &name, &mut found);
-        if let Some((url, commit)) = self.reviewed_at.clone().zip(self.commit.clone()) {
+        if let Some(commit) = &self.commit {
             if set.ticket.is_empty() {
-                set.ticket.clone_from(&url);
+                set.ticket = ticket_of(&self.reviewed_at);
             }
-            set.edits.push(api::ConfigEdit {
-                edit: Some(api::Edit::Reviewed(api::ExternalReview { commit, url })),
-            });
+            set.edits.extend(self.reviewed_at.iter().map(|url| {
+                let review = api::ExternalReview { commit: commit.clone(), url: url.clone() };
+                api::ConfigEdit { edit: Some(api::Edit::Reviewed(review)) }
+            }));
         }
         if matches!(mode, ChangeMode::DryRun) {
             let found = planned(client, out, set, files).await?;

@@ -8,6 +8,7 @@ mod certificates;
 pub mod configuration;
 pub mod credentials;
 mod etcdctl;
+mod github;
 mod guard;
 mod issuer_rules;
 pub mod jwt;

@@ -1,7 +1,7 @@
-//! The example workflow and the rules of the manual, with a local repository. Only GitHub itself is imitated: its JWTs and `gh`.
+//! The example workflow and the rules of the manual, with `git`, `gh` and a local repository. Only GitHub's servers are imitated.
 
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::sync::Arc;
 
 use axum::routing::get;
 use axum::{Json, Router};
@@ -13,6 +13,7 @@ use serde_json::json;
 use tokio::process::Command;
 
 use super::configuration::run_all;
+use super::github::GitHub;
 use super::jwt::Authority;
 use super::team::{expect, join, start};
 use super::{SecuredMember, within_timeout};
@@ -20,13 +21,14 @@ use super::{SecuredMember, within_timeout};
 const WORKFLOW: &str = include_str!("../../../../client/examples/pull-requests/meridian.yml");
 const MANUAL: &str = include_str!("../../../../docs/pull-requests.md");
 const JOB: &str = "group:github|apply:acme/conf";
-const PULL_REQUEST: &str = "https://git.example/acme/conf/pull/7";
+const PROD: &str = "conf/documents/shop/limits/environment/prod.yaml";
+const WORKFLOW_FILE: &str = ".github/workflows/meridian.yml";
 
-/// The script of a step.
-fn script(step: usize) -> String {
+/// The script of a job.
+fn script(job: &str) -> String {
     let workflow = Format::Yaml.read(WORKFLOW.as_bytes()).unwrap();
-    let at = Pointer::parse(&format!("/jobs/meridian/steps/{step}/run")).unwrap();
-    let Some(Value::Text(text)) = workflow.at(&at) else { panic!("no step {step}") };
+    let at = Pointer::parse(&format!("/jobs/{job}/steps/1/run")).unwrap();
+    let Some(Value::Text(text)) = workflow.at(&at) else { panic!("no job {job}") };
     text.to_string()
 }
 
@@ -35,6 +37,7 @@ struct Repository {
     folder: tempfile::TempDir,
     /// Returns the JWT for the event in its path.
     token_url: String,
+    github: Arc<GitHub>,
 }
 
 impl Repository {
@@ -54,29 +57,29 @@ impl Repository {
         ];
         run_all(&secured, &rules).await;
         let mut router = Router::new();
-        for (event, reference) in
-            [("push", "refs/heads/main"), ("pull_request", "refs/pull/7/merge")]
-        {
+        for (job, event, reference, file) in [
+            ("push", "push", "refs/heads/main", WORKFLOW_FILE),
+            ("other", "push", "refs/heads/main", ".github/workflows/tests.yml"),
+            ("pull_request", "pull_request", "refs/pull/7/merge", WORKFLOW_FILE),
+        ] {
             let value = authority.sign(&json!({
                 "iss": "https://token.actions.githubusercontent.com", "aud": "meridian", "sub": format!("repo:acme@65/conf@74:{event}"),
-                "repository": "acme/conf", "repository_owner_id": "65", "ref": reference, "event_name": event, 
+                "repository": "acme/conf", "repository_owner_id": "65", "ref": reference, "event_name": event,
+                "workflow_ref": format!("acme/conf/{file}@{reference}"),
                 "iat": unix_ms() / 1000, "exp": unix_ms() / 1000 + 600,
             }));
             let answer = move || std::future::ready(Json(json!({"value": value})));
-            router = router.route(&format!("/{event}"), get(answer));
+            router = router.route(&format!("/{job}"), get(answer));
         }
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let token_url = format!("http://{}", listener.local_addr().unwrap());
         tokio::spawn(async move { axum::serve(listener, router).await });
-        let gh = folder.path().join("gh");
-        let answers = format!(
-            "#!/bin/sh\nif [ \"$1\" = api ]; then echo {PULL_REQUEST}; else cat \"$5\"; fi\n"
-        );
-        std::fs::write(&gh, answers).unwrap();
-        std::fs::set_permissions(&gh, std::fs::Permissions::from_mode(0o755)).unwrap();
-        let repository = Self { secured, folder, token_url };
-        let init = "git init -q --bare ../origin && git init -q -b main && git remote add origin ../origin";
-        assert!(repository.job("push", init).await.0);
+        let github = GitHub::start(&folder.path().join("github"));
+        let repository = Self { secured, folder, token_url, github };
+        let init = "git init -q --bare ../origin; git init -q -b main; git remote add origin ../origin
+            git config user.name ann; git config user.email ann@example.com; mkdir -p .github/workflows
+            gh config set http_unix_socket $HOME/github";
+        repository.expect("push", init, "ok").await;
         repository
     }
 
@@ -84,16 +87,11 @@ impl Repository {
     async fn job(&self, event: &str, script: &str) -> (bool, String) {
         let folder = self.folder.path();
         let programs = Path::new(env!("CARGO_BIN_EXE_meridian")).parent().unwrap();
-        let path = format!(
-            "{}:{}:{}",
-            folder.display(),
-            programs.display(),
-            std::env::var("PATH").unwrap()
-        );
+        let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());
         let script = format!("GITHUB_SHA=$(git rev-parse -q --verify HEAD || true)\n{script}");
         let mut command = Command::new("bash");
         command
-            .args(["-e", "-c", &script])
+            .args(["-eo", "pipefail", "-c", &script])
             .current_dir(folder.join("work"))
             .env_clear()
             .kill_on_drop(true);
@@ -109,7 +107,11 @@ impl Repository {
             ("ACTIONS_ID_TOKEN_REQUEST_TOKEN", "of-the-job"),
             ("GITHUB_ACTIONS", "true"),
             ("GITHUB_REPOSITORY", "acme/conf"),
-            ("GITHUB_HEAD_REF", "sale"),
+            ("GH_HOST", "github.localhost"),
+            ("GH_TOKEN", "of-the-job"),
+            ("GH_NO_UPDATE_NOTIFIER", "1"),
+            ("NUMBER", "7"),
+            ("OWNER", "files"),
         ]);
         let output = within_timeout(command.output()).await.unwrap();
         (
@@ -125,22 +127,47 @@ impl Repository {
         assert!(succeeded == (result == "ok") && output.contains(text), "{expected}: {output}");
     }
 
-    async fn merge(&self, file: &str, text: &str) {
-        std::fs::write(self.folder.path().join("work/conf").join(file), text).unwrap();
-        let push = "git add -A; git -c user.name=ann -c user.email=ann@example.com commit -qm 'More items'; git push -q origin main";
-        self.expect("push", push, "ok").await;
+    /// Pushes a commit to main, and returns its hash.
+    async fn push(&self, file: &str, text: &str) -> String {
+        std::fs::write(self.folder.path().join("work").join(file), text).unwrap();
+        let push =
+            "git add -A; git commit -qm 'More items'; git push -q origin main; git rev-parse HEAD";
+        let (succeeded, output) = self.job("push", push).await;
+        assert!(succeeded, "{output}");
+        output.trim().to_owned()
+    }
+
+    /// The same as the end of a pull request. Returns its address.
+    async fn merge(&self, file: &str, text: &str) -> String {
+        self.github.open(&self.push(file, text).await, true)
+    }
+
+    /// Checks that the last change has recorded the present commit, and exactly these pull requests.
+    async fn expect_reviews(&self, urls: &[&str]) {
+        let (urls, head) = (urls.join(" "), self.job("push", "git rev-parse HEAD").await.1);
+        let (_, history) = self.job("push", "meridian config history -o json").await;
+        let history: serde_json::Value = serde_json::from_str(&history).unwrap();
+        let last = &history["changes"][0];
+        assert_eq!(last["review"]["text"], format!("commit {} at {urls}", head.trim()));
+        assert_eq!(
+            (&last["exception"], &last["ticket"]),
+            (&json!("reviewed-elsewhere"), &json!(urls))
+        );
+    }
+
+    async fn accept_reviews(&self) {
+        let declare = format!("env change prod --accept-reviews-of {JOB} --break-glass -m setup");
+        run_all(&self.secured, &[&declare]).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "with tools: git"]
+#[ignore = "with tools: git, gh, jq"]
 async fn a_merge_changes_production_if_it_accepts_the_reviews_of_the_job() {
-    const PROD: &str = "documents/shop/limits/environment/prod.yaml";
     let repository = Repository::start().await;
-    let (secured, plan, apply) = (&repository.secured, script(1), script(2));
+    let (secured, apply) = (&repository.secured, script("apply"));
     let root = &*secured.root;
-    repository.merge(PROD, "max: 2\n").await;
-    repository.expect("pull_request", &plan, "ok needs 1 approval").await;
+    let first = repository.merge(PROD, "max: 2\n").await;
     repository.expect("push", &apply, "no approval").await;
 
     let declare = format!("env change prod --accept-reviews-of {JOB}");
@@ -149,7 +176,7 @@ async fn a_merge_changes_production_if_it_accepts_the_reviews_of_the_job() {
         join(secured, "ap", &["meridian:approver"]).await,
     );
     let claim = format!(
-        "apply -f {}/work/conf --reviewed-at {PULL_REQUEST} --commit 0a1b2c3",
+        "apply -f {}/work/conf --reviewed-at {first} --commit 0a1b2c3",
         repository.folder.path().display()
     );
     let steps = [
@@ -161,30 +188,91 @@ async fn a_merge_changes_production_if_it_accepts_the_reviews_of_the_job() {
         (&editor, &claim, "no approval"),
     ];
     expect(secured, &steps).await;
-    repository.expect("pull_request", &apply, "no permission denied").await;
+    for job in ["pull_request", "other"] {
+        repository.expect(job, &apply, "no permission denied").await;
+    }
     repository.expect("push", "meridian apply -f conf", "no approval").await;
     repository.expect("push", &apply, "ok 1 edit").await;
-    repository.expect("push", &apply, "ok no differences").await;
-    let record = "meridian -o json config history shop/limits | tr -d ' \\n' | grep -F \"commit${GITHUB_SHA}at\" | grep -F reviewed-elsewhere";
-    repository.expect("push", record, &format!("ok {PULL_REQUEST}")).await;
+    repository.expect("push", &apply, "ok applied already").await;
+    repository.expect_reviews(&[&first]).await;
     repository.expect("push", "test -z \"$(meridian -o simple change exceptions)\"", "ok").await;
 
     repository.merge(PROD, "max: 3\n").await;
     repository.expect("push", &apply, "ok 1 edit").await;
-    repository
-        .expect(
-            "push",
-            &format!("git checkout -q HEAD~1\ntrap 'git checkout -q main' EXIT\n{apply}"),
-            "ok newer configuration",
-        )
-        .await;
-    repository.merge("environments.yaml", "dev: {}\nprod: {}\n").await;
+    let earlier = format!("git checkout -q HEAD~1\ntrap 'git checkout -q main' EXIT\n{apply}");
+    repository.expect("push", &earlier, "ok newer configuration").await;
+    repository.merge("conf/environments.yaml", "dev: {}\nprod: {}\n").await;
     repository.expect("push", &apply, "no approval").await;
-    repository.merge("environments.yaml", "dev: {}\nprod: {approvals: 1}\n").await;
+    repository.merge("conf/environments.yaml", "dev: {}\nprod: {approvals: 1}\n").await;
     repository.merge(PROD, "max: 4\n").await;
     run_all(secured, &["freeze now --env prod --reason outage"]).await;
     repository.expect("push", &apply, "no frozen").await;
     expect(secured, &[(root, "config get shop/limits --env prod", "ok max: 3")]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: git, gh, jq"]
+async fn every_merged_pull_request_is_recorded_and_a_direct_push_is_not_applied() {
+    let (repository, apply) = (Repository::start().await, script("apply"));
+    repository.accept_reviews().await;
+    let first = repository.merge(PROD, "max: 2\n").await;
+    repository.expect("push", &apply, "ok").await;
+    repository.expect_reviews(&[&first]).await;
+
+    // The job of the first one is skipped. The commit between them is not about the configuration.
+    let skipped = repository.merge(PROD, "max: 3\n").await;
+    repository.push("README.md", "Configuration\n").await;
+    let next = repository.merge(PROD, "max: 4\n").await;
+    repository.expect("push", &apply, "ok").await;
+    repository.expect_reviews(&[&skipped, &next]).await;
+
+    let direct = repository.push(PROD, "max: 5\n").await;
+    let refused = format!("no {direct} has no merged pull request");
+    repository.expect("push", &apply, &refused).await;
+    repository.github.open(&direct, false);
+    // Only the records of the job itself say what it has applied.
+    let claim = format!(
+        "job=$(meridian access whoami -o json | jq -r .actor)
+        MERIDIAN_TOKEN={} meridian config set shop/other /a 1 --env dev --propose=apply-files-0a1b2c3d --ticket $job -m '(commit {direct})'",
+        repository.secured.root
+    );
+    repository.expect("push", &claim, "ok").await;
+    run_all(&repository.secured, &["change apply apply-files-0a1b2c3d"]).await;
+    let later = repository.merge(PROD, "max: 6\n").await;
+    repository.expect("push", &apply, &refused).await;
+
+    let accepted = repository.merge(WORKFLOW_FILE, &direct).await;
+    repository.expect("push", &format!("REVIEWED_UNTIL={direct}\n{apply}"), "ok 1 edit").await;
+    repository.expect_reviews(&[&later, &accepted]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: git, gh, jq"]
+async fn the_plan_replaces_only_its_own_comment() {
+    let (repository, plan) = (Repository::start().await, script("plan"));
+    let others = [
+        ("ann", "<!-- meridian plan files -->\nquoted"),
+        ("github-actions[bot]", "<!-- meridian plan files-eu -->\nanother directory"),
+        ("github-actions[bot]", "Coverage: 80 %"),
+    ];
+    for (round, (text, result, shown)) in [
+        ("max: 2\n", "ok", "needs 1 approval"),
+        ("max: 7531\n", "ok", "7531"),
+        ("max: [\n", "no", "The plan has failed"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        for (user, body) in others {
+            repository.github.comment(user, body);
+        }
+        repository.push(PROD, text).await;
+        repository.expect("pull_request", &plan, result).await;
+        let mut comments = repository.github.comments();
+        let own = comments.remove(others.len());
+        assert!(own.starts_with("<!-- meridian plan files -->\n") && own.contains(shown), "{own}");
+        assert_eq!(comments, others.map(|(_, body)| body).repeat(round + 1));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -22,11 +22,14 @@ use crate::row::RefusalState;
 /// The maximum length of an address and of the name of a program, in bytes.
 const TEXT_BYTES_MAX: usize = 512;
 
-/// Where people have reviewed a change.
+/// The maximum number of addresses of one change.
+const URLS_MAX: usize = 256;
+
+/// Where people have reviewed a change. One commit can contain several pull requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExternalReview {
     commit: Box<str>,
-    url: Box<str>,
+    urls: Vec<Box<str>>,
 }
 
 impl ExternalReview {
@@ -40,14 +43,35 @@ impl ExternalReview {
             let what = "the address of the review, as an https:// URL";
             return Err(ConfigRejection::Incomplete { what });
         }
-        Ok(Self { commit: commit.into(), url: url.into() })
+        Ok(Self { commit: commit.into(), urls: vec![url.into()] })
+    }
+
+    /// Adds the addresses of another review of the same commit.
+    pub fn join(mut self, other: Self) -> Result<Self, ConfigRejection> {
+        if self.commit != other.commit {
+            return Err(ConfigRejection::Incomplete {
+                what: "the same commit for all its reviews",
+            });
+        }
+        for url in other.urls {
+            if !self.urls.contains(&url) {
+                self.urls.push(url);
+            }
+        }
+        if self.urls.len() > URLS_MAX {
+            return Err(ConfigRejection::TooMany {
+                what: "reviews of one change",
+                limit: URLS_MAX,
+            });
+        }
+        Ok(self)
     }
 }
 
 /// The text in the record of the exception.
 impl std::fmt::Display for ExternalReview {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "commit {} at {}", self.commit, self.url)
+        write!(f, "commit {} at {}", self.commit, self.urls.join(" "))
     }
 }
 
@@ -135,6 +159,20 @@ mod tests {
         for other in ["ci", "user:ann", "token:1-9f3c", "program:", "group:deploy", "anonymous"] {
             assert!(check_program(other).is_err(), "{other}");
         }
+    }
+
+    #[test]
+    fn the_reviews_of_one_commit_are_joined_up_to_a_limit() {
+        let review = |commit, number| ExternalReview::new(commit, &format!("https://g/{number}"));
+        let joined = |commit, numbers: Vec<usize>| {
+            let first = review("0a1b2c3", 0)?;
+            numbers.into_iter().try_fold(first, |all, number| all.join(review(commit, number)?))
+        };
+        let text = joined("0a1b2c3", vec![1, 0, 1]).map(|review| review.to_string());
+        assert_eq!(text, Ok("commit 0a1b2c3 at https://g/0 https://g/1".into()));
+        assert!(joined("0a1b2c4", vec![1]).is_err());
+        assert!(joined("0a1b2c3", (1..URLS_MAX).collect()).is_ok());
+        assert!(joined("0a1b2c3", (1..=URLS_MAX).collect()).is_err());
     }
 
     #[test]
