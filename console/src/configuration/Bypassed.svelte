@@ -5,13 +5,15 @@
   import Ticket from './Ticket.svelte';
 
   const { change }: { change: Applied } = $props();
-  const [, commit, address] = $derived(/^commit (\S+) at (\S+)$/.exec(change.review?.text ?? '') ?? []);
+  const [, commit, addresses] = $derived(/^commit (\S+) at (.+)$/.exec(change.review?.text ?? '') ?? []);
 </script>
 
 {#if change.exception === REVIEWED_ELSEWHERE}
   <p class="data">
-    <State tone="good"><span>{#if commit && address}Reviewed at <Ticket ticket={address} />, commit <code>{commit}</code>{:else}Reviewed elsewhere: {change.review?.text}{/if}</span></State>
+    <State tone="good"><span>{#if commit && addresses}Reviewed at {#each addresses.split(' ') as address (address)}<Ticket ticket={address} />{', '}{/each}commit <code>{commit}</code>{:else}Reviewed elsewhere: {change.review?.text}{/if}</span></State>
   </p>
+{:else if change.exception === 'forecast-scaling'}
+  <p class="data"><State tone="good">Within the approved range of the forecast</State></p>
 {:else if change.bypassed.length > 0}
   <p class="data"><State tone="warning">Approvals were bypassed: {change.bypassed.join(', ')}</State></p>
 {/if}

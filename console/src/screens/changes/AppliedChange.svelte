@@ -72,7 +72,7 @@
               <div>
                 <dt>Reviewed by</dt>
                 <dd class="data">
-                  {#if found.review}<bdi>{personOf(found.review.who_name || found.review.who)}</bdi>, <When unixMs={found.review.unix_ms} />{found.review.text ? `: ${found.review.text}` : ''}{:else}nobody yet{/if}
+                  {#if found.review}<bdi>{personOf(found.review.who_name || found.review.who)}</bdi>, <When unixMs={found.review.unix_ms} />{found.review.text ? `: ${found.review.text}` : ''}{:else if found.exception === 'forecast-scaling'}not needed{:else}nobody yet{/if}
                 </dd>
               </div>
             {/if}

@@ -22,6 +22,7 @@ const STATES: Record<string, [Tone, string]> = {
   unanswered: ['warning', 'cannot read the metric'],
   fallback: ['warning', 'uses the fallback'],
   disabled: ['bad', 'repeats last week'],
+  blocked: ['bad', 'cannot write its value'],
   suspended: ['warning', 'is suspended'],
 };
 export const stateOf = ({ state }: Forecast): [Tone, string] => STATES[state] ?? ['neutral', state];
