@@ -183,9 +183,8 @@ features! {
     /// Further built-in roles. Older members would allow their holders nothing.
     NARROW_ROLES = 5, "the roles meridian:flag-stopper and meridian:attester";
 
-    /// Further settings of environments can wait for approvals, and a review elsewhere can have several addresses. Older members
-    /// cannot read such changes.
-    GUARDED_SETTINGS = 5, "waiting changes of the metadata of secrets, and several pull requests as the review of one change";
+    /// Further settings of environments can wait for approvals. Older members cannot read such changes.
+    GUARDED_SETTINGS = 5, "waiting changes of the metadata of secrets";
 
     /// The range of a forecast is approved once. Older members cannot read the exception that its changes use.
     APPROVED_FORECASTS = 5, "forecasts that scale a protected environment unattended";

@@ -237,6 +237,7 @@ async fn a_halt_reaches_all_tenants_and_the_report_of_a_revision_stays_the_same(
 async fn the_timeline_of_an_environment_leaves_out_the_others() {
     use crate::access::SecuredMember;
     use crate::access::configuration::{run, run_all};
+    use crate::access::team::join;
 
     let secured = SecuredMember::start().await;
     let setup = ["env create base", "env create prod --parent base", "env create eu --parent prod"];
@@ -257,14 +258,19 @@ async fn the_timeline_of_an_environment_leaves_out_the_others() {
         &["incident open slow --severity 3 --env prod", "incident open slow --severity 3"],
     )
     .await;
+    let auditor = join(&secured, "aud", &["meridian:auditor", "meridian:reader"]).await;
     for (number, has_dev) in [(1, false), (2, true)] {
-        let (_, text) = run(&secured, &secured.root, &format!("incident timeline {number}")).await;
+        let (_, text) = run(&secured, &auditor, &format!("incident timeline {number}")).await;
         for (name, expected) in [("base", true), ("prod", true), ("eu", true), ("dev", has_dev)] {
             let found = [format!("in-{name}"), format!("rollout of to-{name}")]
                 .map(|it| text.contains(&it));
             assert_eq!(found, [expected; 2], "{name}: {text}");
         }
-        assert!(!text.contains("changed the configuration"), "{text}");
+        // The audit trail does not bring back what was left out.
+        assert!(
+            text.contains("proposed to-prod") && !text.contains("changed the configuration"),
+            "{text}"
+        );
     }
     secured.member.stop().await;
 }

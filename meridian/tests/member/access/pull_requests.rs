@@ -156,8 +156,14 @@ impl Repository {
     }
 
     async fn accept_reviews(&self) {
-        let declare = format!("env change prod --accept-reviews-of {JOB} --break-glass -m setup");
-        run_all(&self.secured, &[&declare]).await;
+        let (secured, root) = (&self.secured, &*self.secured.root);
+        let approver = join(secured, "ap", &["meridian:approver"]).await;
+        let steps = [
+            (root, &*format!("env change prod --accept-reviews-of {JOB} --propose=declare"), "ok"),
+            (&approver, "change approve declare", "ok"),
+            (root, "change apply declare", "ok"),
+        ];
+        expect(secured, &steps).await;
     }
 }
 
