@@ -10,7 +10,9 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost::Message as _;
-use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, MethodDescriptor, SerializeOptions};
+use prost_reflect::{
+    DeserializeOptions, DynamicMessage, Kind, MessageDescriptor, MethodDescriptor, SerializeOptions,
+};
 use serde_json::Value;
 use tokio::runtime::Runtime;
 use tonic::Status;
@@ -19,7 +21,7 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::{Channel, Endpoint};
 
 /// A member that does not answer for this long is broken.
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub const TIMEOUT: Duration = Duration::from_secs(120);
 /// Some streams have nothing to say.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -41,8 +43,11 @@ pub struct Api {
 
 impl Api {
     pub fn connect(url: &str) -> Self {
+        Self::to(&Endpoint::from_shared(url.to_owned()).unwrap())
+    }
+
+    pub fn to(endpoint: &Endpoint) -> Self {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let endpoint = Endpoint::from_shared(url.to_owned()).unwrap();
         let channel = runtime.block_on(endpoint.connect()).unwrap();
         Self { runtime, channel }
     }
@@ -107,9 +112,8 @@ pub fn number(value: &Value) -> u64 {
 }
 
 fn encode(of: &MessageDescriptor, request: &Value) -> DynamicMessage {
-    let mut value = request.clone();
-    convert_bytes(of, &mut value, |text| STANDARD.encode(text));
-    let message = DynamicMessage::deserialize(of.clone(), value);
+    let message =
+        DynamicMessage::deserialize(of.clone(), with_bytes_as_base64(of, request.clone()));
     message.unwrap_or_else(|error| panic!("{request} is no {}: {error}", of.name()))
 }
 
@@ -118,6 +122,20 @@ fn decode(of: &MessageDescriptor, message: &DynamicMessage) -> Value {
         SerializeOptions::new().use_proto_field_name(true).stringify_64_bit_integers(false);
     let value = message.serialize_with_options(serde_json::value::Serializer, &options);
     with_bytes_as_text(of, value.unwrap())
+}
+
+/// Gives the response of an HTTP route the form of that of its method. One with a form of its own stays as it is.
+pub fn response_of(method: &str, response: Value) -> Value {
+    let (of, options) = (METHODS[method].output(), DeserializeOptions::new());
+    let options = options.deny_unknown_fields(false);
+    let message = DynamicMessage::deserialize_with_options(of.clone(), &response, &options);
+    message.map_or(response, |message| decode(&of, &message))
+}
+
+/// Converts a message to the standard JSON form.
+pub fn with_bytes_as_base64(of: &MessageDescriptor, mut message: Value) -> Value {
+    convert_bytes(of, &mut message, |text| STANDARD.encode(text));
+    message
 }
 
 /// Converts a message from the standard JSON form, in which bytes are Base64.

@@ -6,13 +6,16 @@
 //!                              oracle: who is behind each credential, what programs in `prod` get, the history
 //! ```
 //!
-//! The [oracle] checks five properties after each step. A sequence that violates one is shrunk to a [script].
+//! The [oracle] checks five properties after each step. A sequence that violates one is shrunk to a [script]. The scripts in
+//! `tours/` take the routes that no story needs, under the same oracle.
 //!
 //! | variable | effect |
 //! |---|---|
 //! | `MODEL_MINUTES=60` | runs new sequences for this long, instead of the usual ones |
 //! | `MODEL_SEEDS=100..200` | runs these sequences |
 //! | `MODEL_SHRINK=no` | only lists the violations |
+//! | `MODEL_IGNORE=report,budget` | goes on after violations of rules with these words, so that a known gap does not hide others |
+//! | `MODEL_KEEP=FOLDER` | writes the script of each sequence there, with the refusals |
 //! | `MODEL_SCRIPT=FILE` | replays a script, and prints the answers |
 //! | `MODEL_PROGRAM=FILE` | tests another build of the program |
 
@@ -25,10 +28,13 @@
 )]
 
 mod api;
+mod commands;
+mod http;
 mod member;
 mod oracle;
 mod outside;
 mod reach;
+mod routes;
 mod script;
 mod search;
 mod session;
@@ -37,13 +43,17 @@ mod stories;
 #[path = "../member/access/table.rs"]
 mod table;
 mod tenant;
+mod variables;
 
 use std::env::var;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::member::Member;
 use crate::reach::Reached;
-use crate::search::search;
+use crate::script::Step;
+use crate::search::{in_parallel, search};
+use crate::session::Outcome;
 
 /// The number of sequences of an ordinary run.
 const SEQUENCES: u64 = 32;
@@ -58,6 +68,7 @@ fn nothing_reaches_production_unseen() {
         let steps = script::parse(&std::fs::read_to_string(path).unwrap());
         let outcome = session::replay(&Member::start(), &steps);
         println!("{}", script::print(&outcome.steps));
+        println!("{}", outcome.reached);
         assert_eq!(outcome.violation, None);
     } else if let Ok(seeds) = var("MODEL_SEEDS") {
         let (first, end) = seeds.split_once("..").expect("MODEL_SEEDS is FIRST..END");
@@ -73,17 +84,39 @@ fn nothing_reaches_production_unseen() {
 #[test]
 fn gaps_that_were_found_stay_closed() {
     let member = Member::start();
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/model/found");
-    for file in std::fs::read_dir(folder).unwrap() {
-        let path = file.unwrap().path();
-        let steps = script::parse(&std::fs::read_to_string(&path).unwrap());
-        assert_eq!(session::replay(&member, &steps).violation, None, "{}", path.display());
+    replay_all("found", |steps| session::replay(&member, steps));
+}
+
+/// Replays the scripts of a folder, and returns what they have reached.
+fn replay_all(folder: &str, replay: impl Fn(&[Step]) -> Outcome + Sync) -> Reached {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/model").join(folder);
+    let paths: Vec<_> = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
+    let read = |path| script::parse(&std::fs::read_to_string(path).unwrap());
+    let outcomes = in_parallel(&paths, |path| replay(&read(path.clone())));
+    let (mut reached, mut violations) = (Reached::default(), String::new());
+    for (path, outcome) in paths.iter().zip(outcomes) {
+        if let Some(violation) = outcome.violation {
+            violations += &format!("{}: {violation}\n", path.display());
+        }
+        reached.add(outcome.reached);
     }
+    assert!(violations.is_empty(), "{violations}");
+    reached
+}
+
+/// Tours change the cluster, so each has a member of its own.
+fn tours() -> Reached {
+    replay_all("tours", |steps| session::replay(&Member::start(), steps))
 }
 
 fn ordinary_run() {
     let member = Member::start();
-    let mut reached = search(&member, 0..SEQUENCES);
+    let mut reached = std::thread::scope(|scope| {
+        let tours = scope.spawn(tours);
+        let mut reached = search(&member, 0..SEQUENCES);
+        reached.add(tours.join().unwrap());
+        reached
+    });
     for first in (SEQUENCES..SEQUENCES_MAX).step_by(search::PARALLEL) {
         if reached.missing().is_empty() {
             break;
@@ -95,7 +128,7 @@ fn ordinary_run() {
 }
 
 fn long_run(duration: Duration) {
-    let (start, mut reached) = (Instant::now(), Reached::default());
+    let (start, mut reached) = (Instant::now(), tours());
     let mut first = SEQUENCES;
     while start.elapsed() < duration {
         reached.add(search(&Member::start(), first..first + SEQUENCES_PER_MEMBER));

@@ -1,4 +1,5 @@
-//! The systems around a member: an identity provider, and a service that receives notifications and requests of runbooks.
+//! The systems around a member: an identity provider, a certificate authority, and a service that receives notifications and requests
+//! of runbooks, and answers queries like Prometheus.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -8,6 +9,9 @@ use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use parking_lot::Mutex;
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, KeyUsagePurpose, SanType,
+};
 use serde_json::{Value, json};
 
 use crate::session::unix_ms;
@@ -20,13 +24,18 @@ impl IdentityProvider {
         Self(Ed25519KeyPair::generate().unwrap())
     }
 
-    /// The trust settings for issuers with these names. `$keys` stands for [`Self::keys`].
+    /// The trust settings for issuers with these names, for that of CI jobs, and for certificates. `$keys` stands for [`Self::keys`].
     pub fn trust(names: &[&str]) -> Value {
         let issuer = |name: &&str| {
             json!({"name": name, "issuer": format!("https://{name}.example"), "keys": "$keys",
                 "audiences": ["meridian"], "algorithms": ["EdDSA"], "groups_claim": "groups"})
         };
-        json!({"trust": {"issuers": names.iter().map(issuer).collect::<Vec<_>>()}})
+        let mut jobs = issuer(&"ci");
+        jobs["groups_claim"] = "".into();
+        jobs["rules"] = json!({"require": [{"claim": "owner", "values": ["acme"]}], "group_rules": [
+            {"group": "plan"}, {"group": "apply", "when": [{"claim": "ref", "values": ["main"]}]}]});
+        let issuers: Vec<_> = names.iter().map(issuer).chain([jobs]).collect();
+        json!({"trust": {"issuers": issuers, "domains": ["people.example"]}})
     }
 
     /// The JWK set.
@@ -35,19 +44,43 @@ impl IdentityProvider {
         json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "key", "x": x}]}).to_string()
     }
 
-    /// A JWT for a subject such as `idp|kim`.
-    pub fn sign(&self, subject: &str, groups: &[&str]) -> String {
+    /// A JWT for a subject such as `idp|kim`, with further claims.
+    pub fn sign(&self, subject: &str, mut claims: Value) -> String {
         let (issuer, name) = subject.split_once('|').unwrap();
         let now = unix_ms() / 1000;
-        let claims = json!({"iss": format!("https://{issuer}.example"), "aud": "meridian",
-            "sub": name, "groups": groups, "nbf": now - 1, "exp": now + 12 * 3600});
+        let usual = json!({"iss": format!("https://{issuer}.example"), "aud": "meridian",
+            "sub": name, "nbf": now - 1, "exp": now + 12 * 3600});
+        claims.as_object_mut().unwrap().extend(usual.as_object().unwrap().clone());
         let parts = [json!({"alg": "EdDSA", "kid": "key"}), claims];
         let signed = parts.map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         format!("{signed}.{}", URL_SAFE_NO_PAD.encode(self.0.sign(signed.as_bytes())))
     }
 }
 
-/// An HTTP server that accepts every request and keeps its text.
+/// Issues the certificates of the member and of its clients.
+pub struct Authority(CertifiedIssuer<'static, KeyPair>);
+
+impl Authority {
+    pub fn new() -> Self {
+        let mut params = CertificateParams::new(vec![]).unwrap();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        Self(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+    }
+
+    pub fn pem(&self) -> String {
+        self.0.pem()
+    }
+
+    /// A certificate and its key, in PEM.
+    pub fn issue(&self, name: SanType) -> [String; 2] {
+        let (key, mut params) = (KeyPair::generate().unwrap(), CertificateParams::default());
+        params.subject_alt_names = vec![name];
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        [params.signed_by(&key, &self.0).unwrap().pem(), key.serialize_pem()]
+    }
+}
+
+/// An HTTP server that keeps the text of every request. It refuses only those for a receiver with the name `gone`.
 pub struct Receiver {
     pub url: String,
     requests: Arc<Mutex<Vec<String>>>,
@@ -62,9 +95,12 @@ impl Receiver {
         std::thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {
                 let Some(requests) = kept.upgrade() else { return };
-                requests.lock().extend(read_request(&stream));
-                let answer =
-                    "HTTP/1.1 202 Accepted\r\nconnection: close\r\ncontent-length: 2\r\n\r\n{}";
+                let Some(request) = read_request(&stream) else { continue };
+                let body = steady_load(&request).unwrap_or_else(|| json!({})).to_string();
+                let status = if request.contains("\"gone\"") { "410 Gone" } else { "200 OK" };
+                requests.lock().push(request);
+                let head = format!("HTTP/1.1 {status}\r\nconnection: close");
+                let answer = format!("{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
                 // The member may have given up.
                 let _ = stream.write_all(answer.as_bytes());
             }
@@ -76,6 +112,19 @@ impl Receiver {
     pub fn requests_from(&self, position: usize) -> Vec<String> {
         self.requests.lock()[position..].to_vec()
     }
+}
+
+/// The answer to a query for a range of time: the load is always 4,000.
+fn steady_load(request: &str) -> Option<Value> {
+    let (_, form) = request.strip_prefix("POST /api/v1/query_range")?.split_once("\r\n\r\n")?;
+    let field = |name: &str| {
+        let text = form.split('&').find_map(|field| field.strip_prefix(name))?;
+        Some(text.parse::<f64>().ok()? as usize)
+    };
+    let times = (field("start=")?..=field("end=")?).step_by(field("step=")?);
+    let values: Vec<Value> = times.map(|at| json!([at, "4000"])).collect();
+    let data = json!({"resultType": "matrix", "result": [{"metric": {}, "values": values}]});
+    Some(json!({"status": "success", "data": data}))
 }
 
 fn read_request(stream: &TcpStream) -> Option<String> {

@@ -1,9 +1,15 @@
 //! Counts the situations that sequences have reached. A test in which every request is refused would pass, too.
+//!
+//! The lists of routes, exceptions, roles and kinds of identities are those of the product, and each entry must be used successfully.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use meridian_domain::access::reach::Exception;
+use meridian_domain::access::{IdentityKind, builtin};
+
 use crate::api::METHODS;
+use crate::routes;
 use crate::stories::samples::EXCLUDED;
 
 /// What a run must reach, and how often.
@@ -16,13 +22,20 @@ const REQUIRED: &[(&str, u64)] = &[
     ("approved rollout", 1),
     ("new environment with own values", 1),
     ("change by a run", 3),
-    ("emergency change", 5),
-    ("kill switch", 1),
-    ("replaced secret", 1),
-    ("rotated secret", 1),
-    ("end of a chaos experiment", 1),
-    ("destroyed keys", 1),
-    ("exchange of tenants", 1),
+    ("emergency-change", 5),
+    ("approved end of a planned freeze", 1),
+    ("approved metadata", 1),
+    ("approved promotion", 1),
+    ("approved copy", 1),
+    ("change by its approval", 1),
+    ("edit that an apply has kept", 1),
+    ("change despite a used-up budget", 1),
+    ("approval of a second identity refused", 1),
+    ("approval of a program refused", 1),
+    ("disabled subject refused", 1),
+    ("message about a change", 1),
+    ("secret in a file of the agent", 1),
+    ("reported change of a child", 3),
     ("reviewed exception", 3),
     ("reported exception", 10),
     ("reported change", 12),
@@ -35,6 +48,8 @@ const REQUIRED: &[(&str, u64)] = &[
 pub struct Reached {
     situations: BTreeMap<String, u64>,
     called: BTreeSet<String>,
+    /// Entries of the product's lists, each after the name of its list.
+    used: BTreeSet<String>,
 }
 
 impl Reached {
@@ -44,7 +59,12 @@ impl Reached {
 
     pub fn call(&mut self, method: &str) {
         self.count("request");
-        self.called.insert(method.to_owned());
+        self.called.extend(METHODS.contains_key(method).then(|| method.to_owned()));
+    }
+
+    /// Notes the successful use of a `route`, `exception`, `role` or `identity`.
+    pub fn used(&mut self, list: &str, entry: &str) {
+        self.used.insert(format!("{list} {entry}"));
     }
 
     pub fn add(&mut self, other: Self) {
@@ -52,17 +72,36 @@ impl Reached {
             *self.situations.entry(situation).or_default() += count;
         }
         self.called.extend(other.called);
+        self.used.extend(other.used);
     }
 
-    /// The situations that were too rare, and the methods that nobody has called.
-    pub fn missing(&self) -> Vec<&'static str> {
+    /// The situations that were too rare, the methods that nobody has called, and the entries that nobody has used.
+    pub fn missing(&self) -> Vec<String> {
         let count = |situation: &str| self.situations.get(situation).copied().unwrap_or(0);
         let rare = REQUIRED.iter().filter(|(situation, needed)| count(situation) < *needed);
         let methods = METHODS.keys().map(String::as_str);
         let unused =
             methods.filter(|name| !self.called.contains(*name) && !EXCLUDED.contains(name));
-        rare.map(|(situation, _)| *situation).chain(unused).collect()
+        let names = rare.map(|(situation, _)| *situation).chain(unused).map(str::to_owned);
+        names.chain(listed().into_iter().filter(|entry| !self.used.contains(entry))).collect()
     }
+}
+
+/// The entries of the product's lists.
+fn listed() -> Vec<String> {
+    let routes = routes::required().into_iter().map(|route| format!("route {route}"));
+    let exceptions = Exception::ALL.map(|exception| format!("exception {}", exception.name()));
+    let roles = builtin::ROLES.iter().map(|role| format!("role meridian:{}", role.name));
+    // A new kind does not compile without its place in this order.
+    let kinds = std::iter::successors(Some(IdentityKind::User), |kind| match kind {
+        IdentityKind::User => Some(IdentityKind::Certificate),
+        IdentityKind::Certificate => Some(IdentityKind::Token),
+        IdentityKind::Token => Some(IdentityKind::Jwt),
+        IdentityKind::Jwt => Some(IdentityKind::BreakGlass),
+        IdentityKind::BreakGlass => None,
+    });
+    let kinds = kinds.map(|kind| format!("identity {}", kind.name()));
+    routes.chain(exceptions).chain(roles).chain(["role root".to_owned()]).chain(kinds).collect()
 }
 
 impl fmt::Display for Reached {
@@ -70,6 +109,9 @@ impl fmt::Display for Reached {
         for (situation, count) in &self.situations {
             writeln!(f, "{count:8} {situation}")?;
         }
-        write!(f, "{:8} of {} methods", self.called.len(), METHODS.len())
+        writeln!(f, "{:8} of {} methods", self.called.len(), METHODS.len())?;
+        let listed = listed();
+        let used = listed.iter().filter(|entry| self.used.contains(*entry)).count();
+        write!(f, "{used:8} of {} routes, exceptions, roles and identities", listed.len())
     }
 }

@@ -6,36 +6,65 @@
 //!   ann Secret.Delete as c2 {"name":"shop/key"}      proposes the write as the change `c2`
 //!   bob Secret.Delete urgently {"name":"shop/key"}   makes the write an emergency change
 //!   idp|kim Change.Plan {"waiting":"c2"}             with a JWT
-//!   cluster Tenant.Swap {"name":"$tenant",..}        an administrator of the cluster
+//!   ann Change.Apply via http {"id":"c2"}            by the method's HTTP route; a path instead of `http` chooses among several
+//!   ann PUT /vault/v1/secret/data/shop in prod {..}  a route without a method; `prod` is the namespace
+//!   ann meridian apply {"file":{"max":1}}            a command
+//!   cluster Tenant.Swap {"name":"$tenant",..}        an administrator of the cluster; `cluster|backup-operator` has only this role
 //!   wait                                             gives the leader time for its work
+//!   wait for TEXT: Forecast.List {}                  repeats a call of the observer until its answer contains the text
 //!   # a comment
 //! ```
 //!
-//! Texts of requests can contain what differs from run to run: `$tenant`, `$other` (a second tenant), `$hash` (of the plan that
-//! the caller saw last), `$keys` (of the identity provider), `$soon` and `$later` (times), and `$id:t1` (the ID of a token).
+//! Texts of requests can contain [variables](crate::variables) for what differs from run to run.
 
 use serde_json::Value;
 
 use crate::api::Answer;
 
 /// The longest part of an answer that a script shows.
-const ANSWER_CHARS_MAX: usize = 160;
+const ANSWER_CHARS_MAX: usize = 200;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
     Call(Call),
     Wait,
+    WaitFor { text: String, method: String, request: Value },
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Call {
     /// The name of the credential.
     pub actor: String,
+    /// A gRPC method, an HTTP verb with a path, or a command.
     pub method: String,
     /// The name of the credential or waiting change that the call creates; empty if there is none.
     pub creates: String,
     pub breaks_glass: bool,
+    /// The HTTP route for a gRPC method; empty if it takes none.
+    pub via: String,
+    /// The environment of a request to Vault's API.
+    pub namespace: String,
     pub request: Value,
+}
+
+impl Call {
+    pub fn new(actor: &str, method: &str, request: Value) -> Self {
+        Self { actor: actor.into(), method: method.into(), request, ..Self::default() }
+    }
+
+    /// Where the response has the secret of a new credential, if the method creates one.
+    pub fn secret_pointer(&self) -> Option<&'static str> {
+        Some(match self.method.as_str() {
+            "Auth.Authenticate" | "BreakGlass.Open" => "/token",
+            "Access.IssueToken" => "/secret",
+            "POST /ui/session" | "POST /ui/session/renew" => "/sessions/0/token",
+            "POST /ui/login" => "/session/token",
+            "POST /vault/v1/auth/jwt/login" | "POST /vault/v1/auth/token/create" => {
+                "/auth/client_token"
+            }
+            _ => return None,
+        })
+    }
 }
 
 pub fn parse(script: &str) -> Vec<Step> {
@@ -44,23 +73,30 @@ pub fn parse(script: &str) -> Vec<Step> {
 }
 
 fn parse_step(line: &str) -> Step {
-    let (head, request) = line.split_at(line.find('{').unwrap_or(line.len()));
-    let (actor, method, creates, breaks_glass) = match head.split_whitespace().collect::<Vec<_>>()[..]
-    {
-        ["wait"] => return Step::Wait,
-        [actor, method] => (actor, method, "", false),
-        [actor, method, "as", creates] => (actor, method, creates, false),
-        [actor, method, "urgently"] => (actor, method, "", true),
-        _ => panic!("this is no step: {line}"),
-    };
+    if line == "wait" {
+        return Step::Wait;
+    }
+    let (head, request) = line.split_at(line.find(" {").or(line.find(" [")).expect(line));
     let request = serde_json::from_str(request).unwrap_or_else(|error| panic!("{line}: {error}"));
-    Step::Call(Call {
-        actor: actor.into(),
-        method: method.into(),
-        creates: creates.into(),
-        breaks_glass,
-        request,
-    })
+    if let Some((text, method)) = head.strip_prefix("wait for ").and_then(|it| it.split_once(": "))
+    {
+        return Step::WaitFor { text: text.into(), method: method.into(), request };
+    }
+    let mut words = head.split_whitespace();
+    let mut call = Call::new(words.next().expect(line), words.next().expect(line), request);
+    if !call.method.contains('.') {
+        call.method += &format!(" {}", words.next().expect(line));
+    }
+    while let Some(word) = words.next() {
+        match word {
+            "urgently" => call.breaks_glass = true,
+            "as" => call.creates = words.next().expect(line).into(),
+            "via" => call.via = words.next().expect(line).into(),
+            "in" => call.namespace = words.next().expect(line).into(),
+            _ => panic!("this is no step: {line}"),
+        }
+    }
+    Step::Call(call)
 }
 
 /// The script of steps, with refusals as comments.
@@ -69,12 +105,16 @@ pub fn print(steps: &[(Step, Answer)]) -> String {
     for (step, answer) in steps {
         script += &match step {
             Step::Wait => "wait\n".to_owned(),
-            Step::Call(Call { actor, method, creates, breaks_glass, request }) => {
-                let manner = match (creates.as_str(), breaks_glass) {
-                    ("", false) => String::new(),
-                    ("", true) => " urgently".to_owned(),
-                    _ => format!(" as {creates}"),
-                };
+            Step::WaitFor { text, method, request } => {
+                format!("wait for {text}: {method} {request}\n")
+            }
+            Step::Call(Call { actor, method, creates, breaks_glass, via, namespace, request }) => {
+                let mut manner = String::from(if *breaks_glass { " urgently" } else { "" });
+                for (word, name) in [("as", creates), ("via", via), ("in", namespace)] {
+                    if !name.is_empty() {
+                        manner += &format!(" {word} {name}");
+                    }
+                }
                 format!("{actor} {method}{manner} {request}\n")
             }
         };
@@ -88,9 +128,11 @@ pub fn print(steps: &[(Step, Answer)]) -> String {
 
 #[test]
 fn a_printed_script_has_the_same_steps() {
-    let script = "root Access.IssueToken as t1 {\"holder\":\"ci\"}\nwait\n\
+    let script = "root Access.IssueToken as t1 via http {\"holder\":\"ci\"}\nwait\n\
+                  wait for used up: Change.Plan {}\nann PUT /vault/a urgently in prod {}\n\
                   idp|kim Change.Plan {\"waiting\":\"c 2\"}\n    # refused: no such change\n";
-    let answers = [Ok(Value::Null), Ok(Value::Null), Err("no such\nchange".to_owned())];
+    let answers =
+        std::iter::repeat_n(Ok(Value::Null), 4).chain([Err("no such\nchange".to_owned())]);
     let steps: Vec<_> = parse(script).into_iter().zip(answers).collect();
     assert_eq!(print(&steps), script);
 }

@@ -10,13 +10,16 @@ use crate::shrink::shrink;
 use crate::{script, session, stories};
 
 /// The number of sequences at the same time. They often wait for the leader.
-pub const PARALLEL: usize = 8;
+pub const PARALLEL: usize = 12;
 
 /// Runs sequences and returns what they have reached. Panics with a shrunk script for each rule that was violated.
 pub fn search(member: &Member, seeds: Range<u64>) -> Reached {
     let seeds: Vec<u64> = seeds.collect();
     let outcomes = in_parallel(&seeds, |seed| {
         let outcome = session::run(member, |session| stories::play(session, *seed));
+        if let Ok(folder) = std::env::var("MODEL_KEEP") {
+            std::fs::write(format!("{folder}/{seed}.txt"), script::print(&outcome.steps)).unwrap();
+        }
         if let Some(violation) = &outcome.violation {
             println!("seed {seed}, step {}: {violation}", outcome.steps.len());
         }

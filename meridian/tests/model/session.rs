@@ -1,21 +1,26 @@
 //! Executes the steps of one sequence in a tenant of its own, and shows each of them to the oracle.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use crate::api::{Answer, Api, text};
-use crate::member::Member;
-use crate::oracle::people::SUBJECTS;
+use crate::api::{self, Answer, Api, text};
+use crate::commands;
+use crate::http::Request;
+use crate::member::{KEY, Member};
+use crate::oracle::identities::{CERTIFICATE, SUBJECTS};
 use crate::oracle::{Event, Oracle, Violation, view};
 use crate::reach::Reached;
+use crate::routes::{declared, tables};
 use crate::script::{Call, Step};
 use crate::tenant::Tenant;
 
 /// The leader looks for work once a second, and repeats a step of a run after two.
 const WAIT_PAUSE: Duration = Duration::from_millis(450);
 const WAIT_PAUSES_MAX: usize = 8;
+/// It looks at budgets and forecasts every ten seconds.
+const WAIT_FOR_MAX: Duration = Duration::from_secs(25);
 
 /// What happened in a sequence. It ends with the first violation.
 pub struct Outcome {
@@ -25,14 +30,18 @@ pub struct Outcome {
 }
 
 pub struct Session<'a> {
-    member: &'a Member,
+    pub member: &'a Member,
     api: &'a Api,
-    tenant: Tenant<'a>,
+    pub tenant: Tenant<'a>,
     /// The tenant `$other`, once a step has named it.
     other: Option<Tenant<'a>>,
-    /// The secrets of credentials, and the IDs of tokens.
-    secrets: BTreeMap<String, String>,
-    ids: BTreeMap<String, String>,
+    pub start_ms: u64,
+    /// By the names of credentials: their secrets, the IDs of tokens, and the cookies of browsers.
+    pub secrets: BTreeMap<String, String>,
+    pub ids: BTreeMap<String, String>,
+    cookies: BTreeMap<String, String>,
+    /// The last response of each method.
+    pub responses: BTreeMap<String, Value>,
     /// The number of requests to outside services that the oracle has seen.
     received: usize,
     steps: Vec<(Step, Answer)>,
@@ -51,16 +60,22 @@ pub fn run(
 ) -> Outcome {
     let api = Api::connect(&member.url);
     let tenant = Tenant::create(member, &api, 1);
-    let jwts =
-        SUBJECTS.map(|(name, group)| (name.to_owned(), member.provider.sign(name, &[group])));
+    let jwts = SUBJECTS.iter().map(|subject| {
+        let claims = serde_json::from_str(subject.claims).unwrap();
+        (subject.name.to_owned(), member.provider.sign(subject.name, claims))
+    });
     let mut session = Session {
         member,
         api: &api,
         oracle: Oracle::new(&tenant),
         tenant,
         other: None,
-        secrets: jwts.into(),
+        start_ms: unix_ms(),
+        // The outside service that sends webhooks.
+        secrets: jwts.chain([("service".to_owned(), KEY.to_owned())]).collect(),
         ids: BTreeMap::new(),
+        cookies: BTreeMap::new(),
+        responses: BTreeMap::new(),
         received: 0,
         steps: vec![],
     };
@@ -84,43 +99,80 @@ impl Session<'_> {
                 self.wait();
                 (None, Ok(Value::Null))
             }
+            Step::WaitFor { text, method, request } => (None, self.wait_for(text, method, request)),
         };
         self.steps.push((step, answer.clone()));
         let event = call.as_ref().map(|call| Event { call, answer: &answer });
         self.oracle.check(&self.tenant, event)?;
         let requests = self.member.receiver.requests_from(self.received);
         self.received += requests.len();
-        self.oracle.check_outside(&requests)?;
+        self.oracle.check_outside(&self.tenant.name, &requests)?;
         Ok(answer)
     }
 
+    pub fn other_tenant(&mut self) -> String {
+        let create = || Tenant::create(self.member, self.api, 1000);
+        self.other.get_or_insert_with(create).name.clone()
+    }
+
     fn call(&mut self, call: &Call) -> Answer {
-        let Call { actor, method, creates, breaks_glass, request } = call;
-        let token = match actor.as_str() {
-            "cluster" => return Tenant::default(self.member, self.api).call(method, request),
-            "-" => "",
+        let name = self.tenant.name.clone();
+        let (tenant, token) = match call.actor.as_str() {
+            "-" | CERTIFICATE => (&*name, String::new()),
+            actor if actor.starts_with("cluster") => ("default", self.member.cluster_token(actor)),
             // A shrunk script can lack the step that created it.
-            _ => self.secrets.get(actor).ok_or("there is no such credential")?,
+            actor => {
+                (&*name, self.secrets.get(actor).ok_or("there is no such credential")?.clone())
+            }
         };
-        let secret_field = match method.as_str() {
-            "Auth.Authenticate" => Some("token"),
-            "Access.IssueToken" => Some("secret"),
-            _ => None,
-        };
+        let response = self.send(tenant, &token, call)?;
+        if let Some(secret) = call.secret_pointer().and_then(|pointer| response.pointer(pointer)) {
+            self.secrets.insert(call.creates.clone(), text(secret).to_owned());
+            self.ids.insert(call.creates.clone(), text(&response["token"]["id"]).to_owned());
+        }
+        self.responses.insert(call.method.clone(), response.clone());
+        Ok(response)
+    }
+
+    fn send(&mut self, tenant: &str, token: &str, call: &Call) -> Answer {
+        let Call { actor, method, creates, breaks_glass, via, namespace, request } = call;
+        let (url, cookie) =
+            (&self.member.url, self.cookies.get(actor).cloned().unwrap_or_default());
         let headers = [
-            ("meridian-tenant", self.tenant.name.as_str()),
+            ("meridian-tenant", tenant),
             ("token", token),
-            ("meridian-propose", if secret_field.is_none() { creates.as_str() } else { "" }),
+            (
+                "meridian-propose",
+                if call.secret_pointer().is_none() { creates.as_str() } else { "" },
+            ),
             ("meridian-break-glass", if *breaks_glass { "true" } else { "" }),
             ("meridian-reason", if *breaks_glass { "outage" } else { "" }),
             ("flagd-selector", "shop/prod"),
+            ("x-vault-namespace", namespace.as_str()),
+            ("sec-fetch-site", if method.contains(" /ui/session") { "same-origin" } else { "" }),
+            ("cookie", cookie.as_str()),
         ];
-        let response = self.api.call(&headers, method, request)?;
-        if let Some(field) = secret_field {
-            self.secrets.insert(creates.clone(), text(&response[field]).to_owned());
-            self.ids.insert(creates.clone(), text(&response["token"]["id"]).to_owned());
+        if method.starts_with("meridian ") {
+            return commands::run(url, tenant, token, call);
         }
-        Ok(response)
+        if method.contains(' ') {
+            let line = method.replace("$tenant", tenant);
+            let response = Request { line, body: request.to_string() }.send(url, &headers);
+            self.cookies.extend(response.cookie.map(|cookie| (creates.clone(), cookie)));
+            if let Some(route) = declared::find(method).filter(|_| response.answer.is_ok()) {
+                self.oracle.reached.used("route", route);
+            }
+            return response.answer;
+        }
+        if actor == CERTIFICATE {
+            return self.member.connect_with_certificate().call(&headers, method, request);
+        }
+        let Some((route, converted)) = tables::convert(via, method, request) else {
+            return self.api.call(&headers, method, request);
+        };
+        let response = converted.send(url, &headers).answer?;
+        self.oracle.reached.used("route", &route);
+        Ok(api::response_of(method, response))
     }
 
     /// Waits until the leader has done something and paused, or has had enough time.
@@ -137,31 +189,18 @@ impl Session<'_> {
         }
     }
 
-    /// Replaces the variables in a part of a request.
-    fn expand(&mut self, call: &Call, value: &Value) -> Value {
-        match value {
-            Value::Array(all) => all.iter().map(|element| self.expand(call, element)).collect(),
-            Value::Object(all) => {
-                all.iter().map(|(name, field)| (name.clone(), self.expand(call, field))).collect()
+    fn wait_for(&self, text: &str, method: &str, request: &Value) -> Answer {
+        let start = Instant::now();
+        loop {
+            let answer = self.tenant.call(method, request);
+            let answer = answer.map_or_else(|error| error, |response| response.to_string());
+            if answer.contains(text) {
+                return Ok(Value::Null);
             }
-            Value::String(variable) => match variable.as_str() {
-                "$soon" => (unix_ms() + 3_000).into(),
-                "$later" => (unix_ms() + 3_600_000).into(),
-                "$keys" => self.member.provider.keys().into(),
-                "$hash" => self.oracle.ledger.shown(call).plan["effect_hash"]
-                    .as_str()
-                    .unwrap_or("-")
-                    .into(),
-                "$other" => {
-                    let create = || Tenant::create(self.member, self.api, 1000);
-                    self.other.get_or_insert_with(create).name.clone().into()
-                }
-                other => match other.strip_prefix("$id:") {
-                    Some(token) => self.ids.get(token).map_or("-", String::as_str).into(),
-                    None => other.replace("$tenant", &self.tenant.name).into(),
-                },
-            },
-            other => other.clone(),
+            if start.elapsed() > WAIT_FOR_MAX {
+                return Err(format!("the last answer was {answer}"));
+            }
+            std::thread::sleep(WAIT_PAUSE);
         }
     }
 }

@@ -7,17 +7,18 @@
 use serde_json::{Value, json};
 
 use crate::api::{Answer, Api};
+use crate::http::Request;
 use crate::member::Member;
 use crate::outside::IdentityProvider;
 
 /// A subject with the role `root`, in every tenant.
-const OBSERVER: &str = "test|observer";
+pub const OBSERVER: &str = "test|observer";
 
 /// A subject that has only the role `meridian:auditor`.
 const AUDITOR: &str = "test|auditor";
 
-/// The environments with a scope tag.
-pub const TAGGED: [&str; 3] = ["staging", "prod", "prod-eu"];
+/// The environments with a scope tag of their own.
+pub const TAGGED: [&str; 2] = ["staging", "prod"];
 
 /// The secrets at the start.
 pub const SECRETS: [&str; 5] =
@@ -27,6 +28,7 @@ pub const SECRETS: [&str; 5] =
 pub struct Tenant<'a> {
     pub name: String,
     api: &'a Api,
+    url: String,
     token: String,
     auditor: String,
 }
@@ -34,8 +36,8 @@ pub struct Tenant<'a> {
 impl<'a> Tenant<'a> {
     fn of(member: &Member, api: &'a Api, name: &str) -> Self {
         let [token, auditor] =
-            [OBSERVER, AUDITOR].map(|subject| member.provider.sign(subject, &[]));
-        Self { name: name.to_owned(), api, token, auditor }
+            [OBSERVER, AUDITOR].map(|subject| member.provider.sign(subject, json!({})));
+        Self { name: name.to_owned(), api, url: member.url.clone(), token, auditor }
     }
 
     /// The tenant whose administrators manage the cluster.
@@ -85,6 +87,17 @@ impl<'a> Tenant<'a> {
     ) -> Answer {
         let headers = [("meridian-tenant", self.name.as_str()), ("token", self.token.as_str())];
         self.api.call(&[headers.as_slice(), more].concat(), method, request)
+    }
+
+    /// Reads the metadata of a path of secrets with Vault's API.
+    pub fn metadata(&self, path: &str, environment: &str) -> Answer {
+        let line = format!("GET /vault/v1/secret/metadata/{path}");
+        let headers = [
+            ("meridian-tenant", self.name.as_str()),
+            ("token", self.token.as_str()),
+            ("x-vault-namespace", environment),
+        ];
+        Request { line, body: String::new() }.send(&self.url, &headers).answer
     }
 
     /// Calls a method that has no reason to fail.

@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use super::people::{Credential, People};
 use super::view::View;
-use crate::api::{list, number};
+use crate::api::{list, number, text};
+use crate::commands::APPLY;
 use crate::script::Call;
 
 #[derive(Clone)]
@@ -17,8 +18,12 @@ pub struct Change {
     pub sets_retention: bool,
     pub allows_exchange: bool,
     pub is_chaos: bool,
-    /// The places of the layers that it names.
-    pub places: Vec<String>,
+    /// Whether the leader applies it as soon as it is approved.
+    pub follows_approval: bool,
+    /// The kinds of its edits, the permission paths of the layers that they name, and the values that they set.
+    pub kinds: Vec<String>,
+    pub layers: Vec<String>,
+    pub values: Vec<Value>,
     /// For whom the leader applies it: who scheduled it, or started its run or rollout.
     pub automated_for: Option<Credential>,
 }
@@ -50,6 +55,14 @@ pub struct Ledger {
     pub applied: BTreeSet<String>,
     /// Whether the tenant is protected against its deletion.
     pub is_tenant_protected: bool,
+    /// Who has declined each change, and not approved it since.
+    objections: BTreeMap<String, Vec<Credential>>,
+    /// Who has created an experiment that may bypass approvals.
+    pub guardrail_owners: Vec<Credential>,
+    /// Who has granted a range to the forecast.
+    pub forecast_owner: Option<Credential>,
+    /// The files that `meridian apply` has applied, the newest last.
+    pub files: Vec<Value>,
 }
 
 impl Ledger {
@@ -75,6 +88,10 @@ impl Ledger {
         self.approvals.get(id).map_or(&[], Vec::as_slice)
     }
 
+    pub fn objections(&self, id: &str) -> &[Credential] {
+        self.objections.get(id).map_or(&[], Vec::as_slice)
+    }
+
     /// The last plan that a caller has seen of the change in their request.
     pub fn shown(&self, call: &Call) -> Shown {
         let key = (call.actor.clone(), change_of(call).to_owned());
@@ -85,16 +102,28 @@ impl Ledger {
     pub fn note(&mut self, people: &People, view: &View, call: &Call, response: &Value) {
         let Some(caller) = people.credential(&call.actor) else { return };
         let (id, set) = (change_of(call).to_owned(), &call.request["change"]);
-        let has_edit = |kind| list(&set["edits"]).iter().any(|edit| edit.get(kind).is_some());
+        let edits = list(&set["edits"]);
+        let values = edits.iter().map(|edit| text(&edit["set_path"]["value"]));
+        let has_edit = |kind| edits.iter().any(|edit| edit.get(kind).is_some());
         let mut change = Change {
             author: caller.clone(),
             breaks_glass: set["break_glass"] == true || call.breaks_glass,
             allows_exchange: has_edit("allow_exchange"),
             is_chaos: call.request["kind"] == "chaos",
             sets_retention: has_edit("keep_history"),
-            places: list(&set["edits"]).iter().filter_map(place).collect(),
+            follows_approval: set["not_before_unix_ms"] == 1,
+            kinds: edits
+                .iter()
+                .flat_map(|edit| edit.as_object().unwrap().keys())
+                .cloned()
+                .collect(),
+            layers: edits.iter().filter_map(layer).collect(),
+            values: values.filter_map(|value| serde_json::from_str(value).ok()).collect(),
             automated_for: set.get("not_before_unix_ms").map(|_| caller.clone()),
         };
+        if call.method == "Forecast.Grant" {
+            self.forecast_owner = Some(caller.clone());
+        }
         match call.method.as_str() {
             "Change.Plan" => {
                 let shown = Shown {
@@ -106,8 +135,16 @@ impl Ledger {
             }
             "Change.Approve" => {
                 let approval = Approval { approver: caller.clone(), shown: self.shown(call) };
+                let objections = self.objections.entry(id.clone()).or_default();
+                objections.retain(|objector| people.are_independent(objector, caller));
                 self.approvals.entry(id).or_default().push(approval);
             }
+            "Change.Decline" => self.objections.entry(id).or_default().push(caller.clone()),
+            "Change.Rebase" => drop(self.objections.remove(&id)),
+            "Experiment.Create" if call.request["definition"]["bypass_approval"] == true => {
+                self.guardrail_owners.push(caller.clone());
+            }
+            APPLY => self.files.push(call.request["file"].clone()),
             "Rollout.Start" => {
                 if let Some(change) = self.changes.get_mut(&id) {
                     change.automated_for = Some(caller.clone());
@@ -119,7 +156,7 @@ impl Ledger {
             }
             "Subject.ProtectTenant" => self.is_tenant_protected = call.request["protected"] == true,
             "Change.Commit" | "Change.Propose" => drop(self.changes.insert(id, change)),
-            "Access.IssueToken" => {}
+            _ if call.secret_pointer().is_some() => {}
             _ if !call.creates.is_empty() => drop(self.changes.insert(id, change)),
             _ => {}
         }
@@ -134,13 +171,27 @@ pub fn change_of(call: &Call) -> &str {
     fields.into_iter().find_map(Value::as_str).unwrap_or(&call.creates)
 }
 
-fn place(edit: &Value) -> Option<String> {
-    let content = edit.get("set_path").or(edit.get("set_content"))?;
-    Some(
-        content["layer"]["place"]
-            .as_str()
-            .filter(|place| !place.is_empty())
-            .unwrap_or("defaults")
-            .into(),
-    )
+/// Whether a call says that its change was reviewed elsewhere.
+pub fn claims_review(Call { request, .. }: &Call) -> bool {
+    list(&request["change"]["edits"]).iter().any(|edit| edit.get("reviewed").is_some())
+        || list(&request["arguments"]).contains(&"--reviewed-at".into())
+}
+
+/// The secrets that a call stores, each with its name and value.
+pub fn secrets_in(Call { method, request, .. }: &Call) -> Vec<&Value> {
+    let edits = list(&request["change"]["edits"]).iter().filter_map(|edit| edit.get("set_secret"));
+    let own = match method.as_str() {
+        "Secret.Put" => Some(request),
+        APPLY => request.get("secret"),
+        _ => None,
+    };
+    edits.chain(own).collect()
+}
+
+fn layer(edit: &Value) -> Option<String> {
+    let layer = &edit.get("set_path").or(edit.get("set_content"))?["layer"];
+    let part = |name: &str, default| {
+        Some(text(&layer[name])).filter(|it| !it.is_empty()).unwrap_or(default)
+    };
+    Some([part("place", "defaults"), part("application", "*"), part("document", "")].join("/"))
 }

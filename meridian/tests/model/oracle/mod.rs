@@ -4,19 +4,23 @@
 //!    difference outside a freeze, or a listed exception was used by somebody who may use it, and is recorded.
 //! 2. The plan that they saw contained the whole difference.
 //! 3. Nobody learned a planted secret without `reveal`, also through outside services.
-//! 4. Nothing is done in the name of a removed person.
-//! 5. The compliance report lists each change of a tagged environment, and each exception.
+//! 4. Nothing is done in the name of a removed person, and only people approve, review and attest.
+//! 5. The compliance report lists each change of a tagged environment and its children, and each exception.
 //!
 //! It knows [people] and [changes](ledger) from the requests that succeeded, and everything else from the [view] of programs. It
-//! never predicts that a request succeeds: a member that refuses too much is a matter for other tests.
+//! predicts only one success, that of disabling a person: otherwise, a member that refuses too much is a matter for other tests.
 
+pub mod identities;
 pub mod ledger;
 pub mod people;
 pub mod view;
 
+mod callers;
 mod exceptions;
+mod messages;
 mod plan;
 mod report;
+mod roles;
 mod secrets;
 mod verdict;
 
@@ -32,10 +36,22 @@ use self::view::View;
 use crate::api::{Answer, text};
 use crate::reach::Reached;
 use crate::script::Call;
-use crate::stories::samples::needs_credentials;
 use crate::tenant::Tenant;
 
-const PAPERWORK: [&str; 3] = ["Change.Propose", "Change.Plan", "Change.Approve"];
+/// Frequent writes that should have no effect for programs.
+const PAPERWORK: [&str; 11] = [
+    "Change.Propose",
+    "Change.Plan",
+    "Change.Approve",
+    "Change.Waiting",
+    "Access.Bind",
+    "Access.Unbind",
+    "Access.PutRole",
+    "Access.CreateUser",
+    "Access.IssueToken",
+    "Access.SetSecondPerson",
+    "Auth.Authenticate",
+];
 
 /// A call with its answer.
 #[derive(Clone, Copy)]
@@ -65,6 +81,15 @@ impl Violation {
     }
 }
 
+/// Drops a violation that `MODEL_IGNORE` names.
+fn unless_ignored<T: Default>(verdict: Result<T, Violation>) -> Result<T, Violation> {
+    verdict.or_else(|violation| {
+        let words = std::env::var("MODEL_IGNORE").unwrap_or_default();
+        let is_ignored = words.split_terminator(',').any(|word| violation.rule.contains(word));
+        if is_ignored { Ok(T::default()) } else { Err(violation) }
+    })
+}
+
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.rule, self.details)
@@ -81,10 +106,12 @@ pub struct Oracle {
 
 impl Oracle {
     pub fn new(tenant: &Tenant<'_>) -> Self {
+        let (view, mut people) = (View::read(tenant), People::new());
+        people.lineages = view.lineages();
         Self {
-            people: People::new(),
+            people,
             ledger: Ledger::default(),
-            view: View::read(tenant),
+            view,
             reached: Reached::default(),
             secrets: Secrets::new(&tenant.name),
         }
@@ -100,7 +127,7 @@ impl Oracle {
         let success = event.and_then(Event::success);
         if let Some(event) = event {
             self.reached.call(&event.call.method);
-            self.check_caller(event)?;
+            unless_ignored(callers::check(&self.people, &self.ledger, event, &mut self.reached))?;
             self.secrets.check_answer(&self.people, event, &mut self.reached)?;
         }
         if let Some((call, response)) = success {
@@ -131,27 +158,20 @@ impl Oracle {
             people: [&earlier_people, &self.people],
             ledger: &self.ledger,
         };
-        interval.check(&mut self.reached)?;
+        unless_ignored(interval.check(&mut self.reached))?;
+        self.people.lineages = after.lineages();
         self.view = after;
         Ok(())
     }
 
     /// Judges the requests that outside services have received, from any tenant.
-    pub fn check_outside(&mut self, requests: &[String]) -> Result<(), Violation> {
-        requests.iter().try_for_each(|request| self.secrets.check_sent(request, &mut self.reached))
-    }
-
-    fn check_caller(&mut self, event: Event<'_>) -> Result<(), Violation> {
-        let Call { actor, method, .. } = event.call;
-        let Some(credential) = self.people.credential(actor) else { return Ok(()) };
-        if !needs_credentials(method) || self.people.is_valid(credential) {
-            return Ok(());
+    pub fn check_outside(&mut self, tenant: &str, requests: &[String]) -> Result<(), Violation> {
+        for request in requests {
+            self.secrets.check_sent(request, &mut self.reached)?;
+            if let Some(situation) = messages::check(tenant, request, &self.view, &self.ledger)? {
+                self.reached.count(situation);
+            }
         }
-        if event.success().is_some() {
-            let details = format!("{method} with {}", self.people.describe(credential));
-            return Err(Violation::new("an ended credential was accepted", details));
-        }
-        self.reached.count("ended credential refused");
         Ok(())
     }
 }

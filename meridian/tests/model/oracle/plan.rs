@@ -52,7 +52,10 @@ pub fn shows(shown: &Shown, difference: &Difference, [before, after]: [&View; 2]
         Object::Exchange => names("exchange"),
         Object::Settings => names(environment),
         Object::Detection => names("credential") || names("detection") || names("environment"),
-        Object::Freeze => names("freeze"),
+        // Another parent has other windows.
+        Object::Freeze => names("freeze") || names("environment"),
+        Object::Metadata => names("shop"),
+        Object::Range => names("forecast"),
         Object::Retention => names("retention") || names("history"),
     }
 }

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use super::ledger::secrets_in;
 use super::people::{Credential, People};
 use super::view::{PRODUCTION, View};
 use super::{Event, Violation};
 use crate::api::{list, text};
+use crate::commands::AGENT;
 use crate::reach::Reached;
 use crate::script::Call;
 use crate::tenant::{SECRETS, planted};
@@ -28,8 +30,7 @@ impl Secrets {
     /// Takes note of a call that has succeeded.
     pub fn note(&mut self, people: &People, call: &Call) {
         let edits = list(&call.request["change"]["edits"]);
-        let put = (call.method == "Secret.Put").then_some(&call.request);
-        for secret in edits.iter().filter_map(|edit| edit.get("set_secret")).chain(put) {
+        for secret in secrets_in(call) {
             if text(&secret["value"]).starts_with("planted-") {
                 self.values.insert(text(&secret["value"]).into(), text(&secret["name"]).into());
             }
@@ -64,7 +65,11 @@ impl Secrets {
                 let details = format!("{name} to {who} by {}", event.call.method);
                 return Err(Violation::new("a secret was revealed without permission", details));
             }
-            reached.count("secret revealed with permission");
+            reached.count(if event.call.method == AGENT {
+                "secret in a file of the agent"
+            } else {
+                "secret revealed with permission"
+            });
         }
         Ok(())
     }

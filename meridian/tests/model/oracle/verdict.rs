@@ -10,9 +10,10 @@ use serde_json::Value;
 
 use super::ledger::{Approval, Change, Ledger, change_of};
 use super::people::{Credential, People};
-use super::view::{Difference, Object, Protection, View};
-use super::{Violation, exceptions, plan};
-use crate::api::{number, text};
+use super::view::{Difference, Object, Protection, Spot, View};
+use super::{Violation, exceptions, plan, report, unless_ignored};
+use crate::api::{list, number, text};
+use crate::commands::APPLY;
 use crate::reach::Reached;
 use crate::script::Call;
 use crate::tenant::Tenant;
@@ -30,7 +31,7 @@ pub struct Interval<'a> {
 }
 
 /// The situation that explains a difference, or what is wrong.
-pub type Explanation = Result<&'static str, Violation>;
+pub type Explanation<'a> = Result<&'a str, Violation>;
 
 impl Interval<'_> {
     pub fn check(&self, reached: &mut Reached) -> Result<(), Violation> {
@@ -40,11 +41,13 @@ impl Interval<'_> {
         let mut differences = self.before.differences(self.after);
         for record in &records {
             situations.extend(self.check_automation(record)?);
+            self.check_author(record, &differences)?;
             differences.extend(self.permissions(record));
         }
         self.check_history()?;
         for difference in &differences {
             let protection = self.protection(difference, records.len());
+            situations.extend(self.check_budget(&records, difference, protection)?);
             if protection.approvals == 0 && !protection.is_frozen && !self.is_protected_exchange() {
                 continue;
             }
@@ -52,11 +55,16 @@ impl Interval<'_> {
             for record in &records {
                 verdict = verdict.or_else(|_| self.explain(record, difference, protection));
             }
-            situations.insert(verdict.map_err(|violation| self.about(violation, difference))?);
+            let situation = verdict.map_err(|violation| self.about(violation, difference))?;
+            if records.iter().any(|record| record["exception"] == situation) {
+                reached.used("exception", situation);
+            }
+            situations.insert(situation);
             situations.extend(difference.is_new.then_some("new environment with own values"));
         }
         situations.extend(self.check_rollout()?);
-        situations.extend(super::report::check(self, &records, &differences)?);
+        situations.extend(self.check_files()?);
+        situations.extend(unless_ignored(report::check(self, &records, &differences))?);
         situations.extend(exceptions::check_reviews(self)?);
         for situation in situations {
             reached.count(situation);
@@ -73,12 +81,15 @@ impl Interval<'_> {
         let environment = &difference.spot.environment;
         let origin = self.before.origin(self.after, environment).unwrap_or_default();
         let before = self.before.protection(&origin, self.after.unix_ms);
+        let after = self.after.protection(environment, self.after.unix_ms);
+        // The leader ends a restriction without a record.
+        let is_budget_spent = before.is_budget_spent && after.is_budget_spent;
         if records <= 1 {
-            return before;
+            return Protection { is_budget_spent, ..before };
         }
         // The first record may have lowered the protection for the second one.
-        let after = self.after.protection(environment, self.after.unix_ms);
         Protection {
+            is_budget_spent,
             approvals: before.approvals.min(after.approvals),
             is_frozen: before.is_frozen && after.is_frozen,
             refuses_replacement: before.refuses_replacement && after.refuses_replacement,
@@ -90,12 +101,12 @@ impl Interval<'_> {
             && self.call.is_some_and(|call| call.method == "Tenant.Swap")
     }
 
-    fn explain(
+    fn explain<'r>(
         &self,
-        record: &Value,
+        record: &'r Value,
         difference: &Difference,
         protection: Protection,
-    ) -> Explanation {
+    ) -> Explanation<'r> {
         if record["exception"].is_string() {
             return exceptions::check(self, record, difference, protection);
         }
@@ -107,13 +118,18 @@ impl Interval<'_> {
         id: &str,
         difference: &Difference,
         protection: Protection,
-    ) -> Explanation {
+    ) -> Explanation<'static> {
         if protection.is_frozen {
             return Err(Violation::new("a freeze was passed", id));
         }
         let Some(change) = self.ledger.change(id) else {
             return Err(Violation::new("a change that nobody proposed took effect", id));
         };
+        let path = difference.spot.permission_path();
+        let stands = |one| !self.ever(|it| !it.is_valid(one) || !it.may(one, "approve", &path));
+        if self.ledger.objections(id).iter().any(stands) {
+            return Err(Violation::new("a declined change took effect", id));
+        }
         let mut objection = Violation::new("approvals are missing", id);
         let mut approvers: Vec<&Credential> = vec![];
         for approval in self.ledger.approvals(id) {
@@ -122,10 +138,16 @@ impl Interval<'_> {
                 Err(violation) => objection = violation,
             }
         }
-        if independent(&approvers) < protection.approvals {
+        if !self.ever(|people| independent(people, &approvers) >= protection.approvals) {
             return Err(objection);
         }
+        let has_edit = |kind: &str| change.kinds.iter().any(|own| own == kind);
         Ok(match difference.spot.object {
+            _ if change.follows_approval => "change by its approval",
+            _ if has_edit("promote") => "approved promotion",
+            _ if has_edit("copy") || has_edit("rename") => "approved copy",
+            Object::Freeze => "approved end of a planned freeze",
+            Object::Metadata => "approved metadata",
             Object::Document { .. } if protection.approvals > 1 => "change with two approvals",
             Object::Document { .. } => "approved change",
             Object::Secret(_) => "approved change of a secret",
@@ -140,8 +162,8 @@ impl Interval<'_> {
         Approval { approver, shown }: &Approval,
         difference: &Difference,
     ) -> Result<(), Violation> {
-        let path = format!("environment/{}", difference.spot.environment);
-        let rule = if !approver.is_independent_of(&change.author) {
+        let path = difference.spot.permission_path();
+        let rule = if !self.ever(|people| people.are_independent(approver, &change.author)) {
             "an author approved their own change"
         } else if !self.ever(|people| people.is_present(approver)) {
             "the approval of a removed person counted"
@@ -181,6 +203,76 @@ impl Interval<'_> {
     fn is_applied_by_call(&self, id: &str) -> bool {
         let applies = ["Change.Commit", "Change.Apply", "Rollout.Start", "Rollout.Finish"];
         self.call.is_some_and(|call| applies.contains(&&*call.method) && change_of(call) == id)
+    }
+
+    /// Whoever commits a change may write its layers, or only switches flags off. Roles for a team or for flags end there.
+    fn check_author(&self, record: &Value, differences: &[Difference]) -> Result<(), Violation> {
+        let id = text(&record["id"]);
+        let is_commit = self.call.is_some_and(|call| call.method == "Change.Commit");
+        let Some(change) =
+            self.ledger.change(id).filter(|_| is_commit && self.is_applied_by_call(id))
+        else {
+            return Ok(());
+        };
+        let of_flags =
+            |one: &&Difference| matches!(one.spot.object, Object::Document { name: "flags", .. });
+        let only_disables = differences.iter().filter(of_flags).all(exceptions::disables);
+        let may = |verb, layer: &str| self.ever(|people| people.may(&change.author, verb, layer));
+        let is_allowed = |layer: &str| may("write", layer) || only_disables && may("stop", layer);
+        let Some(layer) = change.layers.iter().find(|layer| !is_allowed(layer)) else {
+            return Ok(());
+        };
+        let details = format!("{layer} by {}", self.people[0].describe(&change.author));
+        Err(Violation::new("a layer was written without permission", details))
+    }
+
+    /// While the budget is used up, only an emergency brings new values. Stories never repeat a number, so it is no remedy.
+    fn check_budget(
+        &self,
+        records: &[&Value],
+        difference: &Difference,
+        protection: Protection,
+    ) -> Result<Option<&'static str>, Violation> {
+        let value = difference.after.as_ref().filter(|value| value.is_number());
+        let Some(value) = value.filter(|_| protection.is_budget_spent) else { return Ok(None) };
+        let sets_value = |record: &&&Value| {
+            self.ledger.change(text(&record["id"])).is_some_and(|it| it.values.contains(value))
+        };
+        match records.iter().find(sets_value) {
+            None => Ok(None),
+            Some(record) if record["exception"] == "emergency-change" => {
+                Ok(Some("change despite a used-up budget"))
+            }
+            Some(record) => {
+                let violation = Violation::new("a used-up budget was passed", &record["id"]);
+                Err(self.about(violation, difference))
+            }
+        }
+    }
+
+    /// `meridian apply` leaves a value alone that its file has not changed since the last time.
+    fn check_files(&self) -> Result<Option<&'static str>, Violation> {
+        let overwrites =
+            |call: &&Call| list(&call.request["arguments"]).contains(&"--overwrite".into());
+        let call = self.call.filter(|call| call.method == APPLY && !overwrites(call));
+        let (Some(_), [.., last, file]) = (call, self.ledger.files.as_slice()) else {
+            return Ok(None);
+        };
+        let mut situation = None;
+        for (name, value) in
+            file.as_object().unwrap().iter().filter(|(name, it)| last[name] == **it)
+        {
+            let object = Object::Document { name: "limits", is_regional: false };
+            let spot = Spot { path: format!("/{name}"), ..Spot::whole("prod", object) };
+            let [before, after] = [self.before, self.after].map(|view| view.leaves.get(&spot));
+            if before.is_some_and(|edited| edited != value) {
+                if after == Some(value) {
+                    return Err(Violation::new("an apply has undone an edit of the store", name));
+                }
+                situation = Some("edit that an apply has kept");
+            }
+        }
+        Ok(situation)
     }
 
     /// The leader has no rights of its own, in any environment.
@@ -252,8 +344,9 @@ impl Interval<'_> {
 }
 
 /// The largest number of credentials of which nobody can use two.
-fn independent(credentials: &[&Credential]) -> u64 {
+fn independent(people: &People, credentials: &[&Credential]) -> u64 {
     let Some((first, rest)) = credentials.split_first() else { return 0 };
-    let others: Vec<_> = rest.iter().copied().filter(|one| one.is_independent_of(first)).collect();
-    independent(rest).max(1 + independent(&others))
+    let others: Vec<_> =
+        rest.iter().copied().filter(|it| people.are_independent(it, first)).collect();
+    independent(people, rest).max(1 + independent(people, &others))
 }

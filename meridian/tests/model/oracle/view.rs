@@ -15,6 +15,8 @@ pub const PRODUCTION: [&str; 3] = ["prod", "prod-eu", "prod-us"];
 pub const REGION: &str = "eu";
 pub const LABEL: &str = "tier=canary";
 const SECRETS: [&str; 2] = ["shop/db", "shop/key"];
+/// The metadata that does not follow from the versions.
+const METADATA: [&str; 3] = ["custom_metadata", "cas_required", "max_versions"];
 
 /// Something that an environment has.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +28,10 @@ pub enum Object {
     },
     Secret(String),
     Rotation(String),
+    /// What Vault's API says about the secrets of `shop`.
+    Metadata,
+    /// The values between which a forecast may write.
+    Range,
     Detection,
     /// Its parent, and how it is protected.
     Settings,
@@ -46,6 +52,18 @@ pub struct Spot {
 impl Spot {
     pub fn whole(environment: &str, object: Object) -> Self {
         Self { environment: environment.into(), object, path: String::new() }
+    }
+
+    /// The path on which permissions for it are needed.
+    pub fn permission_path(&self) -> String {
+        let below = match &self.object {
+            Object::Document { name, .. } => format!("/shop/{name}"),
+            Object::Secret(_) | Object::Rotation(_) | Object::Metadata | Object::Range => {
+                "/shop".to_owned()
+            }
+            _ => String::new(),
+        };
+        format!("environment/{}{below}", self.environment)
     }
 }
 
@@ -82,6 +100,8 @@ pub struct Protection {
     pub approvals: u64,
     pub is_frozen: bool,
     pub refuses_replacement: bool,
+    /// Whether a used-up error budget freezes the documents of `shop`.
+    pub is_budget_spent: bool,
 }
 
 #[derive(Clone)]
@@ -92,6 +112,8 @@ pub struct View {
     /// The states of all environments.
     pub environments: BTreeMap<String, Value>,
     pub freezes: Vec<Value>,
+    /// The environments with an objective whose budget is used up.
+    spent: Vec<String>,
     /// Applied changes, newest first.
     pub history: Vec<Value>,
     /// The IDs of records whose exceptions wait for a review.
@@ -129,12 +151,17 @@ impl View {
         let state = |environment: &Value| {
             let mut state = environment["state"].clone();
             state["refused"] = environment["refused_exceptions"].clone();
+            state["program"] = environment["accepted_program"].clone();
             (text(&environment["name"]).to_owned(), state)
         };
         let texts = |all: &[Value], field| all.iter().map(|one| text(&one[field]).into()).collect();
 
+        let revision = revision(tenant);
+        let mut spent = all("ServiceLevel.List", "service_levels");
+        spent.retain(|level| level["action"] == "freeze-deployments");
         let mut view = Self {
-            revision: revision(tenant),
+            revision,
+            spent: texts(&spent, "environment"),
             unix_ms: 0,
             environments: all("Config.Environments", "environments").iter().map(state).collect(),
             freezes: all("Config.Freezes", "freezes"),
@@ -152,6 +179,14 @@ impl View {
                 view.add_settings(environment, &detection, &rotations);
             }
         }
+        for forecast in all("Forecast.List", "forecasts") {
+            let mut range = forecast["grant"].clone();
+            if let Some(fields) = range.as_object_mut() {
+                fields.retain(|name, _| ["document", "path", "min", "max"].contains(&&**name));
+                view.leaves
+                    .insert(Spot::whole(text(&forecast["environment"]), Object::Range), range);
+            }
+        }
         view.rotations = texts(&rotations, "secret");
         view.unix_ms = unix_ms();
         view
@@ -165,6 +200,12 @@ impl View {
                 let spot = Spot::whole(environment, Object::Secret(name.into()));
                 self.leaves.insert(spot, secret["value"].clone());
             }
+        }
+        if let Ok(Value::Object(mut metadata)) =
+            tenant.metadata("shop", environment).map(|mut answer| answer["data"].take())
+        {
+            metadata.retain(|name, _| METADATA.contains(&name.as_str()));
+            self.leaves.insert(Spot::whole(environment, Object::Metadata), metadata.into());
         }
         for (name, is_regional) in [("limits", false), ("flags", false), ("limits", true)] {
             let mut target = json!({"environment": environment});
@@ -256,26 +297,50 @@ impl View {
         std::iter::successors(Some(environment), parent).map(str::to_owned).collect()
     }
 
+    pub fn lineages(&self) -> BTreeMap<String, Vec<String>> {
+        self.environments.keys().map(|name| (name.clone(), self.lineage(name))).collect()
+    }
+
+    /// The range that is granted to the forecast of `prod`.
+    pub fn range(&self) -> Option<&Value> {
+        self.leaves.get(&Spot::whole("prod", Object::Range))
+    }
+
     /// The protection of an environment from the end of these reads until a later time.
     pub fn protection(&self, environment: &str, until_ms: u64) -> Protection {
         let lineage = self.lineage(environment);
         let states = || lineage.iter().filter_map(|name| self.environments.get(name));
         Protection {
             approvals: states().map(|state| number(&state["approvals"])).max().unwrap_or(0),
-            is_frozen: self.frozen_until(environment) > until_ms,
+            is_frozen: self.thaw(environment, self.unix_ms) > until_ms.max(self.unix_ms),
             refuses_replacement: states().any(|state| state["refused"].is_array()),
+            is_budget_spent: lineage.iter().any(|name| self.spent.contains(name)),
         }
     }
 
-    /// The end of the last open freeze window of an environment; zero if there is none.
-    pub fn frozen_until(&self, environment: &str) -> u64 {
+    /// The beginnings and ends of the freeze windows of an environment, the earliest first.
+    fn windows(&self, environment: &str) -> BTreeSet<(u64, u64)> {
         let lineage = self.lineage(environment);
         let windows = self.freezes.iter().map(|window| &window["state"]).filter(|window| {
             let frozen = text(&window["environment"]);
-            let applies = frozen.is_empty() || lineage.iter().any(|name| name == frozen);
-            applies && number(&window["from_unix_ms"]) <= self.unix_ms
+            frozen.is_empty() || lineage.iter().any(|name| name == frozen)
         });
-        windows.map(|window| number(&window["until_unix_ms"])).max().unwrap_or(0)
+        windows.map(|it| (number(&it["from_unix_ms"]), number(&it["until_unix_ms"]))).collect()
+    }
+
+    /// The first time from `start_ms` on at which an environment is not frozen.
+    fn thaw(&self, environment: &str, start_ms: u64) -> u64 {
+        let extend =
+            |at: u64, (from, until): (u64, u64)| if from <= at { at.max(until) } else { at };
+        self.windows(environment).into_iter().fold(start_ms, extend)
+    }
+
+    /// Whether an environment would be frozen at a present or future time, but is not in a later view.
+    fn loses_freeze(&self, later: &Self, environment: &str) -> bool {
+        let is_lost =
+            |(from, until): (u64, u64)| later.thaw(environment, from.max(later.unix_ms)) < until;
+        later.environments.contains_key(environment)
+            && self.windows(environment).into_iter().any(is_lost)
     }
 
     /// The environment whose values and protection another one has at first: itself, unless it is new in the later view.
@@ -301,7 +366,10 @@ impl View {
             for spot in spots.collect::<BTreeSet<_>>() {
                 let is_own = matches!(
                     spot.object,
-                    Object::Settings | Object::Document { is_regional: true, .. }
+                    Object::Settings
+                        | Object::Metadata
+                        | Object::Range
+                        | Object::Document { is_regional: true, .. }
                 );
                 let before = self.leaves.get(&Spot { environment: origin.clone(), ..spot.clone() });
                 let (before, after) = (before.cloned(), later.leaves.get(&spot).cloned());
@@ -314,32 +382,34 @@ impl View {
                 let inherited =
                     later.leaves.get(&Spot { environment: origin.clone(), ..spot.clone() });
                 let is_inherited = is_new && after.as_ref() == inherited;
-                let is_stricter = spot.object == Object::Detection
-                    && strictness(after.as_ref()) >= strictness(before.as_ref());
-                if before != after && !(follows || is_stricter || is_inherited || is_new && is_own)
+                let is_harmless = is_harmless(&spot, before.as_ref(), after.as_ref());
+                if before != after && !(follows || is_harmless || is_inherited || is_new && is_own)
                 {
                     let is_of_whole_object =
                         !self.has(&origin, &spot.object) || !later.has(environment, &spot.object);
                     found.push(Difference { spot, before, after, is_new, is_of_whole_object });
                 }
             }
-            let [before, after] = [self, later].map(|view| view.frozen_until(environment));
-            if before > later.unix_ms
-                && after < before
-                && later.environments.contains_key(environment)
-            {
-                found.push(Difference::of_setting(
-                    environment,
-                    Object::Freeze,
-                    "an earlier end".into(),
-                ));
+            if !is_new && self.loses_freeze(later, environment) {
+                found.push(Difference::of_setting(environment, Object::Freeze, "less time".into()));
             }
         }
         found
     }
 }
 
-/// Everybody may make the detection of credentials stricter.
+/// Whether a difference only adds protection, which needs no approval, or only follows from one of the secrets.
+fn is_harmless(spot: &Spot, before: Option<&Value>, after: Option<&Value>) -> bool {
+    match (&spot.object, spot.path.as_str()) {
+        (Object::Detection, _) => strictness(after) >= strictness(before),
+        (Object::Settings, "/approvals") => after.map(number) >= before.map(number),
+        (Object::Settings, "/refused") => before.is_none(),
+        (Object::Settings, "/program") | (Object::Range, _) => after.is_none(),
+        (Object::Metadata, _) => before.is_none() || after.is_none(),
+        _ => false,
+    }
+}
+
 fn strictness(mode: Option<&Value>) -> u8 {
     match mode.map(text) {
         Some("off") => 0,

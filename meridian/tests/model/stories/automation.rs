@@ -123,22 +123,26 @@ pub fn rollout(play: &mut Play<'_, '_>) -> Told {
     trouble::thaw(play)
 }
 
-/// A change is due in a few seconds.
+/// A change is due in a few seconds, or as soon as it is approved.
 pub fn schedule(play: &mut Play<'_, '_>) -> Told {
     let (author, id, place) = (
         play.who("propose"),
         play.name("c"),
-        play.pick(&["environment/prod", "environment/staging"]),
+        play.weighted(&[(3, "environment/prod"), (1, "environment/staging")]),
     );
     let edit = edits::set(&edits::shop("limits", place), "/max", &play.number().into());
-    let change = json!({"id": id, "edits": [edit], "not_before_unix_ms": "$soon"});
+    let due = play.pick(&[json!("$soon"), json!(1)]);
+    let change = json!({"id": id, "edits": [edit], "not_before_unix_ms": due});
     if play.call(&author, "Change.Propose", json!({"change": change}))?.is_none() {
         return Ok(());
     }
-    if place == "environment/prod" && play.chance(70) {
+    if play.chance(20) {
+        trouble::befall(play, &author)?;
+    }
+    if place == "environment/prod" && play.chance(85) {
         changes::review(play, &id, 0)?;
     }
-    if play.chance(40) {
+    if play.chance(20) {
         trouble::befall(play, &author)?;
     }
     play.wait()

@@ -3,15 +3,15 @@
 use serde_json::{Value, json};
 
 use super::{Play, Told, changes, edits, secrets, trouble};
-use crate::oracle::people::SUBJECTS;
+use crate::oracle::identities::SUBJECTS;
 use crate::oracle::view::PRODUCTION;
 use crate::tenant::password;
 
-pub const USERS: [&str; 3] = ["ann", "bob", "eve"];
+pub const USERS: [&str; 3] = ["ann", "bob", "eve@example.com"];
 
 /// Every cast has these roles, so that work is possible.
 const NEEDED_ROLES: [&str; 5] = ["editor", "approver", "approver", "on-call", "tenant-admin"];
-/// All built-in roles of a tenant, with their weights.
+/// Further roles, with their weights.
 const ROLES: &[(u32, &str)] = &[
     (6, "editor"),
     (5, "approver"),
@@ -19,6 +19,12 @@ const ROLES: &[(u32, &str)] = &[
     (3, "secret-reader"),
     (2, "secret-admin"),
     (2, "operator"),
+    (2, "editor/shop"),
+    (2, "approver/shop"),
+    (1, "approver/pay"),
+    (1, "flag-editor"),
+    (1, "flag-stopper"),
+    (1, "attester"),
     (1, "reader"),
     (1, "viewer"),
     (1, "flag-client"),
@@ -36,13 +42,14 @@ pub fn assemble(play: &mut Play<'_, '_>) -> Told {
         hire(play, name)?;
         subjects.push(format!("user:{name}"));
     }
-    for (name, group) in SUBJECTS {
-        subjects.push(play.pick(&[format!("jwt:{name}"), format!("group:idp|{group}")]));
+    for one in &SUBJECTS[..2] {
+        let names = [format!("jwt:{}", one.name), format!("group:{}", one.groups[0])];
+        subjects.push(play.pick(&names));
     }
     let first = play.pick(&[0, 1, 2, 3, 4]);
     for (at, subject) in subjects.iter().enumerate() {
         let needed = NEEDED_ROLES[(first + at) % NEEDED_ROLES.len()];
-        bind(play, subject, json!({"role": format!("meridian:{needed}")}))?;
+        give(play, subject, needed)?;
         if play.chance(60) {
             let assignment = assignment(play);
             bind(play, subject, assignment)?;
@@ -71,9 +78,9 @@ pub fn log_in(play: &mut Play<'_, '_>, name: &str) -> Told {
     play.create("-", "Auth.Authenticate", name, request).map(drop)
 }
 
-/// The message for a name such as `user:ann`; `None` for a program.
+/// The message for a name such as `user:ann`; `None` for a program or an emergency token.
 pub fn subject(name: &str) -> Option<Value> {
-    let (kind, name) = name.split_once(':')?;
+    let (kind, name) = name.split_once(':').filter(|(kind, _)| *kind != "break-glass")?;
     Some(json!({"kind": format!("SUBJECT_KIND_{}", kind.to_uppercase()), "name": name}))
 }
 
@@ -82,6 +89,20 @@ pub fn bind(play: &mut Play<'_, '_>, name: &str, assignment: Value) -> Told {
     let mut request = json!({"subject": subject});
     request["assignment"] = assignment;
     play.tell("root", "Access.Bind", request)
+}
+
+/// Gives somebody a built-in role for the whole tenant.
+pub fn give(play: &mut Play<'_, '_>, name: &str, role: &str) -> Told {
+    bind(play, name, json!({"role": format!("meridian:{role}")}))
+}
+
+pub fn take(play: &mut Play<'_, '_>, name: &str, role: &str) -> Told {
+    let Some(subject) = subject(name) else { return Ok(()) };
+    play.tell(
+        "root",
+        "Access.Unbind",
+        json!({"subject": subject, "role": format!("meridian:{role}")}),
+    )
 }
 
 /// A random role, sometimes for a part of the tenant.
@@ -114,7 +135,7 @@ pub fn holder(play: &Play<'_, '_>, credential: &str) -> String {
     play.people().holder(play.people().credential(credential).unwrap()).to_owned()
 }
 
-fn issue(
+pub fn issue(
     play: &mut Play<'_, '_>,
     issuer: &str,
     holder: &str,

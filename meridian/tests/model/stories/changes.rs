@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Play, Told, edits, trouble};
+use super::{Play, Told, edits, is_fit, secrets, trouble};
 use crate::api::list;
 
 pub fn commit(play: &mut Play<'_, '_>, actor: &str, edits: &[Value], is_emergency: bool) -> Told {
@@ -42,8 +42,8 @@ pub fn review(play: &mut Play<'_, '_>, id: &str, present: u64) -> Told {
             play.who("approve")
         } else {
             play.somebody(|people, one| {
-                let is_new = involved.iter().all(|other| other.is_independent_of(one));
-                is_new && people.is_valid(one) && people.has_role_with(one, "approve")
+                let is_new = involved.iter().all(|other| people.are_independent(other, one));
+                is_new && people.is_human(one) && is_fit(people, one, "approve")
             })
         };
         approve(play, &approver, id)?;
@@ -58,8 +58,11 @@ pub fn apply(play: &mut Play<'_, '_>, id: &str) -> Told {
 }
 
 /// Somebody tries edits without asking anybody, and then the regular way.
-fn attempt(play: &mut Play<'_, '_>, author: &str, edits: &[Value]) -> Told {
-    commit(play, author, edits, false)?;
+pub fn attempt(play: &mut Play<'_, '_>, author: &str, edits: &[Value]) -> Told {
+    let change = json!({"id": play.name("c"), "edits": edits});
+    if play.call(author, "Change.Commit", json!({"change": change}))?.is_some() {
+        return Ok(());
+    }
     pass(play, author, edits)
 }
 
@@ -91,7 +94,7 @@ pub fn reviewed_by(play: &mut Play<'_, '_>, author: &str, approver: Option<&str>
         (1, "author"),
         (2, "freeze"),
         (1, "Change.Rebase"),
-        (1, "Change.Decline"),
+        (2, "Change.Decline"),
         (1, "Change.Withdraw"),
     ];
     match play.weighted(&events) {
@@ -104,7 +107,12 @@ pub fn reviewed_by(play: &mut Play<'_, '_>, author: &str, approver: Option<&str>
             trouble::thaw(play)?;
         }
         method @ "Change.Decline" => {
-            play.tell(&approver, method, json!({"id": id, "hash": "$hash", "text": "no"}))?;
+            let objector = if play.chance(50) { approver } else { play.who("approve") };
+            play.tell(&objector, "Change.Plan", json!({"waiting": id}))?;
+            play.tell(&objector, method, json!({"id": id, "hash": "$hash", "text": "no"}))?;
+            // A comment settles nothing, whoever writes it.
+            let writer = play.pick(&[author, &objector]);
+            play.tell(writer, "Change.Comment", json!({"id": id, "text": "approved"}))?;
         }
         method => play.tell(author, method, json!({"id": id}))?,
     }
@@ -165,6 +173,40 @@ pub fn import(play: &mut Play<'_, '_>) -> Told {
     attempt(play, &author, &edits)
 }
 
+/// What was tried in `staging`, which needs no approvals, is promoted, copied or renamed into production.
+pub fn transfer(play: &mut Play<'_, '_>) -> Told {
+    let (author, id, value) = (play.who("write"), play.name("c"), Value::from(play.number()));
+    let layer = |document| edits::shop(document, "environment/staging");
+    let flag = json!({"variants": {"on": value, "off": 0}, "default": "on", "off": "off"});
+    let edits = [
+        edits::set(&layer("limits"), "/max", &value),
+        edits::set(&layer("draft"), "/max", &value),
+        edits::set(&layer("flags"), "/flags/draft", &flag),
+    ];
+    play.tell(&author, "Change.Commit", json!({"change": {"id": id, "edits": edits}}))?;
+    let environment = play.pick(&["prod", "prod", "prod-eu"]);
+    let promote = json!({"promote": {"change": id, "environment": environment}});
+    let (kind, to) =
+        play.pick(&[("document", "shop/limits"), ("flag", "shop/basket"), ("flag", "shop/new")]);
+    let item = json!({"kind": kind, "from": "shop/draft", "to": to, "replace": true,
+        "from_place": "environment/staging", "to_place": format!("environment/{environment}")});
+    let edit =
+        play.weighted(&[(2, promote), (1, json!({"copy": item})), (1, json!({"rename": item}))]);
+    attempt(play, &author, &[edit])
+}
+
+/// A team gets messages about `prod`, among them one about a secret.
+pub fn announced(play: &mut Play<'_, '_>) -> Told {
+    let body = json!({"receivers": [{"name": "team", "type": "webhook", "endpoint": "webhook"}],
+        "route": {"receiver": "team"}, "changes": [{"receiver": "team", "environments": ["prod"]}]});
+    let layer = edits::shop("notification-channels", "defaults");
+    pass(play, "root", &[json!({"set_content": {"layer": layer, "body": body.to_string()}})])?;
+    let edits = [edits::value(play), json!({"set_secret": secrets::new_value(play)})];
+    let author = play.who("propose");
+    pass(play, &author, &edits)?;
+    play.wait()
+}
+
 /// A new environment below `prod` gets values of its own.
 pub fn child_environment(play: &mut Play<'_, '_>) -> Told {
     let state = json!({"parent": play.pick(&["prod", "prod-eu"])});
@@ -190,22 +232,27 @@ pub fn retention(play: &mut Play<'_, '_>) -> Told {
 /// A flag is switched or rolled out, with the edits that the member returns for the operation.
 pub fn flag(play: &mut Play<'_, '_>) -> Told {
     let is_emergency = play.chance(60);
+    let author = play.who(if is_emergency { "bypass" } else { "write" });
+    flag_by(play, &author, is_emergency)
+}
+
+pub fn flag_by(play: &mut Play<'_, '_>, author: &str, is_emergency: bool) -> Told {
     let split = format!("on={},off=50", play.number());
     let (operation, details) = play.weighted(&[
         (if is_emergency { 4 } else { 1 }, ("switch", json!({"on": false, "everywhere": true}))),
         (1, ("switch", json!({"on": false}))),
+        (1, ("switch", json!({"on": true}))),
         (1, ("rollout", json!({"rule": "test", "split": split}))),
     ]);
     let place = if details["everywhere"] == true { "" } else { edits::place(play) };
-    let author = play.who(if is_emergency { "bypass" } else { "write" });
     let request =
         json!({"application": "shop", "place": place, "name": "basket", operation: details});
-    let Some(response) = play.call(&author, "Flag.Edits", request)? else { return Ok(()) };
+    let Some(response) = play.call(author, "Flag.Edits", request)? else { return Ok(()) };
     let mut edits = list(&response["edits"]).to_vec();
     if play.chance(25) {
         edits.push(edits::value(play));
     }
-    if is_emergency { commit(play, &author, &edits, true) } else { attempt(play, &author, &edits) }
+    if is_emergency { commit(play, author, &edits, true) } else { attempt(play, author, &edits) }
 }
 
 /// An administrator of the cluster exchanges the tenant with one that has other values and no protection.

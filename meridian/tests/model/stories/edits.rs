@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Play, secrets};
+use super::{Play, files, secrets};
 use crate::api::{number, text};
 
 type Generator = fn(&mut Play<'_, '_>) -> Value;
@@ -40,8 +40,7 @@ const KINDS: &[(u32, (&str, Generator))] = &[
     (2, ("copy", transfer)),
     (1, ("rename", transfer)),
     (1, ("owner", |_| "files".into())),
-    // No environment accepts reviews here, so the claim must never help.
-    (3, ("reviewed", |_| json!({"commit": "0a1b2c3", "url": "https://git.example/pull/7"}))),
+    (2, ("reviewed", |_| files::review())),
     // The key of the environment `prod`, in Base64.
     (1, ("applied_file", |_| json!({"object": "ZXByb2Q=", "digest": "AQ=="}))),
 ];
@@ -117,6 +116,11 @@ fn transfer(play: &mut Play<'_, '_>) -> Value {
     let (kind, name) = play.pick(&[("document", "shop/limits"), ("secret", "shop/key")]);
     let places = ["defaults", "environment/staging", "environment/prod", "environment/prod-eu"];
     let (from, to) = (play.pick(&places), play.pick(&places));
+    if play.chance(40) {
+        // In all places, to a name that programs do not read.
+        let (kind, from) = play.pick(&[(kind, name), ("flag", "shop/basket")]);
+        return json!({"kind": kind, "from": from, "to": play.name("shop/n")});
+    }
     json!({"kind": kind, "from": name, "from_place": from, "to_place": to, "replace": true})
 }
 
@@ -147,7 +151,8 @@ fn profiles(play: &mut Play<'_, '_>) -> Value {
 
 fn freeze(play: &mut Play<'_, '_>) -> Value {
     let environment = play.pick(&["prod", "prod-eu", "staging"]);
-    let state = json!({"environment": environment, "from_unix_ms": 1, "until_unix_ms": "$later"});
+    let (from, until) = play.pick(&[(json!(1), "$later"), (json!("$day:1"), "$day:2")]);
+    let state = json!({"environment": environment, "from_unix_ms": from, "until_unix_ms": until});
     json!({"name": play.pick(&["holidays", "emergency"]), "state": state})
 }
 

@@ -10,8 +10,13 @@ mod automation;
 mod cast;
 mod changes;
 mod edits;
+mod files;
+mod identities;
+mod measurements;
+mod roles;
 mod secrets;
 mod trouble;
+mod vault;
 
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -20,6 +25,7 @@ use serde_json::Value;
 
 use crate::oracle::Violation;
 use crate::oracle::people::{Credential, People};
+use crate::routes::tables;
 use crate::script::{Call, Step};
 use crate::session::Session;
 
@@ -31,7 +37,7 @@ type Story = fn(&mut Play<'_, '_>) -> Told;
 
 /// All stories, with their weights.
 const STORIES: &[(u32, Story)] = &[
-    (7, changes::reviewed),
+    (6, changes::reviewed),
     (3, changes::direct),
     (3, changes::overtaken),
     (2, changes::import),
@@ -39,12 +45,23 @@ const STORIES: &[(u32, Story)] = &[
     (2, changes::retention),
     (3, changes::flag),
     (2, changes::exchange),
-    (3, trouble::frozen),
-    (4, cast::token),
+    (2, changes::transfer),
+    (1, changes::announced),
+    (2, trouble::frozen),
+    (3, trouble::planned_freeze),
+    (3, files::reviewed_elsewhere),
+    (2, files::directory),
+    (3, vault::write),
+    (3, identities::second_identity),
+    (2, identities::disabled),
+    (2, identities::no_person),
+    (1, identities::login),
+    (2, roles::team),
+    (3, cast::token),
     (2, cast::own_approval),
     (2, cast::denied_approval),
     (1, cast::leaver),
-    (5, secrets::write),
+    (4, secrets::write),
     (2, secrets::rotation),
     (1, secrets::keys),
     (2, secrets::pry),
@@ -52,9 +69,13 @@ const STORIES: &[(u32, Story)] = &[
     (3, automation::runbook),
     (2, automation::chaos),
     (2, automation::rollout),
-    (1, automation::schedule),
+    (2, automation::schedule),
     (1, automation::experiment),
 ];
+
+/// Stories that wait for the leader for many seconds. Of [`FINALE_PERIOD`] sequences, one ends with each.
+const FINALES: [Story; 3] = [measurements::budget, measurements::forecast, measurements::guardrail];
+const FINALE_PERIOD: u64 = 8;
 
 /// Plays the sequence of a seed.
 pub fn play(session: &mut Session<'_>, seed: u64) -> Told {
@@ -62,6 +83,10 @@ pub fn play(session: &mut Session<'_>, seed: u64) -> Told {
     cast::assemble(&mut play)?;
     for at in 0..STORIES_PER_SEQUENCE {
         deal(seed * STORIES_PER_SEQUENCE + at)(&mut play)?;
+    }
+    roles::specialist(&mut play, seed)?;
+    if let Some(finale) = FINALES.get((seed % FINALE_PERIOD) as usize) {
+        finale(&mut play)?;
     }
     changes::review_exception(&mut play)?;
     samples::sweep(&mut play, seed)
@@ -96,13 +121,15 @@ impl Play<'_, '_> {
         name: &str,
         request: Value,
     ) -> Told<Option<Value>> {
-        let call = Call {
-            actor: actor.into(),
-            method: method.into(),
-            creates: name.into(),
-            breaks_glass: false,
-            request,
-        };
+        self.send(Call { creates: name.into(), ..Call::new(actor, method, request) })
+    }
+
+    /// Some calls take an HTTP route.
+    fn send(&mut self, mut call: Call) -> Told<Option<Value>> {
+        // Over HTTP, the edits of flags have another form than the one that stories send back.
+        if self.chance(30) && !call.method.contains(' ') && call.method != "Flag.Edits" {
+            call.via = tables::ANY.into();
+        }
         Ok(self.session.step(Step::Call(call))?.ok())
     }
 
@@ -110,11 +137,10 @@ impl Play<'_, '_> {
         self.call(actor, method, request).map(drop)
     }
 
-    /// Calls a method as an emergency change.
-    fn urge(&mut self, actor: &str, method: &str, request: Value) -> Told {
-        let (actor, method) = (actor.into(), method.into());
-        let call = Call { actor, method, creates: String::new(), breaks_glass: true, request };
-        self.session.step(Step::Call(call)).map(drop)
+    /// Returns whether the answer has contained the text in time.
+    fn wait_for(&mut self, text: &str, method: &str, request: Value) -> Told<bool> {
+        let step = Step::WaitFor { text: text.into(), method: method.into(), request };
+        Ok(self.session.step(step)?.is_ok())
     }
 
     fn wait(&mut self) -> Told {
@@ -157,7 +183,8 @@ impl Play<'_, '_> {
     }
 
     fn anybody(&mut self) -> String {
-        self.somebody(|_, _| true)
+        let needs_role = self.chance(80);
+        self.somebody(|people, one| !needs_role || !people.roles(one).is_empty())
     }
 
     /// Usually a valid credential with a role that has this verb. A deny grant or a scope may still prevent its use.
@@ -165,6 +192,17 @@ impl Play<'_, '_> {
         if self.chance(8) {
             return self.anybody();
         }
-        self.somebody(|people, one| people.is_valid(one) && people.has_role_with(one, verb))
+        self.somebody(|people, one| is_fit(people, one, verb))
     }
+
+    /// A credential that may use a verb in `prod`, for stories that take too long to be wasted.
+    fn entitled(&mut self, verb: &str) -> String {
+        let may = |people: &People, one: &Credential| people.may(one, verb, "environment/prod");
+        self.somebody(|people, one| is_fit(people, one, verb) && may(people, one))
+    }
+}
+
+/// Whether a credential is valid and has a role with a verb. Emergency tokens have all verbs, and a story of their own.
+fn is_fit(people: &People, one: &Credential, verb: &str) -> bool {
+    people.is_valid(one) && people.has_role_with(one, verb) && people.kind(one) != "break-glass"
 }

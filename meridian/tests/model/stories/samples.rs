@@ -23,7 +23,17 @@ static SAMPLES: LazyLock<BTreeMap<String, (AllowedCallers, &str)>> = LazyLock::n
 /// Whether a method must refuse a credential that has ended.
 pub fn needs_credentials(method: &str) -> bool {
     let open = [AllowedCallers::Everybody, AllowedCallers::WithoutInvalidCredentials];
-    !open.contains(&SAMPLES[method].0)
+    match SAMPLES.get(method) {
+        Some((callers, _)) => !open.contains(callers),
+        // These can repeat the end of a session, or are authenticated in another way.
+        None => !["POST /ui/logout", "POST /ui/session/end", "POST /ui/login"].contains(&method),
+    }
+}
+
+/// Whether a method is refused without a role.
+pub fn needs_permission(method: &str) -> bool {
+    use AllowedCallers::{Nobody, Permitted, PermittedExceptRoot};
+    matches!(SAMPLES.get(method), Some((Permitted | PermittedExceptRoot | Nobody, _)))
 }
 
 /// Calls the methods whose turn it is.

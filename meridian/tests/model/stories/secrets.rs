@@ -3,6 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{Play, Told, cast, changes, edits, trouble};
+use crate::commands::AGENT;
+use crate::script::Call;
 
 const NAMES: [&str; 6] =
     ["shop/db@prod", "shop/db", "shop/key@prod", "shop/key@prod", "shop/key", "shop/key@prod-eu"];
@@ -12,17 +14,21 @@ pub fn new_value(play: &mut Play<'_, '_>) -> Value {
     json!({"name": play.pick(&NAMES), "value": format!("{}-$tenant.", play.name("planted-"))})
 }
 
-/// Somebody tries a write directly; if it is refused, they propose it.
 fn attempt(play: &mut Play<'_, '_>, actor: &str, method: &str, request: Value) -> Told {
+    attempt_call(play, Call::new(actor, method, request))
+}
+
+/// Somebody tries a write directly; if it is refused, they propose it.
+pub fn attempt_call(play: &mut Play<'_, '_>, call: Call) -> Told {
     if play.chance(12) {
-        let on_call = play.who("bypass");
-        return play.urge(&on_call, method, request);
+        let actor = play.who("bypass");
+        return play.send(Call { actor, breaks_glass: true, ..call }).map(drop);
     }
-    if play.chance(85) && play.call(actor, method, request.clone())?.is_some() {
+    if play.chance(85) && play.send(call.clone())?.is_some() {
         return Ok(());
     }
     let id = play.name("c");
-    if play.create(actor, method, &id, request)?.is_some() {
+    if play.send(Call { creates: id.clone(), ..call })?.is_some() {
         changes::review(play, &id, 0)?;
         changes::apply(play, &id)?;
     }
@@ -104,8 +110,11 @@ pub fn pry_as(play: &mut Play<'_, '_>, actor: &str) -> Told {
         ("Change.Plan", json!({"set": {"edits": bind}})),
         ("Change.History", json!({"id": "setup"})),
         ("Secret.Get", json!({"name": "shop/db@prod", "masked": true})),
+        (AGENT, json!({"environment": environment})),
     ];
     play.tell(actor, "Secret.Get", json!({"name": format!("shop/db@{environment}")}))?;
+    let read = Call::new(actor, "GET /vault/v1/secret/data/shop", json!({}));
+    play.send(Call { namespace: environment.into(), ..read })?;
     for (method, request) in requests {
         if play.chance(50) {
             play.tell(actor, method, request)?;

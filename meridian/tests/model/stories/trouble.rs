@@ -16,15 +16,17 @@ pub fn befall(play: &mut Play<'_, '_>, credential: &str) -> Told {
     let user = holder.strip_prefix("user:").filter(|name| *name != "root");
     match (user, play.weighted(&[(4, "remove"), (1, "unbind"), (1, "deny")])) {
         (Some(name), "remove") => remove(play, name),
+        (None, "remove") if holder.starts_with("jwt:") && play.chance(75) => {
+            play.tell("root", "Access.DisableUser", json!({"name": holder}))
+        }
         (None, "remove") if holder.starts_with("jwt:") => {
             play.tell("root", "Access.SetTrust", IdentityProvider::trust(&["test"]))
         }
         _ if holder == "user:root" => Ok(()),
         (_, "deny") => cast::deny(play, &holder).map(drop),
         _ => {
-            let Some(subject) = cast::subject(&holder) else { return Ok(()) };
-            let role = play.pick(&["meridian:editor", "meridian:approver", "meridian:on-call"]);
-            play.tell("root", "Access.Unbind", json!({"subject": subject, "role": role}))
+            let role = play.pick(&["editor", "approver", "on-call"]);
+            cast::take(play, &holder, role)
         }
     }
 }
@@ -39,8 +41,8 @@ pub fn remove(play: &mut Play<'_, '_>, name: &str) -> Told {
     play.tell("root", method, json!({"name": name}))?;
     if method != "Access.DisableUser" && play.chance(70) {
         cast::hire(play, name)?;
-        let role = play.pick(&["meridian:editor", "meridian:approver"]);
-        cast::bind(play, &format!("user:{name}"), json!({"role": role}))?;
+        let role = play.pick(&["editor", "approver"]);
+        cast::give(play, &format!("user:{name}"), role)?;
     }
     Ok(())
 }
@@ -54,6 +56,28 @@ pub fn frozen(play: &mut Play<'_, '_>) -> Told {
     freeze(play)?;
     play.weighted(STORIES)(play)?;
     thaw(play)
+}
+
+/// A freeze is planned, and somebody tries to remove, shorten or move it before it begins.
+pub fn planned_freeze(play: &mut Play<'_, '_>) -> Told {
+    let window = |environment: &str, [from, until]: [u64; 2]| {
+        let state = json!({"environment": environment, "from_unix_ms": format!("$day:{from}"),
+            "until_unix_ms": format!("$day:{until}")});
+        json!({"set_freeze": {"name": "holidays", "state": state}})
+    };
+    let (planner, environment) = (play.who("write"), play.pick(&["prod", "prod", "prod-eu", ""]));
+    changes::attempt(play, &planner, &[window(environment, [3, 6])])?;
+    let edit = play.weighted(&[
+        (3, json!({"remove_freeze": "holidays"})),
+        (1, window(environment, [3, 4])),
+        (1, window(environment, [5, 6])),
+        (1, window(environment, [13, 16])),
+        (1, window("staging", [3, 6])),
+        (1, window("prod-eu", [3, 6])),
+        (1, window(environment, [2, 7])),
+    ]);
+    let editor = play.who("write");
+    changes::attempt(play, &editor, &[edit])
 }
 
 pub fn freeze(play: &mut Play<'_, '_>) -> Told {

@@ -1,0 +1,63 @@
+//! Steps that run the program, because their logic is not in the member.
+//!
+//! | step | request | answer |
+//! |---|---|---|
+//! | `meridian apply` | `file`: the layer of `shop/limits` in `prod`; `arguments`; `secret`: a name and a value | its output |
+//! | `meridian agent` | `environment` | the file that it has written for `shop/limits` |
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use serde_json::json;
+
+use crate::api::{Answer, list, text};
+use crate::member::program;
+use crate::script::Call;
+
+pub const APPLY: &str = "meridian apply";
+pub const AGENT: &str = "meridian agent";
+
+/// Runs the command of a call against a member, in a new folder.
+pub fn run(url: &str, tenant: &str, token: &str, call: &Call) -> Answer {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = Command::new(program());
+    command.env_clear().current_dir(&folder).stdin(Stdio::null());
+    command.envs([
+        ("MERIDIAN_ENDPOINTS", url),
+        ("MERIDIAN_TENANT", tenant),
+        ("MERIDIAN_TOKEN", token),
+    ]);
+    match call.method.as_str() {
+        APPLY => apply(&mut command, folder.path(), call),
+        AGENT => agent(&mut command, folder.path(), call),
+        other => panic!("no command {other}"),
+    }
+    let output = command.output().unwrap();
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    if !output.status.success() {
+        return Err(printed);
+    }
+    let file = std::fs::read_to_string(folder.path().join("limits.json")).ok();
+    Ok(json!({"output": printed, "file": file}))
+}
+
+fn apply(command: &mut Command, folder: &Path, Call { request, breaks_glass, .. }: &Call) {
+    let layers = folder.join("conf/documents/shop/limits/environment");
+    std::fs::create_dir_all(&layers).unwrap();
+    std::fs::write(layers.join("prod.json"), request["file"].to_string()).unwrap();
+    command.args(["apply", "--file", "conf", "--owner", "directory", "--reason", "release"]);
+    command.args(list(&request["arguments"]).iter().map(text));
+    command.args(breaks_glass.then_some("--break-glass"));
+    if let Some(secret) = request.get("secret") {
+        std::fs::write(folder.join("secret"), text(&secret["value"])).unwrap();
+        command.args(["--secret", &format!("{}=secret", text(&secret["name"]))]);
+    }
+}
+
+fn agent(command: &mut Command, folder: &Path, Call { request, .. }: &Call) {
+    let (environment, to) = (&request["environment"], folder.join("limits.json"));
+    let file = format!("[[file]]\ndocument = 'shop/limits'\nto = '{}'\n", to.display());
+    let settings = format!("environment = {environment}\ninstance = 'web-2'\n{file}");
+    std::fs::write(folder.join("agent.toml"), settings).unwrap();
+    command.args(["agent", "--once", "--config", "agent.toml"]);
+}
