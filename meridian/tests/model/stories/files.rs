@@ -34,7 +34,7 @@ fn declare(play: &mut Play<'_, '_>) -> Told<String> {
     Ok(job)
 }
 
-/// A job commits what a pull request can contain, and then what it cannot.
+/// A job commits a secret, which no pull request contains, then a value, and then anything.
 pub fn reviewed_elsewhere(play: &mut Play<'_, '_>) -> Told {
     let job = declare(play)?;
     let is_frozen = play.chance(15);
@@ -43,7 +43,7 @@ pub fn reviewed_elsewhere(play: &mut Play<'_, '_>) -> Told {
     }
     let secret = json!({"set_secret": secrets::new_value(play)});
     let with_secret = if play.chance(50) { vec![secret] } else { vec![secret, edits::value(play)] };
-    for mut edits in [vec![edits::value(play)], with_secret, edits::any(play)] {
+    for mut edits in [with_secret, vec![edits::value(play)], edits::any(play)] {
         edits.push(json!({"reviewed": review()}));
         changes::commit(play, &job, &edits, false)?;
     }
