@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use meridian_access::change::AccessChange;
+use meridian_access::grant::Effect;
+use meridian_audit::fact::Fact;
 use meridian_core::command::{AdminCommand, AlarmKind};
 use meridian_core::kv::{Delete, LeaseId, Put};
 use meridian_core::revision::Revision;
@@ -58,6 +60,50 @@ impl Intent {
     /// The intent for a write of a feature.
     pub fn feature(write: impl FeatureWrite + 'static) -> Self {
         Self::Feature(Arc::new(write))
+    }
+
+    /// What the write does, for the compliance controls that read the audit trail.
+    pub fn fact(&self) -> Option<Fact> {
+        let Self::Access(change) = self else { return None };
+        Some(match change {
+            AccessChange::Enable => Fact::AuthenticationEnabled,
+            AccessChange::Disable => Fact::AuthenticationDisabled,
+            AccessChange::UserAdd { password: Some(_), .. }
+            | AccessChange::UserPassword { .. }
+            | AccessChange::OwnPassword { .. } => Fact::PasswordSet,
+            AccessChange::PolicySet(policy) => {
+                Fact::PolicySet { password_chars_min: policy.password_chars_min }
+            }
+            AccessChange::TokenIssue(token) => {
+                let mut holder = token.holder.clone();
+                // A request with a name that is too long is recorded, too.
+                meridian_audit::record::truncate(
+                    &mut holder,
+                    meridian_audit::record::TEXT_BYTES_MAX,
+                );
+                Fact::TokenIssued { holder }
+            }
+            AccessChange::Grant { granted, .. } if granted.effect == Effect::Deny => {
+                Fact::RightsRemoved
+            }
+            AccessChange::Grant { .. }
+            | AccessChange::PermissionGrant { .. }
+            | AccessChange::Assign { .. }
+            | AccessChange::UserDisable { disabled: false, .. } => Fact::RightsAdded,
+            AccessChange::RoleDelete { .. }
+            | AccessChange::PermissionRevoke { .. }
+            | AccessChange::UserDelete { .. }
+            | AccessChange::UserDisable { disabled: true, .. }
+            | AccessChange::Unassign { .. }
+            | AccessChange::TokenRevoke { .. } => Fact::RightsRemoved,
+            AccessChange::RoleAdd { .. }
+            | AccessChange::UserAdd { .. }
+            | AccessChange::TokenConfirm { .. }
+            | AccessChange::SignInEnd { .. }
+            | AccessChange::LoginConfirm { .. }
+            | AccessChange::KeyCreate { .. } => return None,
+            _ => Fact::RightsReplaced,
+        })
     }
 
     /// The write in words, for the audit trail. `None` if the action and the keys or the object of its record say everything.

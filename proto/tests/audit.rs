@@ -123,6 +123,24 @@ fn every_audit_action_is_in_the_schema() {
     }
 }
 
+/// Released clients accept no other version and no further field.
+#[test]
+fn a_fact_is_stored_as_a_last_row() {
+    use meridian_domain::audit::fact::{Fact, SPACE};
+    for (fact, key) in [
+        (Fact::PasswordSet, "password-set"),
+        (Fact::PolicySet { password_chars_min: 12 }, "policy-set 12"),
+    ] {
+        for plain in [least(), full()] {
+            let (mut typed, mut released) = (plain.clone(), plain);
+            typed.origin.fact = Some(fact.clone());
+            released.rows.push(Row { space: SPACE, key: key.into(), before: None, after: None });
+            assert_eq!(audit::encode(&typed), audit::encode(&released));
+            assert_eq!(audit::decode(&audit::encode(&typed)), Ok(typed));
+        }
+    }
+}
+
 #[test]
 fn any_flipped_byte_changes_the_tree() {
     let record = audit::encode(&full());

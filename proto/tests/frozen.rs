@@ -157,6 +157,34 @@ fn proposals_of_version_2() {
 }
 
 #[test]
+fn proposals_of_version_4() {
+    use meridian_domain::audit::fact::Fact;
+    let facts = [
+        ("enabled", Fact::AuthenticationEnabled),
+        ("disabled", Fact::AuthenticationDisabled),
+        ("password", Fact::PasswordSet),
+        ("policy", Fact::PolicySet { password_chars_min: 12 }),
+        ("token", Fact::TokenIssued { holder: "ci to: x".into() }),
+        ("added", Fact::RightsAdded),
+        ("removed", Fact::RightsRemoved),
+        ("replaced", Fact::RightsReplaced),
+    ];
+    let samples = facts.map(|(name, fact)| {
+        let origin = Origin { operation: "halt".into(), fact: Some(fact), ..Origin::default() };
+        (name, (plain(Command::Compact { revision: 7 }), Some(origin)))
+    });
+    let encode = |(proposal, origin): &(Proposal, Option<Origin>)| {
+        let record = proposal::encode_with_origin(proposal, origin.as_ref().unwrap());
+        let earlier = [&[proposal::VERSION_WITH_OPERATION], &record[1..]].concat();
+        assert!(proposal::decode(&earlier).is_err());
+        record
+    };
+    check_examples("proposal-4.txt", samples.into(), encode, |bytes| {
+        proposal::decode_with_origin(bytes).unwrap()
+    });
+}
+
+#[test]
 fn proposals_of_version_3() {
     let origin = Origin { operation: "halt".into(), ..Origin::default() };
     let samples = vec![("operation", (plain(Command::Compact { revision: 7 }), Some(origin)))];

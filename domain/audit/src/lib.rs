@@ -20,6 +20,7 @@ pub const TILE_HASHES: u64 = 256;
 pub mod checkpoint;
 pub mod continuation;
 pub mod derive;
+pub mod fact;
 pub mod note;
 pub mod proof;
 pub mod record;

@@ -11,6 +11,7 @@ use meridian_core::revision::{LogId, Revision};
 use meridian_core::stamp::Stamp;
 use meridian_core::verb::Verb;
 
+use crate::fact::Fact;
 use crate::tree::Hash;
 
 /// The maximum number of keys that a record lists.
@@ -39,6 +40,8 @@ pub struct Origin {
     /// The write in words. Only a proposal has it: it becomes [`Record::object`], so that the format of records stays the one that
     /// released clients read.
     pub operation: Box<str>,
+    /// What the write has done, if compliance controls need it; `None` below [`meridian_core::level::AUDITED_FACTS`].
+    pub fact: Option<Fact>,
 }
 
 /// The former name of [`AuditAction`].

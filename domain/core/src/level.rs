@@ -195,7 +195,7 @@ features! {
     /// Rotations, experiments and stored queries have owners. Older members would keep the owner of work that they replace.
     WORK_OWNERS = 5, "owners of rotations, experiments and stored queries";
 
-    /// Audit records have typed facts beside their description. Older members would derive another record.
+    /// Audit records have typed facts beside their description. Older members cannot read proposals that have one.
     AUDITED_FACTS = 5, "typed facts in audit records";
 
     /// Every hash of a waiting change includes its effect. Older members hand out hashes of the edits alone, which must work as long

@@ -1,6 +1,7 @@
 //! Proposals: one entry of the replicated log (`schema/record/proposal.proto`).
 
 use bytes::Bytes;
+use meridian_domain::audit::fact::Fact;
 use meridian_domain::audit::record::Origin;
 use meridian_domain::command::{AdminCommand, AlarmKind, Command, Guards, Proposal};
 use meridian_domain::level;
@@ -22,6 +23,9 @@ pub const VERSION_WITH_ORIGIN: u8 = 2;
 /// The version of proposals whose origin has an operation.
 pub const VERSION_WITH_OPERATION: u8 = 3;
 
+/// The version of proposals whose origin has an operation and a fact.
+pub const VERSION_WITH_FACT: u8 = 4;
+
 /// Encodes a proposal without origin: in version 1, or in version 2 with an empty origin if the command requires it.
 pub fn encode(proposal: &Proposal) -> Bytes {
     if proposal.command.level() > level::FIRST || proposal.guards.lease_keys_revision.is_some() {
@@ -30,7 +34,7 @@ pub fn encode(proposal: &Proposal) -> Bytes {
     encode_versioned(VERSION, &message(proposal))
 }
 
-/// Encodes a proposal with its origin, in version 2, or in version 3 if it has an operation. Older members reject these versions, so
+/// Encodes a proposal with its origin, in the first version that has all of its parts. Older members reject these versions, so
 /// they must not be written before all members support them.
 pub fn encode_with_origin(proposal: &Proposal, origin: &Origin) -> Bytes {
     let mut message = message(proposal);
@@ -39,7 +43,11 @@ pub fn encode_with_origin(proposal: &Proposal, origin: &Origin) -> Bytes {
         return encode_versioned(VERSION_WITH_ORIGIN, &message);
     }
     message.operation = origin.operation.to_string();
-    encode_versioned(VERSION_WITH_OPERATION, &message)
+    let Some(fact) = &origin.fact else {
+        return encode_versioned(VERSION_WITH_OPERATION, &message);
+    };
+    message.fact = fact.to_string();
+    encode_versioned(VERSION_WITH_FACT, &message)
 }
 
 fn message(proposal: &Proposal) -> schema::Proposal {
@@ -56,6 +64,7 @@ fn message(proposal: &Proposal) -> schema::Proposal {
         guard_attached: proposal.guards.lease_keys_revision,
         origin: None,
         operation: String::new(),
+        fact: String::new(),
         command: Some(write(&proposal.command)),
     }
 }
@@ -86,8 +95,8 @@ pub fn decode_shared(record: &Bytes) -> Result<(Proposal, Option<Origin>), Unrea
 /// The version in which to decode a record.
 fn version_of(record: &[u8]) -> u8 {
     match record.first() {
-        Some(&version @ (VERSION | VERSION_WITH_ORIGIN)) => version,
-        _ => VERSION_WITH_OPERATION,
+        Some(&version @ (VERSION..VERSION_WITH_FACT)) => version,
+        _ => VERSION_WITH_FACT,
     }
 }
 
@@ -96,12 +105,17 @@ fn read_message(
     version: u8,
     mut message: schema::Proposal,
 ) -> Result<(Proposal, Option<Origin>), Unreadable> {
-    if message.operation.is_empty() == (version == VERSION_WITH_OPERATION) {
+    if message.operation.is_empty() == (version >= VERSION_WITH_OPERATION)
+        || message.fact.is_empty() == (version == VERSION_WITH_FACT)
+    {
         return Err(Unreadable::Unknown);
     }
     if version != VERSION {
         let mut origin = audit::read_origin(required(message.origin.take(), "origin")?)?;
         origin.operation = std::mem::take(&mut message.operation).into();
+        if version == VERSION_WITH_FACT {
+            origin.fact = Some(Fact::parse(&message.fact).ok_or(Unreadable::Unknown)?);
+        }
         return Ok((parse(message)?, Some(origin)));
     }
     // These fields do not exist in version 1.

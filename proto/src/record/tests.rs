@@ -121,8 +121,8 @@ fn only_transactions_share_the_memory_of_their_record() {
 fn an_unknown_version_is_reported() {
     assert_eq!(proposal::decode(&[]), Err(Unreadable::Empty));
     let mut record = proposal::encode(&put_proposal()).to_vec();
-    record[0] = 4;
-    assert_eq!(proposal::decode(&record), Err(Unreadable::Version { found: 4, known: 3 }));
+    record[0] = 5;
+    assert_eq!(proposal::decode(&record), Err(Unreadable::Version { found: 5, known: 4 }));
     assert_eq!(answer::decode(&[9]), Err(Unreadable::Version { found: 9, known: 1 }));
 }
 

@@ -52,10 +52,11 @@ impl Pipeline {
             ticket: ctx.ticket.clone(),
             trace: telemetry::trace(),
             operation: "".into(),
+            fact: None,
         }
     }
 
-    /// Adds the operation of a write to its origin, and its reason unless the metadata of the request has one.
+    /// Adds the operation and the fact of a write to its origin, and its reason unless the metadata of the request has one.
     pub(crate) fn describe(&self, intent: &Intent, origin: &mut Origin) {
         let Some(Description { operation, reason }) = intent.description() else {
             return;
@@ -66,6 +67,9 @@ impl Pipeline {
         }
         if self.store.cluster().level() >= level::AUDITED_OPERATIONS {
             origin.operation = one_line(&operation);
+        }
+        if self.store.cluster().level() >= level::AUDITED_FACTS {
+            origin.fact = intent.fact();
         }
     }
 

@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 use meridian_access::grant::{Address, AuthMethod};
+use meridian_audit::fact::{self, Fact};
 use meridian_audit::record::{AuditAction, JournalPosition, Origin, Outcome, Record, Row};
 use meridian_audit::tree::Hash;
 use meridian_core::key::Space;
@@ -39,7 +40,12 @@ pub fn encode(record: &Record) -> Bytes {
         rules_revision: record.rules_revision,
         outcome: outcome.into(),
         code: code.to_owned(),
-        rows: record.rows.iter().map(write_row).collect(),
+        rows: record
+            .rows
+            .iter()
+            .map(write_row)
+            .chain(record.origin.fact.iter().map(write_fact))
+            .collect(),
         rows_count: record.rows_count,
         rows_root: record.rows_root.map_or_else(Bytes::new, write_hash),
         sequence: record.sequence.map(|place| schema::AuditSequence {
@@ -53,7 +59,9 @@ pub fn encode(record: &Record) -> Bytes {
 
 /// Decodes a record. The result shares no memory with `record`.
 pub fn decode(record: &[u8]) -> Result<Record, Unreadable> {
-    let message: schema::AuditRecord = decode_versioned(VERSION, record)?;
+    let mut message: schema::AuditRecord = decode_versioned(VERSION, record)?;
+    let fact = message.rows.last().and_then(read_fact);
+    message.rows.pop_if(|_| fact.is_some());
     let deed = AuditAction::ALL
         .into_iter()
         .find(|deed| *deed as i32 == message.deed)
@@ -76,7 +84,7 @@ pub fn decode(record: &[u8]) -> Result<Record, Unreadable> {
         stamp: Stamp { unix_ms: message.stamp_unix_ms },
         log_id: message.place.map(|at| LogId { term: at.term, index: at.index }),
         actor: message.actor.into(),
-        origin: read_origin(required(message.origin, "origin")?)?,
+        origin: Origin { fact, ..read_origin(required(message.origin, "origin")?)? },
         request_id: Some(message.request_id).filter(|id| !id.is_empty()),
         deed,
         verb: by_number(Verb::ALL, message.verb, "verb")?,
@@ -126,6 +134,7 @@ pub fn read_origin(origin: schema::AuditOrigin) -> Result<Origin, Unreadable> {
         ticket: origin.ticket.into(),
         trace: origin.trace,
         operation: "".into(),
+        fact: None,
     })
 }
 
@@ -137,6 +146,16 @@ fn by_number<T: Copy>(all: &[T], number: u32, what: &'static str) -> Result<Opti
     };
     let found = all.get(index as usize).copied();
     found.map(Some).ok_or(Unreadable::Invalid { what })
+}
+
+fn write_fact(fact: &Fact) -> schema::AuditRow {
+    let (space, key) = (fact::SPACE.0.into(), fact.to_string().into());
+    schema::AuditRow { space, key, before: None, after: None }
+}
+
+fn read_fact(row: &schema::AuditRow) -> Option<Fact> {
+    let key = Some(&row.key).filter(|_| row.space == u32::from(fact::SPACE.0))?;
+    Fact::parse(std::str::from_utf8(key).ok()?).filter(|fact| write_fact(fact) == *row)
 }
 
 fn write_row(row: &Row) -> schema::AuditRow {
