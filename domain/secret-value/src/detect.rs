@@ -117,7 +117,7 @@ fn known_form(text: &str) -> Option<Credential> {
     if text.contains("-----BEGIN ") && text.contains("PRIVATE KEY") {
         return Some(Credential::PrivateKey);
     }
-    if has_url_password(text) {
+    if has_url_password(text) || has_dsn_password(text) {
         return Some(Credential::UrlPassword);
     }
     let is_part = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
@@ -159,6 +159,23 @@ fn has_url_password(text: &str) -> bool {
     })
 }
 
+/// Whether a text is a data source name of Go's MySQL driver, like `user:password@tcp(host)/database`.
+fn has_dsn_password(text: &str) -> bool {
+    let user = text.split_once("@tcp(").or_else(|| text.split_once("@unix("));
+    let user = user.and_then(|(before, _)| before.split_whitespace().next_back());
+    let password = user.and_then(|user| user.split_once(':'));
+    password.is_some_and(|(_, password)| !is_placeholder(password))
+}
+
+/// Whether the members of an object with this name are credentials, whatever their own names are.
+pub fn is_group(name: &str) -> bool {
+    let is_plural = |plural: &str| {
+        let end = name.len().checked_sub(plural.len()).and_then(|start| name.get(start..));
+        end.is_some_and(|end| end.eq_ignore_ascii_case(plural))
+    };
+    ["passwords", "secrets", "tokens"].into_iter().any(is_plural)
+}
+
 /// Whether a value stands for another one: `${DB_PASSWORD}`, `<password>`, `********`.
 fn is_placeholder(text: &str) -> bool {
     let inside = |open, close| text.contains(open) && text.contains(close);
@@ -188,10 +205,26 @@ fn is_placeholder(text: &str) -> bool {
 fn by_name(name: &str, text: &str) -> Option<Credential> {
     // Few names are those of credentials, so the text is read only then.
     let kind = kind_of_name(name)?;
+    // The header `Authorization` has a scheme before the credential.
+    let text = match text.split_once(' ') {
+        Some(("Bearer" | "bearer" | "Basic" | "Token" | "token", rest))
+            if kind == Credential::Key =>
+        {
+            rest
+        }
+        _ => text,
+    };
     if is_placeholder(text) || is_location(text) {
         return None;
     }
     let is_possible = match kind {
+        // Such a group can also have the settings for passwords, like `algorithm: argon2id`.
+        Credential::Password if is_group(name) => {
+            is_password(text)
+                && text.contains(char::is_numeric)
+                && text.contains(char::is_uppercase)
+                && text.contains(char::is_lowercase)
+        }
         Credential::Password => is_password(text),
         _ => is_random(text),
     };
@@ -206,12 +239,14 @@ fn kind_of_name(name: &str) -> Option<Credential> {
     let last = words.next()?.trim_end_matches(|c: char| c.is_ascii_digit());
     let before = words.next().unwrap_or_default();
     match last {
-        "password" | "passwd" | "pwd" | "passphrase" | "pass" | "passwort" => {
+        "password" | "passwords" | "passwd" | "pwd" | "passphrase" | "pass" | "passwort" => {
             Some(Credential::Password)
         }
         "secret" | "token" | "credential" | "credentials" | "apikey" | "secretkey"
         | "accesskey" | "privatekey" | "authkey" | "apitoken" | "authtoken" | "accesstoken"
-        | "clientsecret" => Some(Credential::Key),
+        | "clientsecret" | "secrets" | "tokens" | "authorization" => Some(Credential::Key),
+        // `secret_key_base` of Rails.
+        "base" if before == "key" => Some(Credential::Key),
         "key" | "value" | "id" | "hash" | "string" => {
             let of_secret = matches!(
                 (before, last),

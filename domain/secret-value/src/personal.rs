@@ -222,6 +222,8 @@ fn is_card_number(digits: &str) -> bool {
             matches!(first(1), 4)
                 || matches!(first(2), 51..=55 | 62 | 65)
                 || matches!(first(4), 2221..=2720 | 3528..=3589 | 6011)
+                // Maestro.
+                || matches!(first(4), 5018 | 5020 | 5038 | 5893 | 6304 | 6759 | 6761..=6763)
                 || matches!(first(3), 644..=649)
         }
         19 => matches!(first(1), 4) || matches!(first(2), 62),

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use meridian_core::hex::hex;
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;
-use meridian_secret_value::detect::{Finding, inspect};
+use meridian_secret_value::detect::{Finding, inspect, is_group};
 use meridian_secret_value::personal;
 use sha2::{Digest as _, Sha256};
 
@@ -24,7 +24,7 @@ use crate::reader::Rows;
 use crate::rejection::Violation;
 use crate::secret::detection::{DetectionMode, mode};
 use crate::source::Source;
-use crate::value::Value;
+use crate::value::{Object, Value};
 
 /// A value that looks like a credential or personal data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,42 +47,59 @@ fn written(edit: &Edit) -> Option<(&Layer, Pointer, &Value)> {
     }
 }
 
-/// All texts and numbers in a value with their places, also those in lists.
-fn scalars<'v>(at: &Pointer, value: &'v Value, found: &mut Vec<(Pointer, &'v Value)>) {
+/// The name by which a member of an object is judged. `outer` is that of the object.
+pub fn member_name<'v>(outer: &'v str, object: &'v Object, member: &'v str) -> &'v str {
+    match (object.get("name").or_else(|| object.get("key")), object.get(member)) {
+        // The variables of Kubernetes, and many other lists of settings.
+        (Some(Value::Text(name)), _) if member == "value" => name,
+        (_, Some(Value::Text(text))) if is_group(outer) && inspect(member, text).is_none() => outer,
+        _ if member.bytes().all(|b| b.is_ascii_digit()) => outer,
+        _ => member,
+    }
+}
+
+/// The same for an element of a list: the option before it in a command line, or else the name of the list.
+pub fn element_name<'v>(outer: &'v str, list: &'v [Value], index: usize) -> &'v str {
+    match (index.checked_sub(1).and_then(|before| list.get(before)), list.get(index)) {
+        (_, Some(Value::Text(option))) if option.starts_with("--") => outer,
+        (Some(Value::Text(option)), _) if option.starts_with('-') && !option.contains('=') => {
+            option
+        }
+        _ => outer,
+    }
+}
+
+/// Adds everything in a value that looks like a credential or personal data, with its place.
+fn search(at: &Pointer, name: &str, value: &Value, found: &mut Vec<(Pointer, Finding)>) {
     match value {
         Value::Object(object) => {
-            for (name, member) in object.iter() {
-                scalars(&at.child(name), member, found);
+            for (member, value) in object.iter() {
+                search(&at.child(member), member_name(name, object, member), value, found);
             }
         }
         Value::List(list) => {
             for (index, element) in list.iter().enumerate() {
-                scalars(&at.child(&index.to_string()), element, found);
+                let name = element_name(name, list, index);
+                search(&at.child(&index.to_string()), name, element, found);
             }
         }
-        Value::Text(_) | Value::Number(_) => found.push((at.clone(), value)),
+        Value::Text(text) => found.extend(inspect(name, text).map(|kind| (at.clone(), kind))),
+        // Card numbers are often written without quotes.
+        Value::Number(number) => {
+            let kind = personal::find(name, number.literal());
+            found.extend(kind.map(|kind| (at.clone(), Finding::Personal(kind))));
+        }
         Value::Null | Value::Bool(_) => {}
     }
 }
 
 /// Everything in an edit that looks like a credential or personal data, with its place in the layer.
 fn suspicious(base: &Pointer, value: &Value) -> Vec<(Pointer, Finding)> {
-    let mut all = vec![];
-    scalars(base, value, &mut all);
-    let found = all.into_iter().filter_map(|(pointer, scalar)| {
-        // The elements of a list have the name of the list.
-        let mut steps = pointer.steps().iter().rev();
-        let name = steps.find(|step| !step.bytes().all(|b| b.is_ascii_digit()));
-        let name = name.map_or("", |name| &**name);
-        let found = match scalar {
-            Value::Text(text) => inspect(name, text),
-            // Card numbers are often written without quotes.
-            Value::Number(number) => personal::find(name, number.literal()).map(Finding::Personal),
-            _ => None,
-        };
-        Some((pointer, found?))
-    });
-    found.collect()
+    let mut steps = base.steps().iter().rev();
+    let name = steps.find(|step| !step.bytes().all(|b| b.is_ascii_digit()));
+    let mut found = vec![];
+    search(base, name.map_or("", |name| name), value, &mut found);
+    found
 }
 
 /// Whether a change could contain credentials, regardless of what is stored.
