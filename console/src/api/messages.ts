@@ -1110,6 +1110,8 @@ export interface components {
             gaps: string[];
             /** @description What the result is about: period, present or design; empty if the control does not apply. */
             judges: string;
+            /** @description The status without failures of settings that have ended, and without times that were not evaluated. */
+            status_now: string;
             /**
              * Format: int64
              * @description The number of further ones.

@@ -33,7 +33,7 @@ async function ifAllowed<T>(request: Promise<T[]>): Promise<T[]> {
 const readFiring = (signal: AbortSignal) => ifAllowed(get<Api['ListAlertsResponse']>('/v1/alerts', { query: { state: 'firing' }, signal }).then((list) => list.alerts));
 
 /** A failing compliance control is a finding for auditors, and no outage. */
-const isControl = ({ name }: Firing) => name === 'ControlFails';
+const isControl = ({ name }: Firing) => name === 'ControlFails' || name === 'ControlIncomplete';
 
 /** Must be created while a component begins. */
 export class Tasks {
@@ -98,6 +98,6 @@ export class Tasks {
 
   /** The number of compliance controls that fail. */
   get failingControls(): number {
-    return (this.#firing.data ?? []).filter(isControl).flatMap(({ labels }) => labels.control?.split(',') ?? []).length;
+    return (this.#firing.data ?? []).filter(({ name }) => name === 'ControlFails').flatMap(({ labels }) => labels.control?.split(',') ?? []).length;
   }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use crate::record::Exception;
 use crate::reference::Reference;
 
 /// The maximum number of findings of each kind that a result lists.
@@ -24,6 +25,9 @@ pub enum Status {
     NeedsAttestation,
     /// It fails, and somebody has accepted that until a date.
     Excepted,
+    /// Nothing was found, but that proves nothing: see [`Check::is_inconclusive`].
+    Evidence,
+    /// The cluster has enforced or recorded it for the whole period.
     Pass,
     /// The product is built like this. Nothing was examined that could have failed.
     ByDesign,
@@ -36,6 +40,7 @@ impl Status {
             Self::Fail => "fail",
             Self::NeedsAttestation => "needs_attestation",
             Self::Excepted => "excepted",
+            Self::Evidence => "evidence",
             Self::Pass => "pass",
             Self::Incomplete => "incomplete",
             Self::ByDesign => "by_design",
@@ -60,6 +65,16 @@ pub struct Need {
     pub step: Box<str>,
 }
 
+/// A failure that is over, and that nothing repairs. Somebody can accept it with an attestation of its item.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Event {
+    pub item: Box<str>,
+    /// An earlier attestation cannot be about it.
+    pub at_ms: u64,
+    /// Its index in [`Check::failures`].
+    pub failure: usize,
+}
+
 /// What a control has found in the facts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Check {
@@ -67,10 +82,16 @@ pub struct Check {
     pub evidence: Vec<Box<str>>,
     /// What is wrong.
     pub failures: Vec<Box<str>>,
+    /// The failures that can be accepted one by one, and are not.
+    pub events: Vec<Event>,
+    /// The acceptances of the others.
+    pub accepted: Vec<Exception>,
     /// Evidence that was removed, never recorded, or not read. No attestation replaces it.
     pub gaps: Vec<Box<str>>,
     /// Whether the records of the period were examined, and not only the present state.
     pub covers_period: bool,
+    /// Whether it rests on patterns, on the statement of a person, or on settings that are known only for a part of the period.
+    pub is_inconclusive: bool,
     /// Whether the evidence only says how the product is built.
     pub is_by_design: bool,
     /// What the cluster does not know.
@@ -117,6 +138,22 @@ impl Check {
             self.failures.push(text.into());
         } else {
             self.more += 1;
+        }
+    }
+
+    /// Fails because of something that has happened at a time.
+    pub fn fail_once(&mut self, item: &str, at_ms: u64, text: impl Into<Box<str>>) {
+        if self.failures.len() < KEPT_MAX {
+            self.events.push(Event { item: item.into(), at_ms, failure: self.failures.len() });
+        }
+        self.fail(text);
+    }
+
+    /// Says why there is no verdict. Tables show only the first evidence.
+    pub fn doubt(&mut self, text: impl Into<Box<str>>) {
+        self.is_inconclusive = true;
+        if self.evidence.len() < KEPT_MAX {
+            self.evidence.insert(0, text.into());
         }
     }
 
@@ -175,16 +212,20 @@ impl Check {
         }
     }
 
-    /// The status without attestations and exceptions.
+    /// The status without the exception of the whole control.
     pub fn status(&self) -> Status {
-        if !self.failures.is_empty() {
+        if self.failures.len() > self.accepted.len() || self.failures.len() == KEPT_MAX {
             Status::Fail
         } else if !self.gaps.is_empty() {
             Status::Incomplete
         } else if !self.needs.is_empty() {
             Status::NeedsAttestation
+        } else if !self.accepted.is_empty() {
+            Status::Excepted
         } else if self.is_by_design {
             Status::ByDesign
+        } else if self.is_inconclusive {
+            Status::Evidence
         } else {
             Status::Pass
         }

@@ -2,7 +2,8 @@
 
 use meridian_access::description::{Describe, Description};
 
-use crate::request::{ChangeRecord, RecordChange, StoreRun};
+use crate::evaluation::StoreRun;
+use crate::request::{ChangeRecord, RecordChange};
 use crate::tag::Tag;
 
 impl Describe for ChangeRecord {

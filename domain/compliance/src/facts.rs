@@ -22,8 +22,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use meridian_core::revision::Revision;
 
 use crate::day::{Day, Period};
-use crate::record::Records;
+use crate::record::{AttestationKey, Records};
 use crate::scope::Scope;
+use crate::span::Spans;
 use crate::tag::Tag;
 
 /// All facts about a tenant.
@@ -49,6 +50,10 @@ pub struct Facts {
     /// Whether administrators of the cluster cannot delete the tenant.
     pub is_protected: bool,
     pub records: Records,
+    /// Why some of the attestations do not count.
+    pub void_attestations: BTreeMap<AttestationKey, Box<str>>,
+    /// What the continuous evaluation has recorded, by control.
+    pub spans: BTreeMap<u8, Spans>,
     /// Facts that the rows of the tenant do not have.
     pub outside: Outside,
 }
@@ -57,7 +62,7 @@ pub struct Facts {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Environment {
     pub name: Box<str>,
-    /// Its tags, with the revision at which they were set.
+    /// Its own and inherited tags, with the revision at which they were set.
     pub tags: BTreeMap<Tag, Revision>,
     /// The number of approvals that a change needs, also because of its parents.
     pub approvals: u32,

@@ -8,8 +8,8 @@
 //!        attestations, exceptions --> Report about a period: its changes, and a result for each control       [`report`]
 //! ```
 //!
-//! A control that needs a fact which the cluster does not have says so. It passes only if a person has confirmed the rest
-//! ([`record::Attestation`]). Evidence that was removed or not read is a gap, with which no control passes.
+//! A control passes only if the cluster has enforced or recorded it for the whole period. For settings, that record is the continuous
+//! evaluation ([`span`]). Searches, attestations and present settings can fail, but give no verdict.
 //!
 //! A control can be a protection: then [`guard`] rejects writes that add a failure.
 //!
@@ -25,6 +25,7 @@ pub mod tag;
 
 pub mod facts;
 pub mod record;
+pub mod span;
 
 pub mod reference;
 
@@ -37,6 +38,7 @@ pub mod report;
 pub mod scope;
 pub mod signature;
 
+pub mod evaluation;
 pub mod guard;
 pub mod request;
 

@@ -9,6 +9,7 @@
 //!   s                                      the failures of the last evaluation, for alerts
 //!   t <environment>                        all changes of the scope tags
 //!   u <unix ms 8> <change>                 the start of a rollout, which the guard writes ([`scope`])
+//!   v <control>                            when it was not in order (`span.rs`)
 //! ```
 //!
 //! Tags, exceptions and protections decide which writes are allowed. Their changes write [`marker`], too, which increases the rules
@@ -255,28 +256,6 @@ impl Records {
         });
         each.collect()
     }
-
-    /// The exception that applies to a control at a place on a day.
-    pub fn exception(&self, control: u8, environment: &str, today: Day) -> Option<&Exception> {
-        let places = [environment, ""];
-        let found = places.into_iter().filter_map(|at| self.exceptions.get(&(control, at.into())));
-        found.into_iter().find(|exception| today < exception.expires)
-    }
-
-    /// The attestation for a control at a place on a day. One for the tenant counts for all environments.
-    pub fn attestation(
-        &self,
-        control: u8,
-        environment: &str,
-        item: &str,
-        today: Day,
-    ) -> Option<&Attestation> {
-        let places = [environment, ""];
-        let found = places
-            .into_iter()
-            .filter_map(|at| self.attestations.get(&(control, at.into(), item.into())));
-        found.into_iter().find(|attestation| today < attestation.expires)
-    }
 }
 
 #[cfg(test)]
@@ -371,11 +350,8 @@ mod tests {
         let mut records = Records::default();
         records.add(&exception_key(16, "prod"), sample).unwrap();
         records.add(&attestation_key(46, "", "c1"), sample).unwrap();
-        assert!(records.exception(16, "prod", Day(299)).is_some());
-        assert!(records.exception(16, "prod", Day(300)).is_none(), "it fails from that day on");
-        assert!(records.exception(16, "dev", Day(0)).is_none());
-        assert!(records.attestation(46, "prod", "c1", Day(0)).is_some());
-        assert!(records.attestation(46, "prod", "", Day(0)).is_none());
+        assert_eq!(records.exceptions.get(&(16, "prod".into())), Some(&exception));
+        assert!(records.attestations.contains_key(&(46, "".into(), "c1".into())));
     }
 
     proptest! {

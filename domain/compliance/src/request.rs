@@ -2,11 +2,13 @@
 //!
 //! ```text
 //!   compliance.read    results, the catalogue, records                  `meridian:auditor`
-//!   write or approve   an attestation       on the path `compliance/<control>`
+//!   approve            an attestation, on the path `attestation` or `compliance/<control>`; only for people
 //!   policy.write       exceptions, tags, protections: they change which writes are allowed
 //! ```
 
+use meridian_access::builtin::ATTESTATION_PATH;
 use meridian_access::decide::is_allowed;
+use meridian_access::person::check_human;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
@@ -16,34 +18,27 @@ use meridian_configuration::name::Environment;
 use meridian_configuration::paths::path;
 use meridian_configuration::reader::{RowReader, Rows as _};
 use meridian_core::codec::StoredRow;
-use meridian_core::encoding;
-use meridian_core::key::{KeyRange, Space};
-use meridian_core::kv::Delete;
+use meridian_core::key::Space;
 use meridian_core::level;
 use meridian_core::limits::REASON_BYTES_MAX;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirement, Requirements, Target, system_only};
+use meridian_core::requirement::{Requirement, Requirements, Target};
 use meridian_core::txn::{Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::ComplianceRejection;
-use crate::check::Status;
 use crate::control::{Control, Rule};
 use crate::day::Day;
 use crate::record::{
-    self, Attestation, DailyRun, Exception, FailedControls, ROWS, RUNS_KEPT_DAYS, Records,
-    ScopeTags, TagChange, TagChanges, marker,
+    self, Attestation, Exception, ROWS, Records, ScopeTags, TagChange, TagChanges, marker,
 };
-use crate::report::Report;
 use crate::tag::Tag;
 
 /// The maximum number of attestations and exceptions of a tenant.
 const RECORDS_MAX: usize = 10_000;
 /// How often the tags of an environment can change. None of these changes is forgotten.
 const TAG_CHANGES_MAX: usize = 1_000;
-/// The maximum number of places that a failure names.
-const PLACES_MAX: usize = 100;
 /// The maximum length of the name of a person or an item.
 const NAME_BYTES_MAX: usize = 256;
 
@@ -243,6 +238,7 @@ impl ChangeRecord {
         };
         Ok(match &self.change {
             RecordChange::Attest { control, item, owner, statement, expires } => {
+                check_human(call.view, &author)?;
                 let key = record::attestation_key(control.number, environment, item);
                 let expires = expires.unwrap_or_else(|| latest_expiry(control, call.now_ms));
                 let (owner, statement) = (owner.clone(), statement.clone());
@@ -289,11 +285,15 @@ impl FeatureWrite for ChangeRecord {
             let policy = Requirement::new(Verb::PolicyWrite, Target::Tenant);
             return Ok(Requirements::from_iter([policy]));
         };
-        let on = |verb| path(verb, format!("compliance/{}", control.id));
-        let may_approve =
-            caller.is_some_and(|caller| is_allowed(&caller.rights, &[on(Verb::Approve)]));
-        let verb = if may_approve { Verb::Approve } else { Verb::Write };
-        Ok(Requirements::from_iter([on(verb)]))
+        // No built-in role has only this path, so it was granted for this purpose.
+        let own = path(Verb::Approve, format!("compliance/{}", control.id));
+        let has_own =
+            caller.is_some_and(|caller| is_allowed(&caller.rights, std::slice::from_ref(&own)));
+        Ok(Requirements::from_iter([if has_own {
+            own
+        } else {
+            path(Verb::Approve, ATTESTATION_PATH.to_owned())
+        }]))
     }
 
     fn reach(&self, _: &dyn View) -> Reach {
@@ -326,99 +326,6 @@ impl FeatureWrite for ChangeRecord {
             ops.push(Op::put(Space::ACCESS, marker(), change.into()));
         }
         Ok(Txn::guarded(vec![ROWS.unchanged(key, present)], ops))
-    }
-
-    fn is_heavy(&self) -> bool {
-        false
-    }
-}
-
-/// Stores the result of an evaluation: which controls fail, and once a day how many. Only the cluster does this.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StoreRun {
-    pub day: Day,
-    pub run: DailyRun,
-    pub failed: FailedControls,
-}
-
-encoding! {
-    struct StoreRun { day, run, failed }
-}
-
-/// A member that does not lead sends it to the leader.
-impl StoredRow for StoreRun {}
-
-impl StoreRun {
-    pub fn new(report: &Report) -> Self {
-        let number = |status| u32::try_from(report.count(status)).unwrap_or(u32::MAX);
-        let mut failed = FailedControls::default();
-        for result in report.results.iter().filter(|result| result.status == Status::Fail) {
-            let places = failed.0.entry(result.control.number).or_default();
-            if places.len() < PLACES_MAX {
-                places.push(result.environment.clone());
-            }
-        }
-        let run = DailyRun {
-            passed: number(Status::Pass),
-            failed: number(Status::Fail),
-            open: number(Status::NeedsAttestation),
-            revision: report.revision,
-        };
-        Self { day: report.today, run, failed }
-    }
-
-    /// Whether there is something to store: the first result of a day, other failures than before, or a clock that was wrong.
-    pub fn is_new(&self, view: &dyn View) -> Result<bool, Rejection> {
-        let today = ROWS.row(view, record::run_key(self.day))?;
-        Ok(today.is_none()
-            || record::failed_controls(view)? != self.failed
-            || ROWS.count(view, self.future())? > 0)
-    }
-
-    /// The results of the future are those of a wrong clock. Protections would take the last one for the present day. Clocks of
-    /// members may differ a little, so the next day can have begun for one of them.
-    fn future(&self) -> KeyRange {
-        KeyRange { start: record::run_key(self.day.plus(2)), ..record::runs() }
-    }
-}
-
-impl FeatureWrite for StoreRun {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
-    }
-
-    /// It only records what was found.
-    fn is_automation(&self, _: &dyn View) -> bool {
-        false
-    }
-
-    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
-        let view = call.view;
-        view.cluster().require_level(level::OPERATING_RECORDS)?;
-        if !self.is_new(view)? {
-            return Ok(Txn::default());
-        }
-        let mut ops = vec![ROWS.put(record::failed_key(), self.failed.encode())];
-        if ROWS.count(view, self.future())? > 0 {
-            ops.push(Op::Delete(Delete { space: ROWS, range: self.future(), prev_kv: false }));
-        }
-        let today = record::run_key(self.day);
-        if ROWS.row(view, today.clone())?.is_none() {
-            ops.push(ROWS.put(today, self.run.encode()));
-            let runs = Records::read(view)?.runs;
-            let old = runs.keys().filter(|day| self.day.since(**day) > RUNS_KEPT_DAYS);
-            ops.extend(old.map(|day| ROWS.delete(record::run_key(*day))));
-        }
-        let present = ROWS.row(view, record::failed_key())?.map_or(0, |row| row.mod_revision);
-        Ok(Txn::guarded(vec![ROWS.unchanged(record::failed_key(), present)], ops))
     }
 
     fn is_heavy(&self) -> bool {

@@ -1,7 +1,11 @@
 //! When environments had which tags, and which parts of a period that leaves open.
+//!
+//! An environment has its own tags and those of its parents. Only the own ones are stored: the others follow from the history of the
+//! environments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use meridian_core::limits::ENVIRONMENT_DEPTH_MAX;
 use meridian_core::revision::Revision;
 
 use crate::day::{Day, Period, time};
@@ -13,8 +17,92 @@ use crate::tag::Tag;
 pub struct Scope {
     /// By environment, oldest first; no environment: the tenant.
     pub changes: BTreeMap<Box<str>, Vec<TagChange>>,
-    /// Whether the period begins with the first tag, and not at midnight. Then the hours before it are not missing.
-    pub begins_with_tag: bool,
+    /// The time of the first tag, if the period begins with it and not at midnight. Then the hours before it are not missing.
+    pub begin_ms: Option<u64>,
+    /// The times in which environments did not exist, as far as the history knows.
+    pub absences: BTreeMap<Box<str>, Vec<Times>>,
+}
+
+/// A begin and an end, if there are such.
+type Times = (Option<u64>, Option<u64>);
+
+/// The environments, and how they came to be.
+#[derive(Clone, Debug, Default)]
+pub struct Family {
+    /// The present parent of each; empty: none.
+    pub parents: BTreeMap<Box<str>, Box<str>>,
+    pub moves: Vec<Move>,
+}
+
+/// An environment was created, was deleted, or got another parent.
+#[derive(Clone, Debug)]
+pub struct Move {
+    pub name: Box<str>,
+    /// Its parent before that; none if it did not exist.
+    pub before: Option<Box<str>>,
+    pub revision: Revision,
+    pub at_ms: u64,
+    pub author: Box<str>,
+}
+
+/// The environments and their own tags at one moment, while the past is repeated.
+#[derive(Default)]
+struct Replay<'a> {
+    parents: BTreeMap<&'a str, &'a str>,
+    /// Each parent with one of its children.
+    children: BTreeSet<(&'a str, &'a str)>,
+    absent: BTreeSet<&'a str>,
+    own: BTreeMap<&'a str, &'a BTreeSet<Tag>>,
+}
+
+impl<'a> Replay<'a> {
+    /// Returns the parent that it had; none if it did not exist.
+    fn set_parent(&mut self, name: &'a str, parent: Option<&'a str>) -> Option<&'a str> {
+        let before = self.parents.remove(name);
+        self.children.remove(&(before.unwrap_or_default(), name));
+        self.parents.extend(parent.map(|parent| (name, parent)));
+        self.children
+            .extend(parent.filter(|parent| !parent.is_empty()).map(|parent| (parent, name)));
+        if parent.is_some() {
+            self.absent.remove(name)
+        } else {
+            self.absent.insert(name)
+        };
+        before
+    }
+
+    fn tags(&self, name: &'a str) -> BTreeSet<Tag> {
+        let first = Some(name).filter(|name| !self.absent.contains(name));
+        let parent = |name: &&str| self.parents.get(*name).copied().filter(|it| !it.is_empty());
+        let lineage = std::iter::successors(first, parent).take(ENVIRONMENT_DEPTH_MAX + 1);
+        let mut tags: BTreeSet<Tag> =
+            lineage.filter_map(|name| self.own.get(name).copied()).flatten().copied().collect();
+        // Production can inherit its values from a test environment without becoming one.
+        let is_own = self.own.get(name).is_some_and(|own| own.contains(&Tag::NonProduction));
+        if tags.contains(&Tag::CardholderData) && !is_own {
+            tags.remove(&Tag::NonProduction);
+        }
+        tags
+    }
+
+    /// Adds a change for an environment and each of its descendants that has other tags now.
+    fn record(&self, name: &'a str, cause: &TagChange, scope: &mut Scope) {
+        let (mut open, mut seen) = (vec![name], BTreeSet::from([name]));
+        while let Some(name) = open.pop() {
+            let tags = self.tags(name);
+            let last = scope.changes.get(name).and_then(|changes| changes.last());
+            if last.map_or(!tags.is_empty(), |last| last.tags != tags) {
+                scope
+                    .changes
+                    .entry(name.into())
+                    .or_default()
+                    .push(TagChange { tags, ..cause.clone() });
+            }
+            let children =
+                self.children.range((name, "")..).take_while(|(parent, _)| *parent == name);
+            open.extend(children.map(|(_, child)| *child).filter(|child| seen.insert(child)));
+        }
+    }
 }
 
 impl TagChange {
@@ -24,30 +112,90 @@ impl TagChange {
 }
 
 impl Scope {
-    /// The scope, and the period of a report: unless the request says otherwise, 365 days until today, but none before the first tag.
-    pub fn of(
-        records: &Records,
-        tags: &[Tag],
-        (from, until): (Option<Day>, Option<Day>),
-        today: Day,
-    ) -> (Self, Period) {
+    /// The own and the inherited tags of all environments over time.
+    pub fn of(records: &Records, family: &Family, today: Day) -> Self {
         let names: BTreeSet<&Box<str>> =
             records.tags.keys().chain(records.tag_changes.keys()).collect();
-        let each =
-            names.into_iter().map(|name| (name.clone(), records.changes_of_tags(name, today)));
-        let mut scope = Self { changes: each.collect(), begins_with_tag: false };
-        let mut period = Period::year_until(until.map_or(today, |until| until.min(today)));
-        let firsts = scope.changes.keys().filter_map(|name| scope.first(name, tags));
-        let first = firsts.map(|change| Day::of(change.at_ms)).min();
-        match (from, first) {
-            (Some(from), _) => period.from = from,
-            (None, Some(first)) if period.contains(first) => {
-                period.from = first;
-                scope.begins_with_tag = true;
-            }
-            (None, _) => {}
+        let own: Vec<_> =
+            names.into_iter().map(|name| (name, records.changes_of_tags(name, today))).collect();
+        let (mut scope, mut replay) = (Self::default(), Replay::default());
+        for (name, parent) in &family.parents {
+            replay.set_parent(name, Some(parent));
         }
-        (scope, period)
+        // Going back from the present yields the parent after each move, and ends with the oldest known state.
+        let mut moves: Vec<&Move> = family.moves.iter().collect();
+        moves.sort_by_key(|one| std::cmp::Reverse(one.revision));
+        let mut moves: Vec<_> = moves
+            .into_iter()
+            .map(|one| (one, replay.set_parent(&one.name, one.before.as_deref())))
+            .collect();
+        scope
+            .absences
+            .extend(replay.absent.iter().map(|name| ((*name).into(), vec![(None, None)])));
+        let changes =
+            own.iter().flat_map(|(name, changes)| changes.iter().map(move |it| (&***name, it)));
+        let mut changes: Vec<(&str, &TagChange)> = changes.collect();
+        changes.sort_by_key(|(_, change)| change.revision);
+        for change in changes.into_iter().map(Some).chain([None]) {
+            let last = change.map_or(Revision::MAX, |(_, change)| change.revision);
+            while let Some((one, after)) = moves.pop_if(|(one, _)| one.revision <= last) {
+                let Move { name, revision, at_ms, author, .. } = one;
+                let absences = scope.absences.entry(name.clone()).or_default();
+                match (replay.set_parent(name, after), after, absences.last_mut()) {
+                    (None, Some(_), Some((_, end))) => *end = Some(*at_ms),
+                    (Some(_), None, _) => absences.push((Some(*at_ms), None)),
+                    _ => {}
+                }
+                let (revision, at_ms, author) = (revision - 1, *at_ms, author.clone());
+                replay.record(
+                    name,
+                    &TagChange { revision, at_ms, author, tags: [].into() },
+                    &mut scope,
+                );
+            }
+            if let Some((name, change)) = change {
+                replay.own.insert(name, &change.tags);
+                replay.record(name, change, &mut scope);
+            }
+        }
+        scope
+    }
+
+    /// Chooses the period of a report: unless the request says otherwise, 365 days until today, but none before the first tag.
+    pub fn choose_period(
+        &mut self,
+        tags: &[Tag],
+        from: Option<Day>,
+        until: Option<Day>,
+        today: Day,
+    ) -> Period {
+        let mut period = Period::year_until(until.map_or(today, |until| until.min(today)));
+        let firsts = self.changes.keys().filter_map(|name| self.first(name, tags));
+        let first_ms = firsts.map(|change| change.at_ms).min();
+        self.begin_ms = first_ms.filter(|ms| from.is_none() && period.contains(Day::of(*ms)));
+        period.from = from.or(self.begin_ms.map(Day::of)).unwrap_or(period.from);
+        period
+    }
+
+    /// The first moment of a period.
+    pub fn start_ms(&self, period: Period) -> u64 {
+        self.begin_ms.unwrap_or(period.from.start_ms())
+    }
+
+    /// The present tags of an environment, each with the revision at which it had the tag for the first time.
+    pub fn present(&self, environment: &str) -> BTreeMap<Tag, Revision> {
+        let last = self.changes.get(environment).and_then(|changes| changes.last());
+        let tags = last.iter().flat_map(|last| &last.tags);
+        tags.filter_map(|tag| Some((*tag, self.first(environment, &[*tag])?.revision))).collect()
+    }
+
+    /// Whether an environment existed at any time of a period.
+    pub fn existed(&self, environment: &str, period: Period) -> bool {
+        let mut absences = self.absences.get(environment).into_iter().flatten();
+        !absences.any(|(begin, end)| {
+            begin.is_none_or(|ms| Day::of(ms) < period.from)
+                && end.is_none_or(|ms| Day::of(ms) > period.until)
+        })
     }
 
     /// When an environment got one of some tags for the first time.
@@ -98,12 +246,14 @@ impl Scope {
             name if names.len() == Tag::SETTABLE.len() => format!("{name} had no scope tag"),
             name => format!("{name} did not have the scope tag {}", names.join(" or ")),
         };
+        untagged
+            .retain(|times| !self.absences.get(environment).is_some_and(|all| all.contains(times)));
         let within = untagged.into_iter().filter(|(begin, end)| {
             begin.is_none_or(|begin| Day::of(begin) <= period.until)
                 && end.is_none_or(|end| end > period.from.start_ms())
         });
         let each = within.filter_map(|span| match span {
-            (None, Some(end)) if self.begins_with_tag && Day::of(end) == period.from => None,
+            (None, Some(end)) if self.begin_ms.is_some() && Day::of(end) == period.from => None,
             (None, Some(end)) => Some(format!("{lacked} before {}", time(end))),
             (Some(begin), Some(end)) => {
                 Some(format!("{lacked} from {} to {}", time(begin), time(end)))
@@ -138,7 +288,46 @@ mod tests {
     }
 
     fn of(records: &Records, selection: &Selection, today: Day) -> (Scope, Period) {
-        Scope::of(records, &selection.settable_tags(), (selection.from, selection.until), today)
+        let mut scope = Scope::of(records, &Family::default(), today);
+        let period =
+            scope.choose_period(&selection.settable_tags(), selection.from, selection.until, today);
+        (scope, period)
+    }
+
+    #[test]
+    fn children_have_the_tags_of_their_parents_while_they_are_children() {
+        let step = |name: &str, before: Option<&str>, day: u32| Move {
+            name: name.into(),
+            before: before.map(Into::into),
+            revision: day.into(),
+            at_ms: Day(day).start_ms() + DAY_MS / 2,
+            author: "user:ben".into(),
+        };
+        let parents = [("prod", ""), ("old", "prod"), ("new", "old"), ("in", "prod"), ("out", "")];
+        let family = Family {
+            parents: parents.map(|(name, parent)| (name.into(), parent.into())).into(),
+            moves: vec![
+                step("new", None, 20),
+                step("in", Some(""), 21),
+                step("out", Some("prod"), 22),
+                step("gone", None, 23),
+                step("gone", Some("prod"), 24),
+            ],
+        };
+        let scope = Scope::of(&records(&[("prod", 10, SOX)]), &family, Day(50));
+        let days = |from, until| Period { from: Day(from), until: Day(until) };
+        for (period, expected) in [
+            (days(11, 19), &["old", "out", "prod"][..]),
+            (days(23, 23), &["gone", "in", "new", "old", "prod"]),
+            (days(25, 50), &["in", "new", "old", "prod"]),
+        ] {
+            assert_eq!(Vec::from_iter(scope.tagged_during(SOX, period)), expected, "{period}");
+        }
+        // An environment that does not exist lacks no tag.
+        let gaps = ["old", "new", "gone", "in", "out"]
+            .map(|name| scope.gaps(name, SOX, days(11, 50)).len());
+        assert_eq!(gaps, [0, 0, 0, 1, 1]);
+        assert!(!scope.existed("new", days(11, 19)) && scope.existed("new", days(11, 20)));
     }
 
     #[test]

@@ -95,6 +95,32 @@ const PCI_OUTLINE: Outline = &[
     ("PCI A3.", 1, 5, "designated entities"),
 ];
 
+/// The sections of PCI DSS of which controls can cover only some requirements.
+const PCI_SECTIONS: Outline = &[
+    ("PCI 2.2.", 1, 7, "configuration of system components"),
+    ("PCI 3.3.", 1, 3, "sensitive authentication data"),
+    ("PCI 3.4.", 1, 2, "display and copies of card numbers"),
+    ("PCI 3.7.", 1, 9, "life cycle of keys"),
+    ("PCI 4.2.", 1, 2, "cryptography in transmission"),
+    ("PCI 6.5.", 1, 6, "changes"),
+    ("PCI 7.2.", 1, 6, "assignment of access"),
+    ("PCI 7.3.", 1, 3, "access control systems"),
+    ("PCI 8.2.", 1, 8, "life cycle of accounts"),
+    ("PCI 8.3.", 1, 11, "strong authentication"),
+    ("PCI 8.4.", 1, 3, "second factors"),
+    ("PCI 8.6.", 1, 3, "accounts of programs"),
+    ("PCI 10.2.", 1, 2, "audit logs"),
+    ("PCI 10.3.", 1, 4, "protection of audit logs"),
+    ("PCI 10.4.", 1, 3, "review of audit logs"),
+    ("PCI 10.6.", 1, 3, "time"),
+    ("PCI 10.7.", 1, 3, "failures of security controls"),
+    ("PCI 11.5.", 1, 2, "intrusions and changed files"),
+    ("PCI 12.3.", 1, 4, "risk analyses"),
+    ("PCI 12.10.", 1, 7, "response to incidents"),
+    ("PCI A1.2.", 1, 3, "logs and incidents of tenants"),
+    ("PCI A3.3.", 1, 3, "daily business"),
+];
+
 const GDPR_OUTLINE: Outline = &[
     ("GDPR ", 5, 11, "principles and lawfulness"),
     ("GDPR ", 12, 23, "rights of data subjects"),
@@ -203,7 +229,11 @@ impl Standard {
             Self::Soc2 => SOC2_OUTLINE,
             Self::Iso27001 => ISO27001_OUTLINE,
         };
-        let chapters = outline.iter().map(|(start, first, last, subject)| {
+        // Without any evidence, a section is listed as a whole.
+        let parts = PCI_SECTIONS
+            .iter()
+            .filter(|(start, ..)| covered.iter().any(|part| part.starts_with(start)));
+        let chapters = outline.iter().chain(parts).map(|(start, first, last, subject)| {
             let open = (*first..=*last)
                 .filter(|number| !covered.iter().any(|part| is_within(part, start, *number)));
             let digits = if start.starts_with("COBIT") { 2 } else { 1 };
@@ -260,6 +290,7 @@ mod tests {
             (Standard::Soc2, ["CC1.1", "CC6.4"], ["CC6.1", "CC8.1"]),
             (Standard::Iso27001, ["A.5.1", "A.8.1"], ["A.5.15", "A.8.15"]),
             (Standard::PciDss, ["PCI 1.1", "PCI 12.1"], ["PCI 12.10", "PCI A1.1"]),
+            (Standard::PciDss, ["PCI 8.3.7", "PCI 6.5.2"], ["PCI 8.3.6", "PCI 10.2.1"]),
             (Standard::Gdpr, ["GDPR 6", "GDPR 35"], ["GDPR 5", "GDPR 46"]),
             (Standard::Sox, ["SOX 302", "COBIT BAI06.04"], ["SOX 404", "COBIT BAI06.01"]),
         ] {

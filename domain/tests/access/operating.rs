@@ -4,8 +4,8 @@ use meridian_domain::answer::answer;
 use meridian_domain::change::set::{ChangeSet, Edit};
 use meridian_domain::change::{ChangeOperation, ConfigIntent};
 use meridian_domain::compliance::Day;
-use meridian_domain::compliance::record::{DailyRun, FailedControls, Records};
-use meridian_domain::compliance::request::StoreRun;
+use meridian_domain::compliance::evaluation::StoreRun;
+use meridian_domain::compliance::record::Records;
 use meridian_domain::config::format::json;
 use meridian_domain::config::layer::{Layer, Place};
 use meridian_domain::config::name::{Application, ChangeId, Document};
@@ -85,8 +85,7 @@ fn key_figures_need_read_on_their_document() {
 fn results_of_a_wrong_clock_are_removed_when_it_is_right_again() {
     let mut tenant = TestTenant { level: level::OPERATING_RECORDS, ..TestTenant::empty() };
     let mut store = |day| {
-        let run =
-            StoreRun { day: Day(day), run: DailyRun::default(), failed: FailedControls::default() };
+        let run = StoreRun { day: Day(day), ..StoreRun::default() };
         let is_new = run.is_new(&tenant).unwrap();
         assert!(tenant.write("system", Intent::feature(run)).unwrap());
         let days = Records::read(&tenant).unwrap().runs.into_keys().map(|day| day.0);

@@ -27,7 +27,7 @@ async fn people_confirm_and_accept_what_controls_ask_for() {
     assert_eq!(result(&member, "C17").await, Value::Null, "it is not about SOX");
     assert_eq!(result(&member, "C22").await["status"], "needs_attestation");
     run(&member, "compliance attest C22 --owner ann --statement reviewed").await.ok();
-    assert_eq!(result(&member, "C22").await["status"], "pass");
+    assert_eq!(result(&member, "C22").await["status"], "evidence");
 
     let approvals = result(&member, "C16").await;
     assert_eq!((&approvals["status"], &approvals["environment"]), (&"fail".into(), &"prod".into()));
@@ -57,6 +57,24 @@ async fn people_confirm_and_accept_what_controls_ask_for() {
     assert_eq!(result(&member, "C16").await["status"], "excepted");
     run(&member, "compliance withdraw C16 --env prod --exception").await.ok();
     assert_eq!(result(&member, "C16").await["status"], "fail");
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_exit_code_tells_failures_from_gaps() {
+    let member = member().await;
+    for (selection, code) in [
+        ("C47", 0),
+        ("C22", 0),
+        ("C16", 2),
+        ("C47 --from 2020-01-01", 3),
+        ("C47 --control C16 --from 2020-01-01", 2),
+    ] {
+        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_meridian"));
+        command.args(format!("compliance run --exit-code --control {selection}").split(' '));
+        let output = command.env("MERIDIAN_ENDPOINTS", member.authority()).output().await.unwrap();
+        assert_eq!(output.status.code(), Some(code), "{selection}: {output:?}");
+    }
     member.stop().await;
 }
 

@@ -5,13 +5,13 @@ use serde_json::Value;
 use crate::healing::processes::Processes;
 use crate::live::member::wait_until;
 
-/// The status of a control, followed by its failures and gaps.
+/// The present status of a control, followed by its failures and gaps.
 fn result(cluster: &Processes, control: &str, more: &[&str]) -> String {
     let line = [&["compliance", "run", "--control", control, "-o", "json"], more].concat();
     let printed = cluster.try_meridian(0, &line).unwrap_or_default();
     let report: Value = serde_json::from_str(&printed).unwrap_or_default();
     let result = &report["results"][0];
-    let status = result["status"].as_str().unwrap_or_default();
+    let status = result["status_now"].as_str().unwrap_or_default();
     format!("{status} {} {}", result["failures"], result["gaps"])
 }
 
@@ -58,5 +58,5 @@ fn the_token_of_the_first_administrator_is_a_default_credential() {
     assert!(found.starts_with("fail") && found.contains("first administrator"), "{found}");
     first(&format!("access token revoke {}", tokens["tokens"][0]["id"].as_str().unwrap()));
     let found = result(&cluster, "C15", &auditor);
-    assert!(found.starts_with("pass"), "{found}");
+    assert!(found.starts_with("evidence"), "{found}");
 }

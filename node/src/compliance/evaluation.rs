@@ -4,7 +4,7 @@
 //!   leader   which tenants have changed, or were not evaluated for a while?
 //!     |--- tenant, day ---> a member that does not lead: evaluates at a low priority
 //!     |<-- failures ------'
-//!     '--> stored if it is the first result of the day, or others fail than before --> alerts
+//!     '--> stored if it is the first result of the day, or a span begins or ends --> alerts
 //! ```
 //!
 //! If no other member answers, the leader evaluates by itself. In a muted cluster nothing is evaluated.
@@ -16,14 +16,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use meridian_domain::codec::StoredRow as _;
 use meridian_domain::compliance::Day;
+use meridian_domain::compliance::evaluation::StoreRun;
 use meridian_domain::compliance::record::is_used;
 use meridian_domain::compliance::report::{self, Selection};
-use meridian_domain::compliance::request::StoreRun;
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::revision::Revision;
-use meridian_domain::view::View as _;
+use meridian_domain::view::{ClusterView as _, View as _};
 use meridian_raft::Unavailable;
 use meridian_storage::store::Tenant;
 use tokio::time::Instant;
@@ -51,7 +51,8 @@ const PAUSE_FACTOR: u32 = 3;
 
 /// When a tenant was evaluated last.
 struct Evaluated {
-    revision: Revision,
+    /// Its revision, and that of its rules, which change without the first.
+    revisions: (Revision, u64),
     day: Day,
     at: Instant,
 }
@@ -59,9 +60,12 @@ struct Evaluated {
 impl Collector {
     /// Evaluates all controls of a tenant.
     async fn evaluate(&self, tenant: &Arc<Tenant>, day: Day) -> Result<StoreRun, RequestError> {
-        let collected = self.collect(tenant, day, Selection::default()).await?;
+        let mut collected = self.collect(tenant, day, Selection::default()).await?;
+        // Otherwise the first evaluation would report that there is none.
+        collected.facts.records.runs.entry(day).or_default();
+        let level = self.pipeline.store.cluster().level();
         let evaluated = tokio::task::spawn_blocking(move || {
-            StoreRun::new(&report::run(&collected.facts, &Selection::default()))
+            StoreRun::new(&report::run(&collected.facts, &Selection::default()), level)
         });
         Ok(evaluated.await.map_err(|_| Unavailable::Stopped)?)
     }
@@ -111,15 +115,19 @@ impl Collector {
 
     /// Evaluates a tenant, and stores what has changed.
     async fn update(&self, tenant: &Arc<Tenant>, day: Day) -> Result<(), RequestError> {
-        let run = match self.evaluate_elsewhere(tenant, day).await {
-            Some(run) => run,
-            None => self.evaluate(tenant, day).await?,
+        let evaluated = match self.evaluate_elsewhere(tenant, day).await {
+            Some(run) => Ok(run),
+            None => self.evaluate(tenant, day).await,
+        };
+        let (run, outcome) = match evaluated {
+            Ok(run) => (run, Ok(())),
+            Err(error) => (StoreRun::without_result(day), Err(error)),
         };
         if run.is_new(&tenant.view())? {
             let ctx = self.pipeline.system_context(tenant.record().name.clone());
             self.pipeline.write(&ctx, Intent::feature(run)).await?;
         }
-        Ok(())
+        outcome
     }
 }
 
@@ -146,9 +154,10 @@ impl LeaderWork for Evaluations {
         let present: HashSet<TenantId> = tenants.iter().map(|tenant| tenant.id()).collect();
         self.last.retain(|id, _| present.contains(id));
         for tenant in tenants {
-            let (day, revision) = (Day::of(unix_ms()), tenant.view().revision());
+            let day = Day::of(unix_ms());
+            let revisions = (tenant.view().revision(), tenant.view().rules_revision());
             let is_known = self.last.get(&tenant.id()).is_some_and(|last| {
-                let is_same = (last.revision, last.day) == (revision, day);
+                let is_same = (last.revisions, last.day) == (revisions, day);
                 is_same && last.at.elapsed() < REPEAT_INTERVAL
             });
             if is_known || !is_used(&tenant.view()).unwrap_or(false) {
@@ -160,7 +169,7 @@ impl LeaderWork for Evaluations {
                 tracing::warn!(%tenant, %error, "cannot evaluate the compliance controls; retrying");
                 continue;
             }
-            self.last.insert(tenant.id(), Evaluated { revision, day, at: Instant::now() });
+            self.last.insert(tenant.id(), Evaluated { revisions, day, at: Instant::now() });
             tokio::time::sleep(begin.elapsed() * PAUSE_FACTOR).await;
         }
         CHECK_INTERVAL

@@ -92,6 +92,7 @@ impl Collector {
             }
             facts.outside.trail = Some(trail);
         }
+        collect::relate_people(&view, &mut facts)?;
         versions::search(self.pipeline.store.history(), tenant, &view, &mut facts)?;
         match view.fault() {
             Some(fault) => Err(fault.clone().into()),

@@ -165,7 +165,9 @@ fn alerts(
         is_acknowledged: alert.acknowledgement.is_some(),
     });
     // An alert about a control must not be the reason why it fails.
-    Ok(firing.filter(|alert| &*alert.name != "ControlFails").collect())
+    Ok(firing
+        .filter(|alert| !matches!(&*alert.name, "ControlFails" | "ControlIncomplete"))
+        .collect())
 }
 
 fn has_receivers(view: &dyn View) -> Result<bool, Rejection> {

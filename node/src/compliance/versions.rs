@@ -59,10 +59,11 @@ pub(super) fn search(
             format!("versions that were replaced until revision {first} were not searched").into(),
         );
     } else if compacted > tagged && since.is_none_or(|day| day >= facts.period.from) {
-        let gap = format!(
+        // This is no gap: a compaction is how a finding is removed, and a search gives no verdict anyway.
+        let note = format!(
             "versions that were replaced until revision {compacted} were compacted, and cannot be searched"
         );
-        facts.content.gaps.push(gap.into());
+        facts.content.searched.push(note.into());
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use meridian_data_plane::service::Answer;
-use meridian_domain::compliance::collect::{ProcessingDocument, processing_documents};
+use meridian_domain::compliance::collect::{self, ProcessingDocument, processing_documents};
 use meridian_domain::compliance::record::Records;
 use meridian_domain::compliance::report::{self, Report, Selection};
 use meridian_domain::compliance::request::{
@@ -20,7 +20,7 @@ use meridian_proto::api::v1::{
     AttestControlRequest, AttestControlResponse, ExceptControlRequest, ExceptControlResponse,
     GdprReportRequest, GdprReportResponse, GetScopeTagsRequest, GetScopeTagsResponse,
     ListControlsRequest, ListControlsResponse, ProtectControlRequest, ProtectControlResponse,
-    RunControlsRequest, RunControlsResponse, SetScopeTagsRequest, SetScopeTagsResponse,
+    RunControlsRequest, RunControlsResponse, ScopeTags, SetScopeTagsRequest, SetScopeTagsResponse,
     WithdrawControlRecordRequest, WithdrawControlRecordResponse,
 };
 use meridian_raft::Unavailable;
@@ -164,6 +164,12 @@ impl Compliance {
         self.pipeline.read_for(request, ReadRecords).await
     }
 
+    /// The own and the inherited tags. The caller has checked the permission.
+    fn scopes<T>(&self, request: &Request<T>) -> Result<Vec<ScopeTags>, RequestError> {
+        let tenant = self.pipeline.known_tenant(&self.pipeline.context(request)?)?;
+        Ok(wire::scopes(&collect::scope(&tenant.view())?))
+    }
+
     /// The newest erasures of data subjects with their certificates.
     async fn erasures(&self, tenant: &Arc<Tenant>) -> Result<Vec<ErasureRecord>, RequestError> {
         let mut stored = newest(&tenant.view(), CERTIFICATES_MAX)?;
@@ -275,8 +281,9 @@ impl ComplianceService for Compliance {
         &self,
         request: Request<GetScopeTagsRequest>,
     ) -> Answer<GetScopeTagsResponse> {
-        let records = self.records(&request).await?;
-        Ok(Response::new(GetScopeTagsResponse { scopes: wire::scopes(&records) }))
+        // Checks the permission, and passes a read barrier.
+        self.records(&request).await?;
+        Ok(Response::new(GetScopeTagsResponse { scopes: self.scopes(&request)? }))
     }
 
     async fn set_scope(
@@ -287,10 +294,7 @@ impl ComplianceService for Compliance {
         let change = wire::set_scope(request.get_ref());
         let revision = self.change(&request, &environment, change).await?;
         // This member has applied the change.
-        let ctx = self.pipeline.context(&request)?;
-        let tenant = self.pipeline.known_tenant(&ctx)?;
-        let records = Records::read(&tenant.view())?;
-        let mut scopes = wire::scopes(&records).into_iter();
+        let mut scopes = self.scopes(&request)?.into_iter();
         let scope = scopes.find(|scope| scope.environment == environment);
         let tags = scope.map(|scope| scope.tags).unwrap_or_default();
         Ok(Response::new(SetScopeTagsResponse { revision, tags }))

@@ -1,7 +1,7 @@
 //! Conversions between `meridian.v1.ComplianceService` and the domain.
 
 use meridian_domain::actor;
-use meridian_domain::compliance::check::LISTED_MAX;
+use meridian_domain::compliance::check::{LISTED_MAX, Status};
 use meridian_domain::compliance::control::{CATALOGUE, Control};
 use meridian_domain::compliance::day::{Day, Period};
 use meridian_domain::compliance::facts::{Change, UsedException};
@@ -9,6 +9,7 @@ use meridian_domain::compliance::record::{Attestation, Exception, Records};
 use meridian_domain::compliance::reference::{Reference, ReferenceKind};
 use meridian_domain::compliance::report::{ControlResult, Report};
 use meridian_domain::compliance::request::RecordChange;
+use meridian_domain::compliance::scope::Scope;
 use meridian_domain::compliance::{ComplianceRejection, Standard, Tag};
 
 use super::v1;
@@ -78,12 +79,12 @@ pub fn set_scope(request: &v1::SetScopeTagsRequest) -> Result<RecordChange> {
 }
 
 /// The tags of the tenant and its environments.
-pub fn scopes(records: &Records) -> Vec<v1::ScopeTags> {
-    let each = records.tags.iter().map(|(environment, tags)| v1::ScopeTags {
+pub fn scopes(scope: &Scope) -> Vec<v1::ScopeTags> {
+    let each = scope.changes.keys().map(|environment| v1::ScopeTags {
         environment: environment.to_string(),
-        tags: tags.0.keys().map(ToString::to_string).collect(),
+        tags: scope.present(environment).keys().map(ToString::to_string).collect(),
     });
-    each.collect()
+    each.filter(|one| !one.tags.is_empty()).collect()
 }
 
 fn attestation(
@@ -183,7 +184,7 @@ fn change(change: &Change, tenant: &str, period: Period) -> v1::ScopedChange {
         approver_names: change.approvers.iter().map(ToString::to_string).collect(),
         ticket: change.ticket.to_string(),
         exception: used.map(UsedException::name).unwrap_or_default().into(),
-        review: used.map(UsedException::review_text).unwrap_or_default(),
+        review: change.review_text(),
         audit_record: record.map(|record| reference(&record, tenant, period)),
     }
 }
@@ -232,6 +233,7 @@ fn result(report: &Report, result: &ControlResult, tenant: &str) -> v1::ControlR
             .collect(),
         more_references: result.check.more_references as u64,
         gaps: texts(&result.check.gaps),
+        status_now: result.status_now.map(Status::name).unwrap_or_default().into(),
         judges: result.judges().into(),
     }
 }

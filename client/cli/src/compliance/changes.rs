@@ -70,7 +70,7 @@ fn cells(out: &Out, change: &api::ScopedChange) -> [String; HEADER.len()] {
     let possible = change.possible_environments.iter().map(|name| format!("perhaps {name}"));
     let reached: Vec<String> = change.environments.iter().cloned().chain(possible).collect();
     let exception = match change.exception.as_str() {
-        "" => String::new(),
+        "" => change.review.clone(),
         name => format!("{name}, {}", change.review),
     };
     let cells = [

@@ -51,7 +51,7 @@ enum Verb {
         #[command(flatten)]
         period: Period,
     },
-    /// Confirm what the cluster cannot decide
+    /// Confirm what the cluster cannot decide, or accept a single failure
     ///
     /// `meridian compliance run` shows what a control asks for.
     Attest(records::Attest),

@@ -35,7 +35,7 @@ pub(super) struct Run {
     /// Show also controls that do not apply
     #[arg(long)]
     all: bool,
-    /// Exit with 2 if a control fails, and with 1 after an error
+    /// Exit with 2 if a control fails, with 3 if none fails but evidence is missing, and with 1 after an error
     #[arg(long)]
     exit_code: bool,
 }
@@ -66,15 +66,20 @@ impl Run {
 
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         self.period.require_members(client).await?;
-        let failed = self.write(client, out).await.map_err(|failure| {
+        let results = self.write(client, out).await.map_err(|failure| {
             // 2 would mean a failed control.
             if self.exit_code { failure.with_general_code() } else { failure }
         })?;
-        Ok(if self.exit_code && failed > 0 { ExitCode::from(2) } else { ExitCode::SUCCESS })
+        let mut codes = [("fail", 2), ("incomplete", 3)].into_iter().filter(|_| self.exit_code);
+        Ok(codes.find(|(status, _)| count(&results, status) > 0).map_or(0, |(_, code)| code).into())
     }
 
-    /// Writes the report or the table. Returns the number of failures; zero if nobody asks for it.
-    async fn write(&self, client: &Client, out: &mut Out) -> Result<usize, Failure> {
+    /// Writes the report or the table. Returns the results; none if nobody asks for them.
+    async fn write(
+        &self,
+        client: &Client,
+        out: &mut Out,
+    ) -> Result<Vec<api::ControlResult>, Failure> {
         let is_json = out.is_json();
         // A file needs a format: that of its name, or else JSON.
         let by_name = self.destination.file.as_deref().map(format_of);
@@ -84,8 +89,8 @@ impl Run {
                 write(out, &self.destination, &report.report, &report.signature).await?;
                 let check = self.exit_code.then(|| client.compliance_run(self.request("")));
                 match check {
-                    Some(check) => count(&check.await?.results, "fail"),
-                    None => 0,
+                    Some(check) => check.await?.results,
+                    None => vec![],
                 }
             }
             None => {
@@ -95,7 +100,7 @@ impl Run {
                 } else {
                     self.show(out, &response)?;
                 }
-                count(&response.results, "fail")
+                response.results
             }
         })
     }
@@ -138,11 +143,12 @@ fn count(results: &[api::ControlResult], status: &str) -> usize {
 fn summary(response: &api::RunControlsResponse) -> String {
     let number = |status| count(&response.results, status);
     format!(
-        "{} failed, {} incomplete, {} to be confirmed, {} accepted, {} passed, {} by design; revision {}, {}",
+        "{} failed, {} incomplete, {} to be confirmed, {} accepted, {} without a verdict, {} passed, {} by design; revision {}, {}",
         number("fail"),
         number("incomplete"),
         number("needs_attestation"),
         number("excepted"),
+        number("evidence"),
         number("pass"),
         number("by_design"),
         response.revision,
@@ -154,6 +160,7 @@ fn summary(response: &api::RunControlsResponse) -> String {
 pub(super) fn status(result: &api::ControlResult) -> String {
     match (result.status.as_str(), &result.exception) {
         ("needs_attestation", _) => "to be confirmed".into(),
+        ("evidence", _) => "no verdict".into(),
         ("by_design", _) => "by design".into(),
         ("not_applicable", _) => "does not apply".into(),
         ("excepted", Some(exception)) => format!("accepted until {}", exception.expires),
@@ -196,6 +203,7 @@ pub(super) fn result_json(result: &api::ControlResult) -> Value {
         "title": result.title,
         "environment": result.environment,
         "status": result.status,
+        "status_now": result.status_now,
         "requirements": result.requirements,
         "evidence": result.evidence,
         "failures": result.failures,
@@ -331,7 +339,7 @@ mod tests {
         assert!(text.contains("nobody has approved c1 (and 1 more)"), "{text}");
         assert!(!text.contains("C20"));
         assert!(text.ends_with(
-            "1 failed, 0 incomplete, 0 to be confirmed, 0 accepted, 0 passed, 0 by design; revision 7, 2026-12-22\n"
+            "1 failed, 0 incomplete, 0 to be confirmed, 0 accepted, 0 without a verdict, 0 passed, 0 by design; revision 7, 2026-12-22\n"
         ));
     }
 }

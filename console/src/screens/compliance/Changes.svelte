@@ -37,7 +37,7 @@
             </td>
             <td class="data">{[...one.environments, ...one.possible_environments.map((name) => `perhaps ${name}`)].join(', ')}</td>
             <td class="data">{one.author_name}{#if one.applied_by_name}<div class="muted">applied by {one.applied_by_name}</div>{/if}</td>
-            <td class="data">{one.approver_names.join(', ') || (one.kind === 'without_record' ? 'not known' : 'nobody')}</td>
+            <td class="data">{one.approver_names.join(', ') || (one.kind === 'without_record' ? 'not known' : one.review && !one.exception ? 'not needed' : 'nobody')}</td>
             <td class="data">{one.ticket}</td>
             <td class="data">{one.exception}<div class="muted">{one.review}</div></td>
           </tr>

@@ -10,7 +10,7 @@
   const { result }: { result: Result } = $props();
 
   const may = new May(() => ({
-    write: on('write', `compliance/${result.control}`),
+    attest: on('approve', 'attestation'),
     approve: on('approve', `compliance/${result.control}`),
     except: { verb: 'policy.write' },
   }));
@@ -20,6 +20,8 @@
 
 <div class="form details">
   {#if result.judges === 'present'}<p class="muted">This is only today’s state.</p>{/if}
+  {#if result.status === 'evidence'}<p class="muted">Nothing was found. Only what the cluster has enforced or recorded for the whole period passes.</p>{/if}
+  {#if result.status === 'fail' && result.status_now && result.status_now !== 'fail'}<p class="muted">It has failed during the period, and does not fail now.</p>{/if}
   <Findings title="What is wrong" texts={result.failures} />
   <Findings title="What is missing" texts={result.gaps} />
   <Findings title="What somebody has to confirm" texts={result.open} />
@@ -33,12 +35,12 @@
     </p>
   {/if}
   <div class="row">
-    {#if result.next_step.includes(`compliance attest ${result.control}`) && may.is('write', 'approve')}
-      <button class="button primary" type="button" onclick={() => router.change({ do: 'attest' })}>Confirm it…</button>
+    {#if result.next_step.includes(`compliance attest ${result.control}`) && may.is('attest', 'approve')}
+      <button class="button primary" type="button" onclick={() => router.change({ do: 'attest' })}>{result.status === 'fail' ? 'Accept this failure…' : 'Confirm it…'}</button>
     {/if}
     {#if result.status === 'fail' && may.is('except')}
       <button class="button" type="button" onclick={() => router.change({ do: 'except' })}>Accept it for now…</button>
-    {:else if result.exception && may.is('except')}
+    {:else if result.references.some(({ kind }) => kind === 'exception') && may.is('except')}
       <button class="button" type="button" onclick={() => router.change({ do: 'end-exception' })}>Stop accepting it…</button>
     {/if}
   </div>

@@ -60,7 +60,7 @@
     ondone={finish}
     onclose={close}
   >
-    <ul class="data">{#each (isAttested ? result.open : result.failures).slice(0, item ? 1 : 5) as one, place (place)}<li>{one}</li>{/each}</ul>
+    <ul class="data">{#each (result.status === 'fail' ? result.failures.filter((one) => one.includes(item)) : result.open).slice(0, item ? 1 : 5) as one, place (place)}<li>{one}</li>{/each}</ul>
     <label class="field"><span>{isAttested ? 'What did you check?' : 'Why is it acceptable?'}</span><textarea class="input" rows="3" bind:value={fields.text}></textarea></label>
     <label class="field"><span>Responsible person</span><input class="input" bind:value={fields.owner} spellcheck="false" /></label>
     <label class="field">

@@ -53,6 +53,10 @@
     fill: var(--warning);
   }
 
+  .evidence {
+    fill: var(--control);
+  }
+
   .excepted {
     fill: var(--muted);
   }

@@ -8,6 +8,7 @@ use meridian_access::compile::{CompiledRights, compile_possible};
 use meridian_access::document::{self, Location};
 use meridian_access::filter::allowed_part;
 use meridian_access::identity::{Binding, Identity, Subject};
+use meridian_access::people::Person;
 use meridian_access::role::{self, Assignment};
 use meridian_access::token::Token;
 use meridian_access::user::{self, User};
@@ -42,6 +43,12 @@ pub(super) fn rules(view: &dyn View, facts: &Facts, today: Day) -> Result<Access
     let policy = document::policy(view)?;
     let (from_ms, paths) = (today.start_ms(), paths(view, facts)?);
     let mut search = Search { view, from_ms, paths, remembered: vec![] };
+    let (principals, mut links) = (search.all()?, vec![]);
+    for name in principals.iter().map(|one| &one.actor.person).collect::<BTreeSet<_>>() {
+        let person = Person::of(view, name)?;
+        let others = person.subjects().map(|subject| subject.to_string().into_boxed_str());
+        links.extend(others.filter(|other| other != name).map(|other| (name.clone(), other)));
+    }
     Ok(Access {
         is_enabled: document::auth_state(view)?.enabled,
         is_cluster_open: view.tenant().id != TenantId::DEFAULT && !view.cluster().is_auth_enabled(),
@@ -49,7 +56,8 @@ pub(super) fn rules(view: &dyn View, facts: &Facts, today: Day) -> Result<Access
         password_chars_min: policy.password_chars_min,
         lock_after: policy.lock_after,
         lock_seconds: policy.lock_seconds,
-        principals: search.all()?,
+        principals,
+        links,
         policy: policy.clone(),
         regions: policy.regions,
         fingerprint: fingerprint(view, facts)?,

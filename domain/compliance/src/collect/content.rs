@@ -5,7 +5,7 @@
 //!   its history           earlier layers, reasons and tickets
 //!   effective documents   of tagged environments, where references assemble a value
 //!   raw keys              names and values
-//!   other features        only card numbers, because these rows also name users
+//!   other features        only card numbers, and in incidents also credentials; these rows also name users
 //! ```
 //!
 //! The member adds the versions that were not compacted, and the audit trail. Each search has its own limits, and names what it has
@@ -242,6 +242,13 @@ impl Search {
             self.binary += usize::from(forms::is_binary(&value));
         } else {
             kinds.retain(|kind| *kind == FindingKind::CardNumber);
+            if space == Space::INCIDENT {
+                // The notes are between the binary fields of the row.
+                let notes = value.split(|c: char| c.is_control() || !c.is_ascii());
+                let found = notes.flat_map(|note| forms::in_text("", note));
+                let wanted = [FindingKind::Credential, FindingKind::SensitiveAuthentication];
+                kinds.extend(found.filter(|kind| wanted.contains(kind)));
+            }
             place = format!("a row of the space {space}");
         }
         // The name can be personal data, so the revision stands for it.

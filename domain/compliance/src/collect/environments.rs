@@ -6,15 +6,25 @@ use meridian_configuration::change::blast::Blast;
 use meridian_configuration::change::protection::restrictions;
 use meridian_configuration::reader::{Draft, RowReader};
 use meridian_configuration::resolve::Resolver;
+use meridian_configuration::row::EnvironmentState;
 use meridian_core::rejection::Rejection;
 
 use crate::facts::Environment;
-use crate::record::Records;
+use crate::scope::{Family, Scope};
 
-pub(super) fn all(
-    reader: &RowReader<'_>,
-    records: &Records,
-) -> Result<Vec<Environment>, Rejection> {
+/// The present environments.
+pub(super) fn family(reader: &RowReader<'_>) -> Result<Family, Rejection> {
+    let each = Resolver::new(reader).environments()?.into_iter();
+    let parents = each.map(|(name, state)| (name.as_str().into(), parent(&state)));
+    Ok(Family { parents: parents.collect(), moves: vec![] })
+}
+
+/// Empty: none.
+pub(super) fn parent(state: &EnvironmentState) -> Box<str> {
+    state.parent.as_ref().map_or("", |parent| parent.as_str()).into()
+}
+
+pub(super) fn all(reader: &RowReader<'_>, scope: &Scope) -> Result<Vec<Environment>, Rejection> {
     let resolver = Resolver::new(reader);
     let names: Vec<_> = resolver.environments()?.into_iter().map(|(name, _)| name).collect();
     let everywhere =
@@ -27,7 +37,7 @@ pub(super) fn all(
         let parents = lineage.iter().filter(|other| *other != name);
         found.push(Environment {
             name: name.as_str().into(),
-            tags: records.tags.get(name.as_str()).map(|tags| tags.0.clone()).unwrap_or_default(),
+            tags: scope.present(name.as_str()),
             approvals: needed.get(name).copied().unwrap_or_default(),
             parents: parents.map(|parent| parent.as_str().into()).collect(),
             ..Environment::default()

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use meridian_configuration::change::credentials::{element_name, member_name};
 use meridian_configuration::format::json;
 use meridian_configuration::value::Value;
 use meridian_secret_value::detect;
@@ -47,6 +48,8 @@ const CODE_NAMES: &[&str] = &[
     "verificationcode",
     "verificationvalue",
     "cardpin",
+    "cardcode",
+    "csc",
 ];
 
 pub(super) type Kinds = BTreeSet<FindingKind>;
@@ -90,7 +93,7 @@ fn walk(
         Value::List(elements) => {
             for (index, element) in elements.iter().enumerate() {
                 path.push_str(&format!("/{index}"));
-                walk(name, element, path, depth, found);
+                walk(element_name(name, elements, index), element, path, depth, found);
                 path.truncate(length);
             }
             return;
@@ -105,13 +108,9 @@ fn walk(
                 }
                 // In schemas and flags, such members have the values of the one around them.
                 let is_inner = matches!(&**member, "default" | "const" | "examples" | "value");
-                walk(
-                    if is_inner && !name.is_empty() { name } else { member },
-                    value,
-                    path,
-                    depth,
-                    found,
-                );
+                let own = member_name(name, members, member);
+                let is_outer = is_inner && !name.is_empty() && *own == **member;
+                walk(if is_outer { name } else { own }, value, path, depth, found);
                 path.truncate(length);
             }
             return;
@@ -207,7 +206,8 @@ fn is_authentication(name: &str, text: &str) -> bool {
         let name: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
         let name = name.to_ascii_lowercase();
         return CODE_NAMES.iter().any(|code| name.ends_with(code))
-            || name == "pin" && text.len() > 3;
+            || name == "pin" && text.len() > 3
+            || name == "cid" && text.len() < 5;
     }
     // The second track is the number, `=`, the expiry date and the service code.
     let is_second = digits(text) >= 7 && personal::find("", name) == Some(PersonalData::CardNumber);
@@ -282,6 +282,15 @@ mod tests {
             ("", "password: should have twelve characters", &[]),
             ("", "password: ${secret:shop/password:base64}", &[]),
             ("pin", "17", &[]),
+            ("", r#"{"env": [{"name": "DB_PASSWORD", "value": "Xk29fjqPz1"}]}"#, &[Credential]),
+            ("", r#"{"env": [{"name": "DB_HOST", "value": "Xk29fjqPz1"}]}"#, &[]),
+            ("", r#"{"passwords": {"orders": "Xk29fjqPz1"}}"#, &[Credential]),
+            ("", r#"{"passwords": {"algorithm": "argon2id"}}"#, &[]),
+            ("", r#"["--password", "Xk29fjqPz1"]"#, &[Credential]),
+            ("", r#"["--ask-password", "--verbose"]"#, &[]),
+            ("csc", "123", &[SensitiveAuthentication]),
+            ("card_code", "123", &[SensitiveAuthentication]),
+            ("cid", "1234", &[SensitiveAuthentication]),
         ];
         for (name, text, expected) in cases {
             assert_eq!(in_text(name, text), expected.iter().copied().collect(), "{text}");

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use meridian_access::person;
 use meridian_access::principal::Principal;
 use meridian_access::reach::Exception;
+use meridian_configuration::change::guard::only_adds_protection;
 use meridian_configuration::change::guard::scope;
 use meridian_configuration::change::guard::uses::{self, ExceptionUse};
 use meridian_configuration::change::history::Record;
@@ -19,16 +20,18 @@ use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::layer::Place;
 use meridian_configuration::name::{ChangeId, Environment};
 use meridian_configuration::reader::{DecodedRow, RowReader, Rows as _};
-use meridian_configuration::row::{RetentionState, Row};
-use meridian_core::actor;
+use meridian_configuration::row::{ChangedRow, EnvironmentState, RetentionState, Row, RowState};
+use meridian_core::actor::{self, Actor};
 use meridian_core::key::KeyRange;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
+use super::environments::parent;
 use super::{Extent, after};
 use crate::day::{DAY_MS, Day};
 use crate::facts::{Change, ChangeKind, Facts, History, UsedException};
 use crate::record::{ROWS, Records};
+use crate::scope::Move;
 
 /// The number of rows in one read.
 const BATCH: usize = 200;
@@ -78,6 +81,41 @@ pub(super) fn read(
         environment.unrecorded = used.map(|key| shown(&key.to_string())).collect();
     }
     Ok(())
+}
+
+/// When environments were created, deleted and moved.
+pub(super) fn moves(reader: &RowReader<'_>) -> Result<Vec<Move>, Rejection> {
+    let mut moves = vec![];
+    each(reader, KeyRange::prefix(RowKind::History.prefix()), |key, held| {
+        let Key::History { at_ms, .. } = key else { return Ok(()) };
+        let Record { author, items, .. } = held.state()?;
+        for item in
+            items.iter().filter(|item| item.key.first() == Some(&(RowKind::Environment as u8)))
+        {
+            let [before, after] = states(item)?.map(|state| state.as_ref().map(parent));
+            if let Some(Key::Environment(name)) = Key::decode(&item.key).filter(|_| before != after)
+            {
+                let (name, author, revision) =
+                    (name.as_str().into(), author.clone(), held.written_at());
+                moves.push(Move { name, before, revision, at_ms: *at_ms, author });
+            }
+        }
+        Ok(())
+    })?;
+    Ok(moves)
+}
+
+/// The state of a row before and after a change.
+fn states<S: RowState>(item: &ChangedRow) -> Result<[Option<S>; 2], Rejection> {
+    let decode = |state: Option<&[u8]>| state.map(S::decode).transpose();
+    Ok([decode(item.before.as_deref())?, decode(item.after.as_deref())?])
+}
+
+/// Whether the change of a row only adds protection, or an environment that gets what its parent gets.
+fn is_harmless(item: &ChangedRow, at_ms: u64) -> bool {
+    let is_copy = matches!(Key::decode(&item.key), Some(Key::Environment(_)))
+        && matches!(states::<EnvironmentState>(item), Ok([None, Some(new)]) if new.profiles.is_empty());
+    is_copy || only_adds_protection(std::slice::from_ref(item), at_ms)
 }
 
 /// Visits the rows of a range without keeping them.
@@ -199,10 +237,16 @@ impl Search<'_, '_> {
             [] => None,
             _ => Some(self.used_exception((id, at_ms), record, environments.union(&possible))?),
         };
-        let reviewer = exception.iter().flat_map(|used| &used.review).map(|(name, _)| &**name);
-        let has_claimed_names =
-            approvers.iter().copied().chain(reviewer).any(|name| name.starts_with("as:"));
         let author = person::recorded(view, &record.author)?;
+        let reviewer = exception.iter().flat_map(|used| &used.review).map(|(name, _)| &**name);
+        let checkers: Vec<Box<str>> = approvers
+            .iter()
+            .copied()
+            .chain(reviewer)
+            .map(|name| Actor::parse(name).person)
+            .collect();
+        let actors =
+            [&record.author, &record.applied_by].into_iter().filter(|name| !name.is_empty());
         self.history.changes.push(Change {
             id: id.as_str().into(),
             kind,
@@ -212,8 +256,12 @@ impl Search<'_, '_> {
             person: author.person,
             applied_by: actor::name(&record.applied_by).into(),
             approvers: approvers.iter().map(|name| actor::name(name).into()).collect(),
-            has_claimed_names,
-            has_reason: !record.reason.trim().is_empty(),
+            actors: actors.cloned().collect(),
+            checkers,
+            exposed: vec![],
+            has_reason: !record.reason.trim().is_empty() || !record.ticket.trim().is_empty(),
+            is_harmless: !record.items.is_empty()
+                && record.items.iter().all(|item| is_harmless(item, at_ms)),
             ticket: shown(&record.ticket),
             exception,
             environments,
@@ -249,7 +297,9 @@ impl Search<'_, '_> {
                 .collect()
         };
         if let Some(reached) = &record.reached {
-            return (tagged(reached.iter().collect()), BTreeSet::new());
+            // Version 0.2.0 did not record children, but at least their own rows have reached them.
+            let edited = keys.iter().filter(|key| !matches!(key, Key::Secret(_))).filter_map(owner);
+            return (tagged(reached.iter().chain(edited).collect()), BTreeSet::new());
         }
         let edited = tagged(keys.iter().filter_map(owner).collect());
         let others = self.facts.environments.iter().filter(|one| {
@@ -273,7 +323,7 @@ impl Search<'_, '_> {
         if exception == Some(Exception::ReviewedElsewhere) {
             // Its reviewer is the program itself.
             let elsewhere = review.map(|review| shown(&review.text)).unwrap_or_default();
-            return Ok(UsedException { exception, review: None, elsewhere });
+            return Ok(UsedException { exception, review: None, is_attested: false, elsewhere });
         }
         let places = environments.cloned().chain(["".into()]);
         let mut attested = places.filter_map(|place| {
@@ -285,9 +335,9 @@ impl Search<'_, '_> {
                 && self.is_another(&record.applied_by, &it.author)
         });
         let review = review.map(|review| (review.reviewer, review.at_ms));
+        let is_attested = review.is_none() && attested.is_some();
         let review = review.or_else(|| attested.map(|it| (it.author.clone(), it.recorded_ms)));
-        let review = review.map(|(reviewer, at_ms)| (actor::name(&reviewer).into(), at_ms));
-        Ok(UsedException { exception, review, elsewhere: "".into() })
+        Ok(UsedException { exception, review, is_attested, elsewhere: "".into() })
     }
 }
 

@@ -13,11 +13,13 @@ mod content;
 mod environments;
 mod forms;
 mod history;
+mod people;
 mod processing;
 mod secrets;
 
 pub use self::callers::CallerReader;
 pub use self::content::{SEARCHED_ROWS_MAX, Search};
+pub use self::people::relate_people;
 pub use self::processing::{ProcessingDocument, processing_documents};
 
 use std::collections::BTreeSet;
@@ -33,6 +35,7 @@ use crate::facts::{Access, Facts};
 use crate::record::Records;
 use crate::report::Selection;
 use crate::scope::Scope;
+use crate::span;
 
 /// Which rows are read.
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +47,7 @@ pub(crate) enum Extent<'r> {
     Rows(&'r BTreeSet<Bytes>),
 }
 
-/// Collects everything that the rows of a tenant say.
+/// Collects everything that the rows of a tenant say. [`relate_people`] must follow when the audit trail was added.
 pub fn facts(view: &dyn View, today: Day, selection: &Selection) -> Result<Facts, Rejection> {
     collect(view, today, selection, Extent::All)
 }
@@ -59,8 +62,13 @@ pub(crate) fn collect(
     let reader = RowReader::of(view);
     let tags = records.tags.get("").map(|tags| tags.0.keys().copied().collect());
     let is_tagged = !records.tags.is_empty();
-    let (scope, mut period) =
-        Scope::of(&records, &selection.settable_tags(), (selection.from, selection.until), today);
+    let mut family = environments::family(&reader)?;
+    if matches!(extent, Extent::All) && (is_tagged || !records.tag_changes.is_empty()) {
+        family.moves = history::moves(&reader)?;
+    }
+    let mut scope = Scope::of(&records, &family, today);
+    let mut period =
+        scope.choose_period(&selection.settable_tags(), selection.from, selection.until, today);
     if !matches!(extent, Extent::All) {
         // A protection judges a write at any time. Planning has no clock.
         period = Period { from: Day(0), until: Day(u32::MAX) };
@@ -68,10 +76,10 @@ pub(crate) fn collect(
     let mut facts = Facts {
         today,
         period,
-        scope,
         revision: view.revision(),
         tags: tags.unwrap_or_default(),
-        environments: environments::all(&reader, &records)?,
+        environments: environments::all(&reader, &scope)?,
+        scope,
         ..Facts::default()
     };
     let reads_rules = !matches!(extent, Extent::Rows(_));
@@ -92,6 +100,10 @@ pub(crate) fn collect(
         }
     }
     facts.records = records;
+    match extent {
+        Extent::All => facts.spans = span::read(view)?,
+        Extent::Access | Extent::Rows(_) => relate_people(view, &mut facts)?,
+    }
     Ok(facts)
 }
 
@@ -104,4 +116,10 @@ fn after(key: &[u8], range: &meridian_core::key::KeyRange) -> meridian_core::key
 /// The access rules of a tenant.
 pub fn access_rules(view: &dyn View, today: Day) -> Result<Access, Rejection> {
     access::rules(view, &Facts::default(), today)
+}
+
+/// The present tags of the tenant and its environments, also the inherited ones.
+pub fn scope(view: &dyn View) -> Result<Scope, Rejection> {
+    let family = environments::family(&RowReader::of(view))?;
+    Ok(Scope::of(&Records::read(view)?, &family, Day::default()))
 }

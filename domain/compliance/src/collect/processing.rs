@@ -20,6 +20,9 @@ use crate::tag::Tag;
 /// The name of the document, and of its schema in the catalogue.
 pub const DOCUMENT: &str = "processing-activities";
 
+/// The controller in the example of the catalogue.
+const EXAMPLE_CONTROLLER: &str = "Example Shop Ltd";
+
 /// What a record must say about each activity. A list may be empty where nothing applies.
 const FIELDS: &[(&str, &str)] = &[
     ("purposes", "the purposes"),
@@ -141,6 +144,10 @@ pub(crate) fn missing(document: &Value) -> Vec<Box<str>> {
     let has = |name: &str| controller.is_some_and(|controller| is_filled(controller.get(name)));
     if !has("name") || !has("contact") {
         missing.push("the name and the contact of the controller".into());
+    }
+    let name = controller.and_then(|controller| controller.get("name"));
+    if matches!(name, Some(Value::Text(name)) if **name == *EXAMPLE_CONTROLLER) {
+        missing.push("your own data instead of the example".into());
     }
     let activities = match fields.get("activities") {
         Some(Value::List(activities)) if !activities.is_empty() => activities.as_slice(),

@@ -5,7 +5,9 @@ use meridian_core::verb::Verb;
 
 use super::{answered, count, persons};
 use crate::check::Check;
-use crate::facts::{ADMINISTRATION, CUSTODY, Facts, Powers, Principal, PrincipalKind, Trail};
+use crate::facts::{
+    ADMINISTRATION, AuditedAct, CUSTODY, Facts, Powers, Principal, PrincipalKind, Trail,
+};
 use crate::reference::{Reference, ReferenceKind};
 use crate::tag::Tag;
 
@@ -35,10 +37,21 @@ pub(super) fn require_authentication(facts: &Facts, check: &mut Check) {
         access.is_cluster_open,
         "authentication is disabled in the tenant default, so all callers may manage the cluster and copy its data",
     );
-    if let Some(record) = facts.outside.trail.as_ref().and_then(|trail| trail.callers.disabled) {
-        let text = format!("authentication was disabled during the period (audit record {record})");
-        check.fail_about(Reference::numbered(ReferenceKind::AuditRecord, record), text);
+    // For controls about settings, the verdict adds this with the other events of the period.
+    if let Some(trail) = facts.outside.trail.as_ref().filter(|_| check.covers_period) {
+        fail_if_disabled(trail, check);
     }
+}
+
+pub(crate) fn fail_if_disabled(trail: &Trail, check: &mut Check) {
+    if let Some(act) = &trail.callers.disabled {
+        fail_for(act, "authentication was disabled during the period", check);
+    }
+}
+
+fn fail_for(AuditedAct { number, at_ms, .. }: &AuditedAct, what: &str, check: &mut Check) {
+    check.refer(Reference::numbered(ReferenceKind::AuditRecord, *number));
+    check.fail_once(&number.to_string(), *at_ms, format!("{what} (audit record {number})"));
 }
 
 /// The same for a claim that also fails if members lend permissions to requests without credentials.
@@ -125,9 +138,8 @@ pub(super) fn roles_only(facts: &Facts) -> Check {
 pub(super) fn grants_by_others(facts: &Facts) -> Check {
     let (mut check, trail) = audited(facts);
     let record = |number| Reference::numbered(ReferenceKind::AuditRecord, number);
-    for number in trail.iter().flat_map(|trail| &trail.callers.own_grants) {
-        let text = format!("somebody has changed their own roles (audit record {number})");
-        check.fail_about(record(*number), text);
+    for act in trail.iter().flat_map(|trail| &trail.callers.own_grants) {
+        fail_for(act, "somebody has changed their own roles", &mut check);
     }
     if let Some(number) = trail.and_then(|trail| trail.callers.anonymous_grant) {
         check.refer(record(number));
@@ -372,8 +384,20 @@ pub(super) fn duties(facts: &Facts) -> Check {
     let mut check = enforced(facts);
     persons::check_each(facts, &mut check, |powers| {
         let lasting = || find_violation(powers.lasting, powers.is_root);
-        let duty = find_violation(powers.verbs, true).or_else(lasting)?;
-        Some(format!("has conflicting duties: {}", duty.name))
+        if let Some(duty) = find_violation(powers.verbs, true).or_else(lasting) {
+            return Some(format!("has conflicting duties: {}", duty.name));
+        }
+        // The access rules allow this, because it is no conflict in other environments.
+        let mut changed =
+            facts.tagged(Tag::FinancialReporting).filter(|one| powers.changes.contains(&one.name));
+        let verb = [Verb::AuthWrite, Verb::PolicyWrite, Verb::AuditRead]
+            .into_iter()
+            .find(|verb| powers.verbs.has(*verb) && !powers.is_root)?;
+        Some(format!(
+            "has conflicting duties: changing {}, and {}",
+            changed.next()?.name,
+            verb.name()
+        ))
     });
     ask_about_root(facts, &mut check);
     check

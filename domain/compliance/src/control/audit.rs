@@ -64,9 +64,6 @@ pub(super) fn recorded_events(facts: &Facts) -> Check {
         let scope = rule.scope.to_string();
         check.need_for(&scope, format!("that reads of {scope} need no record"));
     }
-    if let Some(gap) = trail.loss(facts.period) {
-        check.gap(gap);
-    }
     let kinds: Vec<String> =
         trail.kinds.iter().map(|(kind, number)| format!("{number} {kind}")).collect();
     check.evidence(format!("since {}: {}", trail.since, kinds.join(", ")));
@@ -123,9 +120,8 @@ pub(super) fn proven_records(facts: &Facts) -> Check {
         !trail.is_consistent,
         "the trail does not contain the records of its last signed tree head",
     );
-    check.fail_if(trail.signed == 0 && trail.size > 0, "no tree head is signed yet");
-    if let Some(gap) = trail.loss(facts.period) {
-        check.gap(gap);
+    if trail.signed == 0 && trail.size > 0 {
+        check.gap("no tree head is signed yet");
     }
     let lost = facts.outside.lost_journals;
     check.fail_if(
@@ -245,14 +241,20 @@ pub(super) fn daily_evaluation(facts: &Facts) -> Check {
         return check;
     };
     // A tag that is set before midnight is evaluated after it.
-    if first > period.from.plus(facts.scope.begins_with_tag.into()) {
+    if first > period.from.plus(facts.scope.begin_ms.is_some().into()) {
         check.gap(format!("there is no record of evaluations before {first}"));
     }
     // The evaluation of today may follow.
     let days =
         (first.max(period.from).0..facts.today.0).map(Day).filter(|day| period.contains(*day));
     let missed = days.filter(|day| !runs.contains_key(day));
-    check.fail_each(missed.map(|day| format!("the controls were not evaluated on {day}")));
+    for day in missed {
+        check.fail_once(
+            &day.to_string(),
+            day.start_ms(),
+            format!("the controls were not evaluated on {day}"),
+        );
+    }
     let evaluated = runs.keys().filter(|day| period.contains(**day)).count();
     check.evidence(format!("evaluated on {}", count(evaluated, "day", "days")));
     check

@@ -38,12 +38,17 @@ const fn control(
         attested_days: ATTESTED_DAYS,
         is_protectable: false,
         depends_on_access: false,
+        forgets_failures: false,
     }
 }
 
 impl Control {
     const fn every_half_year(self) -> Self {
         Self { attested_days: HALF_YEAR_DAYS, ..self }
+    }
+
+    const fn forgetting_failures(self) -> Self {
+        Self { forgets_failures: true, ..self }
     }
 
     const fn protectable(self) -> Self {
@@ -200,8 +205,8 @@ pub const CATALOGUE: &[Control] = &[
         &[CardholderData, FinancialReporting],
         Auto,
         Environment(change::approved),
-        "require approvals with `meridian env change NAME --approvals 1`, and give a reason for each change",
-    ).protectable(),
+        "require approvals with `meridian env change NAME --approvals 1`, and give a reason or a ticket for each change",
+    ).forgetting_failures().protectable(),
     control(
         "C17",
         "Environments are separate",
@@ -245,8 +250,8 @@ pub const CATALOGUE: &[Control] = &[
         &[CardholderData, FinancialReporting],
         Auto,
         Tenant(access::grants_by_others),
-        "let another administrator review the assignment, and record an exception for it",
-    ),
+        "let another administrator assign and remove your roles",
+    ).forgetting_failures(),
     control(
         "C22",
         "Access is reviewed",
@@ -327,7 +332,7 @@ pub const CATALOGUE: &[Control] = &[
         Auto,
         Tenant(access::second_factor),
         "let administrators sign in through an identity provider that demands a second factor",
-    ),
+    ).forgetting_failures(),
     control(
         "C31",
         "Programs do not use interactive logins",
@@ -372,7 +377,7 @@ pub const CATALOGUE: &[Control] = &[
         Auto,
         Tenant(audit::complete_records),
         "report the record as a fault of the product",
-    ),
+    ).forgetting_failures(),
     control(
         "C36",
         "Auditors are not administrators",
@@ -408,7 +413,7 @@ pub const CATALOGUE: &[Control] = &[
         Mixed,
         Tenant(audit::reviewed_alerts),
         "acknowledge alerts with `meridian alert acknowledge`, and record the review",
-    ),
+    ).forgetting_failures(),
     control(
         "C40",
         "Audit records are kept for a year",
@@ -417,7 +422,7 @@ pub const CATALOGUE: &[Control] = &[
         Auto,
         Tenant(audit::retention),
         "set --audit-retention to 400d or more on all members",
-    ),
+    ).forgetting_failures(),
     control(
         "C41",
         "Clocks agree",
@@ -435,7 +440,7 @@ pub const CATALOGUE: &[Control] = &[
         Mixed,
         Cluster(audit::noticed_failures),
         "add receivers in the document notification-channels, and respond to the alerts",
-    ),
+    ).forgetting_failures(),
     control(
         "C43",
         "Configuration has no drift",
@@ -461,7 +466,7 @@ pub const CATALOGUE: &[Control] = &[
         &[FinancialReporting],
         Auto,
         Tenant(access::duties),
-        "divide the roles between several people",
+        "divide the roles between several people: whoever changes a tagged environment must neither administer access nor audit",
     ).protects_rules(),
     control(
         "C46",
@@ -471,7 +476,7 @@ pub const CATALOGUE: &[Control] = &[
         Record,
         Environment(change::reviewed_emergencies),
         "let an approver who is not its author run `meridian change review CHANGE -m TEXT`",
-    ),
+    ).forgetting_failures(),
     control(
         "C47",
         "The history of changes is complete",
@@ -480,7 +485,7 @@ pub const CATALOGUE: &[Control] = &[
         Auto,
         Environment(change::complete_history),
         "report the layer as a fault of the product",
-    ),
+    ).forgetting_failures(),
     control(
         "C48",
         "Automated controls are unchanged",
@@ -498,7 +503,7 @@ pub const CATALOGUE: &[Control] = &[
         Auto,
         Environment(audit::long_retention),
         "keep audit records and the history for ever, and protect the tenant with `meridian tenant protect`",
-    ),
+    ).forgetting_failures(),
     control(
         "C50",
         "Backups can be restored",
@@ -515,7 +520,7 @@ pub const CATALOGUE: &[Control] = &[
         &[PersonalData],
         Record,
         Environment(privacy::records_of_processing),
-        "write the document processing-activities of each application; `meridian schema catalogue processing-activities --example` shows one",
+        "write the document processing-activities of each application; `meridian schema catalogue processing-activities --example` shows one to adapt",
     ),
     control(
         "C52",
@@ -597,7 +602,7 @@ pub const CATALOGUE: &[Control] = &[
         Auto,
         Tenant(audit::daily_evaluation),
         "the log of the leader says why an evaluation failed",
-    ),
+    ).forgetting_failures(),
     control(
         "C61",
         "Files of all members are encrypted",

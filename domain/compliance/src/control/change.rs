@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_access::reach::Exception;
+use meridian_core::actor;
 use meridian_core::shell::quote;
 
 use super::count;
@@ -53,18 +54,26 @@ pub(super) fn approved(facts: &Facts, environment: &Environment) -> Check {
                 programs.insert(&change.person);
             }
             review(facts, change, used, &mut check);
+        } else if change.approvers.is_empty() && change.is_harmless {
+            *exceptions.entry("harmless").or_insert(0) += 1;
         } else if change.approvers.is_empty() && change.possible.contains(name) {
             check
                 .gap(format!("nobody has approved the change {id}, which may have reached {name}"));
         } else if change.approvers.is_empty() {
-            check.fail(format!("nobody has approved the change {id} (revision {revision})"));
+            check.fail_once(
+                id,
+                change.at_ms,
+                format!("nobody has approved the change {id} (revision {revision})"),
+            );
         } else {
             approved += 1;
-            check.fail_if(
-                !change.has_reason,
-                format!("the change {id} has no reason (revision {revision})"),
-            );
-            claimed_names(change, &mut check);
+            if !change.has_reason {
+                let text = format!(
+                    "the change {id} has neither a reason nor a ticket (revision {revision})"
+                );
+                check.fail_once(id, change.at_ms, text);
+            }
+            check_identities(change, &mut check);
         }
     }
     for program in programs {
@@ -83,8 +92,18 @@ pub(super) fn approved(facts: &Facts, environment: &Environment) -> Check {
     check
 }
 
-fn claimed_names(change: &Change, check: &mut Check) {
-    if change.has_claimed_names {
+/// Examines whether the approvers and the reviewer of a change are who they seem to be.
+fn check_identities(change: &Change, check: &mut Check) {
+    for person in &change.exposed {
+        if check.needs.iter().all(|need| need.item != *person) {
+            let what = format!(
+                "that only {person} uses this account: the author of {} has set its password",
+                change.id
+            );
+            check.need_for(person, what);
+        }
+    }
+    if change.checkers.iter().any(|person| person.starts_with("as:")) {
         let id = &change.id;
         check.gap(format!(
             "authentication was off, so it is not known who has approved or reviewed {id}"
@@ -100,13 +119,15 @@ fn review(facts: &Facts, change: &Change, used: &UsedException, check: &mut Chec
         _ if !used.needs_review() => {}
         Some((reviewer, at_ms)) => {
             let days = Day::of(*at_ms).since(day);
-            let late = if days > REVIEW_DAYS {
-                format!(", but only after {days} days")
+            let text = format!("{} has reviewed {id}", actor::name(reviewer));
+            if days > REVIEW_DAYS {
+                check.doubt(format!("{text}, but only after {days} days"));
+            } else if used.is_attested {
+                check.doubt(format!("{text}, as an attestation says"));
             } else {
-                String::new()
-            };
-            check.evidence(format!("{reviewer} has reviewed {id}{late}"));
-            claimed_names(change, check);
+                check.evidence(text);
+            }
+            check_identities(change, check);
         }
         None if facts.today.since(day) > REVIEW_DAYS => {
             check.fail(format!("nobody else has reviewed {what}"));

@@ -18,7 +18,7 @@ type Found<'f> = (&'f Finding, &'f Option<Revision>);
 
 /// Begins a result that rests on the searches of content.
 fn searched(facts: &Facts) -> Check {
-    let mut check = Check::over_period();
+    let mut check = Check { is_inconclusive: true, ..Check::over_period() };
     let content = &facts.content;
     check.evidence(format!(
         "searched by known forms and names, which find no value in another form; {}",
@@ -166,7 +166,8 @@ pub(super) fn credentials(facts: &Facts, environment: &Environment) -> Check {
 
 /// C33
 pub(super) fn rotated_credentials(facts: &Facts, environment: &Environment) -> Check {
-    let mut check = Check::new();
+    // Credentials in documents are found only by patterns.
+    let mut check = Check { is_inconclusive: true, ..Check::new() };
     add_secrets(facts, environment, &mut check);
     let mut credentials = 0;
     for secret in facts.secrets_of(environment).filter(|secret| secret.is_credential) {

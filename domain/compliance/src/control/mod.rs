@@ -25,6 +25,7 @@ mod catalogue;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::access::fail_if_disabled;
 pub use self::catalogue::CATALOGUE;
 pub use self::data::CREDENTIAL_DAYS;
 
@@ -99,6 +100,8 @@ pub struct Control {
     pub is_protectable: bool,
     /// Whether these are the rows of access rules, and not those of the configuration.
     pub depends_on_access: bool,
+    /// Whether a failure that has ended does not count for its period: the records show its effect, or it was only an open task.
+    pub forgets_failures: bool,
 }
 
 /// There is one control for each number.

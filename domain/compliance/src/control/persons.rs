@@ -2,7 +2,7 @@
 //!
 //! | credentials | result of a conflict |
 //! |---|---|
-//! | an account, the tokens that its person holds, the groups that a JWT had | failure |
+//! | the accounts of a person, the tokens that they hold, the groups that a JWT had | failure |
 //! | also the tokens that the person has issued, and whose secret they have seen | to be confirmed |
 //! | groups that nobody is known to have together | to be confirmed |
 
@@ -49,7 +49,7 @@ pub(super) fn check_each(
         );
     }
     check.evidence(format!(
-        "{} people, programs and groups with their tokens; other accounts count as other people",
+        "{} people, programs and groups with their tokens; accounts that are not linked count as other people",
         persons.len()
     ));
 }
@@ -67,7 +67,8 @@ pub(super) fn by_person(facts: &Facts) -> BTreeMap<&str, Powers> {
     }
     let humans = persons.keys().copied().chain(joined.iter().map(|(name, _)| *name));
     let programs = namesakes(humans, persons.keys().copied());
-    for (person, other) in joined.into_iter().chain(programs) {
+    let linked = facts.access.links.iter().map(|(person, other)| (&**person, &**other));
+    for (person, other) in joined.into_iter().chain(programs).chain(linked) {
         if let Some(powers) = persons.get(other).cloned() {
             persons.entry(person).or_default().add(&powers);
         }

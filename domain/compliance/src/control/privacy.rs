@@ -10,7 +10,8 @@ const ERASURE_DAYS: u32 = 30;
 
 /// C51
 pub(super) fn records_of_processing(_: &Facts, environment: &Environment) -> Check {
-    let mut check = Check::new();
+    // Whether a record is true is the statement of its authors.
+    let mut check = Check { is_inconclusive: true, ..Check::new() };
     let mut complete = 0;
     for application in &environment.applications {
         let document = format!("{application}/processing-activities");

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
+mod periods;
 mod state;
 mod steps;
 
@@ -105,7 +106,7 @@ const FIXTURES: &[(u8, Edit, Edit)] = &[
     ),
     (
         46,
-        |f| f.history.changes = reviewed(bypass(Exception::EmergencyChange, 8)),
+        |f| f.history.changes = reviewed(bypass(Exception::EmergencyChange, 7)),
         |f| {
             f.history.changes = bypass(Exception::EmergencyChange, 8);
         },
@@ -136,7 +137,12 @@ fn each_control_has_a_passing_and_a_failing_state() {
         pass(&mut facts);
         let result = evaluate(&facts, number);
         let open = result.iter().any(|result| !result.check.needs.is_empty());
-        let good = if result[0].check.is_by_design { Status::ByDesign } else { Status::Pass };
+        // Searches, statements and present settings give no verdict.
+        let good = match number {
+            _ if result[0].check.is_by_design => Status::ByDesign,
+            16 | 21 | 35 | 40 | 46 | 47 | 49 | 60 => Status::Pass,
+            _ => Status::Evidence,
+        };
         let expected = if open { Status::NeedsAttestation } else { good };
         assert_eq!(status(&facts, number), expected, "{id}: {result:#?}");
         assert!(result.iter().all(|result| !result.check.evidence.is_empty()), "{id}");
@@ -237,13 +243,16 @@ fn each_exception_of_the_guard_needs_what_it_lacks() {
             Exception::ScheduledRotation | Exception::ForecastScaling => {
                 (([pass, pass], pass), [pass, pass])
             }
-            Exception::ReviewedElsewhere => (([open, pass], pass), [open, pass]),
+            Exception::ReviewedElsewhere => (([open, pass], Status::Evidence), [open, pass]),
             // An attestation of C16 is no review: anybody could make it.
             _ => (([open, open], open), [Status::Fail; 2]),
         };
         assert_eq!(statuses(bypass(exception, 7)), new, "{exception:?}");
         assert_eq!(statuses(bypass(exception, 8)).0, old, "{exception:?}");
-        assert_eq!(statuses(reviewed(bypass(exception, 8))).1, pass, "{exception:?}");
+        let timely = if new.1 == open { pass } else { new.1 };
+        assert_eq!(statuses(reviewed(bypass(exception, 7))).1, timely, "{exception:?}");
+        let late = if new.1 == open { Status::Evidence } else { new.1 };
+        assert_eq!(statuses(reviewed(bypass(exception, 8))).1, late, "{exception:?}");
     }
 }
 
@@ -257,20 +266,45 @@ fn no_control_passes_with_a_gap_in_its_period() {
         ("were pruned", &[35, 38, 40, 49], |f| trail(f).kept = (50, days_ago(30))),
         ("begins on", &[35, 38, 40, 49], |f| trail(f).since = days_ago(29)),
         ("too many", &[35], |f| (trail(f).first, trail(f).since) = (50, days_ago(3))),
-        ("state on", &[14, 37, 43, 48], |f| f.period.until = days_ago(1)),
+        ("no record of evaluations", &[14, 37, 43, 48], |f| f.period.until = days_ago(1)),
     ];
     for (text, controls, edit) in gaps {
         for control in controls.iter().copied() {
             let mut facts = healthy();
             tag(&mut facts, "user:ann");
             attest(&mut facts, control);
-            assert_eq!(status(&facts, control), Status::Pass, "C{control} without: {text}");
+            let good = if CATALOGUE[usize::from(control) - 1].forgets_failures {
+                Status::Pass
+            } else {
+                Status::Evidence
+            };
+            assert_eq!(status(&facts, control), good, "C{control} without: {text}");
             edit(&mut facts);
             let result = &evaluate(&facts, control)[0];
             assert_eq!(result.status, Status::Incomplete, "C{control}: {text}");
             assert!(result.check.gaps.iter().any(|gap| gap.contains(text)), "{result:#?}");
         }
     }
+}
+
+#[test]
+fn a_single_change_can_be_accepted_afterwards() {
+    let mut facts = healthy();
+    facts.history.changes = vec![
+        Change { approvers: vec![], ..change("unapproved", 5) },
+        Change { has_reason: false, ..change("silent", 5) },
+        Change { approvers: vec![], is_harmless: true, ..change("stricter", 5) },
+    ];
+    for (item, days, expected) in [
+        ("unapproved", 4, Status::Fail),
+        ("silent", 6, Status::Fail),
+        ("silent", 4, Status::Excepted),
+    ] {
+        steps::attest_item(&mut facts, 16, item, days_ago(days));
+        assert_eq!(status(&facts, 16), expected, "{item} {days}");
+    }
+    facts.void_attestations.insert((16, "".into(), "silent".into()), "it is about user:ben".into());
+    assert!(evaluate(&facts, 16)[0].next_step().unwrap().contains("--item silent"));
 }
 
 #[test]

@@ -37,6 +37,8 @@ pub struct Access {
     pub lock_after: u32,
     pub lock_seconds: u64,
     pub principals: Vec<Principal>,
+    /// Each person with another one of their identities.
+    pub links: Vec<(Box<str>, Box<str>)>,
     /// Which reads are recorded.
     pub policy: meridian_access::policy::Policy,
     /// The allowed regions; empty: all.
@@ -88,11 +90,17 @@ pub enum PrincipalKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Callers {
     /// Records of the period in which somebody has changed their own roles.
-    pub own_grants: Vec<u64>,
+    pub own_grants: Vec<AuditedAct>,
     /// The last record of the period in which a caller without credentials has assigned a role.
     pub anonymous_grant: Option<u64>,
     /// The last record of the period in which authentication was disabled.
-    pub disabled: Option<u64>,
+    pub disabled: Option<AuditedAct>,
+    /// The last record of the period that has ended a state of the roles before it was certainly evaluated.
+    pub brief_rules: Option<AuditedAct>,
+    /// The same for the policy.
+    pub brief_policy: Option<AuditedAct>,
+    /// For each user, the records in which others have set the password, oldest first.
+    pub password_setters: BTreeMap<Box<str>, Vec<AuditedAct>>,
     /// The credentials that were created or used with success.
     pub activity: BTreeMap<Box<str>, Activity>,
     /// The number of administrative actions of the period, by the way in which their callers had signed in.
@@ -101,6 +109,14 @@ pub struct Callers {
     pub passwords: BTreeMap<Box<str>, Option<u32>>,
     /// What the callers have written into reasons and the names of keys.
     pub content: Content,
+}
+
+/// An audit record.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AuditedAct {
+    pub number: u64,
+    pub at_ms: u64,
+    pub actor: Box<str>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

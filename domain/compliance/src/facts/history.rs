@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use meridian_access::reach::Exception;
+use meridian_core::actor;
 use meridian_core::revision::Revision;
 
 use crate::day::{Day, Period, time};
@@ -40,9 +41,16 @@ pub struct Change {
     pub applied_by: Box<str>,
     /// Each is another person than the author and the other approvers.
     pub approvers: Vec<Box<str>>,
-    /// Whether somebody has only claimed the name of an approver or reviewer, while authentication was off.
-    pub has_claimed_names: bool,
+    /// Its author and who has applied it, as records name them.
+    pub actors: Vec<Box<str>>,
+    /// The persons behind its approvers and its reviewer.
+    pub checkers: Vec<Box<str>>,
+    /// Those of them whose password the author has set.
+    pub exposed: Vec<Box<str>>,
+    /// Whether it has a reason or a ticket.
     pub has_reason: bool,
+    /// Whether it only adds protection, or an environment that gets what its parent gets. The guard demands no approval for that.
+    pub is_harmless: bool,
     pub ticket: Box<str>,
     pub exception: Option<UsedException>,
     /// The environments that it has reached, of those that have or had tags.
@@ -80,10 +88,25 @@ impl ChangeKind {
 pub struct UsedException {
     /// None: earlier versions did not record which one.
     pub exception: Option<Exception>,
-    /// Who has reviewed it afterwards, and when.
+    /// Who has reviewed it afterwards, as records name them, and when.
     pub review: Option<(Box<str>, u64)>,
+    /// Whether the review is only an attestation.
+    pub is_attested: bool,
     /// The commit and the address of a review elsewhere.
     pub elsewhere: Box<str>,
+}
+
+impl Change {
+    /// Why it has no approvals, or the state of its review, for people.
+    pub fn review_text(&self) -> String {
+        match &self.exception {
+            Some(used) => used.review_text(),
+            None if self.is_harmless && self.approvers.is_empty() => {
+                "needs no approval: it changes no value and weakens no protection".into()
+            }
+            None => String::new(),
+        }
+    }
 }
 
 impl UsedException {
@@ -115,11 +138,14 @@ impl UsedException {
     }
 
     /// The state of the review, for people.
-    pub fn review_text(&self) -> String {
+    fn review_text(&self) -> String {
         match &self.review {
-            Some((reviewer, at_ms)) => format!("reviewed by {reviewer} at {}", time(*at_ms)),
-            None if self.elsewhere.is_empty() => "not reviewed".into(),
-            None => format!("reported review of {}", self.elsewhere),
+            Some((reviewer, at_ms)) => {
+                format!("reviewed by {} at {}", actor::name(reviewer), time(*at_ms))
+            }
+            None if !self.elsewhere.is_empty() => format!("reported review of {}", self.elsewhere),
+            None if self.needs_review() => "not reviewed".into(),
+            None => "needs no review".into(),
         }
     }
 }

@@ -6,8 +6,19 @@ use std::collections::BTreeSet;
 
 use meridian_domain::compliance::control::CATALOGUE;
 
-const SCRIPTS: [&str; 8] =
-    ["content", "access", "persons", "cluster", "ages", "changes", "evidence", "days"];
+const SCRIPTS: [&str; 11] = [
+    "content",
+    "access",
+    "persons",
+    "cluster",
+    "ages",
+    "changes",
+    "evidence",
+    "days",
+    "children",
+    "attestations",
+    "periods",
+];
 
 /// Controls that no command breaks. A script shows that they do not pass by themselves. The tests of processes break C41.
 const ONLY_STATED: [&str; 11] =
@@ -58,6 +69,22 @@ async fn reviews_and_daily_evaluations_become_overdue() {
     script::run("days").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn children_have_the_scope_tags_of_their_parents() {
+    script::run("children").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nobody_vouches_for_themselves() {
+    script::run("attestations").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: libfaketime"]
+async fn a_closed_period_is_judged_by_the_evaluations_within_it() {
+    script::run("periods").await;
+}
+
 #[test]
 fn each_control_is_broken_by_a_test_or_never_passes_by_itself() {
     let scripts = SCRIPTS.map(script::read);
@@ -70,7 +97,8 @@ fn each_control_is_broken_by_a_test_or_never_passes_by_itself() {
     let is_tested = |id: &&str| {
         let has = |status| seen.contains(&(*id, status));
         let is_stated = has("needs_attestation") || has("by_design");
-        let is_broken = has("fail") && (is_stated || has("pass") || ALWAYS_BROKEN.contains(id));
+        let is_broken = has("fail")
+            && (is_stated || has("pass") || has("evidence") || ALWAYS_BROKEN.contains(id));
         // No interface forges a record or omits one, but records can be removed.
         let is_broken = is_broken || ["C35", "C38", "C47"].contains(id) && has("incomplete");
         is_broken || ONLY_STATED.contains(id) && is_stated

@@ -11,7 +11,9 @@
 //! | `trust` | trusts the identity provider `idp` |
 //! | `as NAME`, `as token`, `as jwt SUBJECT GROUP...` | acts as a user, with the token that was issued last, or with a JWT |
 //! | `POST PATH BODY`, `PUT PATH BODY` | an HTTP request; `<<text>>` becomes Base64 |
-//! | `C10,C52 STATUS TEXT` | expects the first result of these controls to have a status, and to contain a text |
+//! | `C10,C52 STATUS TEXT` | expects the first result of these controls to have a status now, and to contain a text; `C16@eu`: that of an environment |
+//! | `period LINE`, `period?from=1&until=2 LINE` | the same for the status of the period, whose days are counted from today |
+//! | `refused TEXT: LINE` | expects a line to fail with a text |
 //! | `from N addresses LINE` | repeats an HTTP request from so many addresses of the loopback interface |
 //! | `soon LINE` | repeats a line for a minute, until it succeeds |
 //! | `N times LINE` | repeats a line |
@@ -23,6 +25,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use meridian_domain::compliance::Day;
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpSocket;
@@ -48,6 +51,7 @@ struct Runner {
     token: Value,
     /// The last byte of the address that HTTP requests come from.
     host: u8,
+    today: Day,
 }
 
 pub fn read(name: &str) -> String {
@@ -58,6 +62,7 @@ pub fn read(name: &str) -> String {
 /// The controls and the status that a line expects.
 pub fn expectation(line: &str) -> Option<(Vec<&str>, &str, &str)> {
     let line = line.strip_prefix("soon ").unwrap_or(line);
+    let line = if line.starts_with("period") { line.split_once(' ')?.1 } else { line };
     let (controls, rest) = line.split_once(' ').filter(|_| line.starts_with('C'))?;
     let (status, text) = rest.split_once(' ').unwrap_or((rest, ""));
     Some((controls.split(',').collect(), status, text))
@@ -75,6 +80,7 @@ pub async fn run(name: &str) {
         session: String::new(),
         token: Value::Null,
         host: 1,
+        today: Day::of(meridian_node::authn::unix_ms()),
     };
     let mut wrong = vec![];
     for (line, number) in read(name).lines().zip(1..) {
@@ -99,6 +105,13 @@ impl Runner {
             }
             return self.step(line).await;
         }
+        if let Some((text, line)) = line.strip_prefix("refused ").and_then(|it| it.split_once(": "))
+        {
+            return match self.step(line).await {
+                Err(error) if error.contains(text) => Ok(()),
+                other => Err(format!("{other:?}")),
+            };
+        }
         let spread = line.strip_prefix("from ").and_then(|line| line.split_once(" addresses "));
         if let Some((count, line)) = spread {
             for host in (1..=count.parse().unwrap()).rev() {
@@ -118,7 +131,8 @@ impl Runner {
 
     async fn step(&mut self, line: &str) -> Result<(), String> {
         if let Some((controls, status, text)) = expectation(line) {
-            return self.expect(&controls, status, text).await;
+            let period = line.strip_prefix("period").and_then(|line| line.split(' ').next());
+            return self.expect(period, &controls, status, text).await;
         }
         match *line.split(' ').collect::<Vec<_>>() {
             [""] | ["#", ..] => {}
@@ -176,19 +190,34 @@ impl Runner {
         Ok(())
     }
 
-    async fn expect(&self, controls: &[&str], status: &str, text: &str) -> Result<(), String> {
+    async fn expect(
+        &self,
+        period: Option<&str>,
+        controls: &[&str],
+        status: &str,
+        text: &str,
+    ) -> Result<(), String> {
         let session = self.sessions.get("aud").map_or("", String::as_str);
-        let answer = self.send(session, "GET /v1/compliance", "").await?;
+        let days = period.unwrap_or_default().split(['?', '&']).filter_map(|it| it.split_once('='));
+        let days =
+            days.map(|(name, days)| format!("{name}={}", self.today.plus(days.parse().unwrap())));
+        let request = format!("GET /v1/compliance?{}", days.collect::<Vec<_>>().join("&"));
+        let answer = self.send(session, &request, "").await?;
+        let field = if period.is_some() { "status" } else { "status_now" };
         let all = answer.to_string();
         if let Some(value) = HIDDEN.iter().find(|value| all.contains(**value)) {
             return Err(format!("the report contains {value}"));
         }
         for control in controls {
             let mut results = answer["results"].as_array().unwrap().iter();
-            let result = results.find(|result| result["control"] == *control).unwrap();
-            let parts = ["status", "failures", "gaps", "open", "evidence"]
+            let (id, place) = control.split_once('@').unwrap_or((control, ""));
+            let result = results.find(|one| {
+                one["control"] == id && (place.is_empty() || one["environment"] == place)
+            });
+            let result = result.ok_or(format!("{control} has no result"))?;
+            let parts = [field, "failures", "gaps", "open", "evidence"]
                 .map(|part| result[part].to_string());
-            if result["status"] != status || !parts.join(" ").contains(text) {
+            if result[field] != status || !parts.join(" ").contains(text) {
                 return Err(format!("{control}: {}", parts.join(" ")));
             }
         }

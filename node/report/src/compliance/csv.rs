@@ -110,6 +110,6 @@ fn change(change: &Change) -> Cells {
         ("approvers", change.approvers.join("; ")),
         ("ticket", change.ticket.to_string()),
         ("exception", used.map(UsedException::name).unwrap_or_default().to_owned()),
-        ("review", used.map(UsedException::review_text).unwrap_or_default()),
+        ("review", change.review_text()),
     ]
 }

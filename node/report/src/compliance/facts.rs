@@ -14,11 +14,12 @@ use super::{ErasureRecord, ReportSubject};
 use crate::facts::time;
 
 /// The statuses in the order of a summary.
-const STATUSES: [Status; 7] = [
+const STATUSES: [Status; 8] = [
     Status::Fail,
     Status::Incomplete,
     Status::NeedsAttestation,
     Status::Excepted,
+    Status::Evidence,
     Status::Pass,
     Status::ByDesign,
     Status::NotApplicable,
@@ -91,7 +92,7 @@ fn change(report: &Report, subject: &ReportSubject, change: &Change) -> Value {
         "approver_names": change.approvers,
         "ticket": change.ticket,
         "exception": used.map(UsedException::name).unwrap_or_default(),
-        "review": used.map(UsedException::review_text).unwrap_or_default(),
+        "review": change.review_text(),
         "audit_record": record.map(|record| reference(report, subject, &record)),
     })
 }
@@ -113,6 +114,7 @@ fn result(report: &Report, subject: &ReportSubject, result: &ControlResult) -> V
         "level": result.control.rule.level(),
         "environment": result.environment,
         "status": result.status.name(),
+        "status_now": result.status_now.map(Status::name).unwrap_or_default(),
         "requirements": requirements(report, result.control),
         "evidence": texts(&result.check.evidence),
         "failures": texts(&result.check.failures),

@@ -1,8 +1,9 @@
 //! Reports as assessment results of OSCAL (Open Security Controls Assessment Language of NIST).
 //!
 //! ```text
-//!   result of a control       finding with an observation       pass: satisfied; by design: no finding; others: not-satisfied
-//!   requirement               finding with the id of the standard, which is satisfied if all of its results pass
+//!   result of a control       finding with an observation       pass: satisfied; by design, evidence: no finding; others: not-satisfied
+//!   requirement               finding with the id of the standard, which is satisfied if all of its results pass; no finding
+//!                             if the worst of them is evidence
 //!   uncovered requirement     excluded control
 //!   change                    observation
 //!   references                evidence of the observation, with links to the console
@@ -17,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_domain::actor;
 use meridian_domain::compliance::check::Status;
-use meridian_domain::compliance::facts::{Change, UsedException};
+use meridian_domain::compliance::facts::Change;
 use meridian_domain::compliance::report::{ControlResult, Report};
 use serde_json::{Map, Value, json};
 use sha1::{Digest as _, Sha1};
@@ -135,6 +136,7 @@ impl Writer<'_> {
         let mut observation = Map::new();
         for (name, value) in [
             ("uuid", self.id("observation", result).into()),
+            ("title", text(&format!("{} {}", result.control.id, result.control.title)).into()),
             ("description", text(&evidence).into()),
             ("methods", json!(["TEST"])),
             ("collected", self.time.clone().into()),
@@ -157,7 +159,7 @@ impl Writer<'_> {
             ("applied-by", change.applied_by.to_string()),
             ("ticket", change.ticket.to_string()),
             ("exception", used.map(|used| used.name().into()).unwrap_or_default()),
-            ("review", used.map(UsedException::review_text).unwrap_or_default()),
+            ("review", change.review_text()),
             (
                 "audit-record",
                 change.audit_record.map(|number| number.to_string()).unwrap_or_default(),
@@ -190,19 +192,20 @@ impl Writer<'_> {
         found
     }
 
-    fn requirement(&self, requirement: &str, results: &[&ControlResult]) -> Value {
-        let worst = results.iter().map(|one| one.status).min().unwrap_or(Status::Incomplete);
+    fn requirement(&self, requirement: &str, results: &[&ControlResult]) -> Option<Value> {
+        let worst =
+            results.iter().map(|one| one.status).min().filter(|it| *it != Status::Evidence)?;
         let controls: BTreeSet<&str> = results.iter().map(|one| one.control.id).collect();
         let controls = controls.into_iter().collect::<Vec<_>>().join(", ");
         let observations =
             results.iter().map(|one| json!({"observation-uuid": self.id("observation", one)}));
-        json!({
+        Some(json!({
             "uuid": uuid(&format!("{}/requirement/{requirement}", self.prefix)),
             "title": text(requirement),
             "description": text(&format!("Only the part of it that concerns Meridian: {controls}")),
             "target": {"type": "objective-id", "target-id": control_id(requirement), "status": status(worst)},
             "related-observations": observations.collect::<Vec<_>>(),
-        })
+        }))
     }
 
     fn finding(&self, result: &ControlResult) -> Value {
@@ -316,10 +319,11 @@ pub(super) fn write(report: &Report, subject: &ReportSubject) -> Value {
     let changes = report.changes.iter().map(|change| writer.change(change));
     insert(&mut result, "observations", observations.chain(changes).collect());
     insert(&mut result, "risks", applicable.iter().filter_map(|one| writer.risk(one)).collect());
-    let findings = applicable.iter().filter(|one| is_examined(one)).map(|one| writer.finding(one));
+    let judged = applicable.iter().filter(|one| is_examined(one) && one.status != Status::Evidence);
+    let findings = judged.map(|one| writer.finding(one));
     let of_standard = writer.by_requirement().into_iter();
     let of_standard =
-        of_standard.map(|(requirement, results)| writer.requirement(requirement, &results));
+        of_standard.filter_map(|(requirement, results)| writer.requirement(requirement, &results));
     insert(&mut result, "findings", findings.chain(of_standard).collect());
     json!({"assessment-results": {
         "uuid": own,

@@ -7,9 +7,9 @@ use super::steps::{Edit, TODAY, days_ago, end_exception, status, trail};
 use crate::check::Status;
 use crate::day::Period;
 use crate::facts::{
-    Access, Activity, Backup, Callers, DataKey, DataKeyState, Environment, Erasure, Facts, Finding,
-    FindingKind, History, Member, MemberState, Outside, Powers, Principal, Secret, Sink, Slot,
-    Trail,
+    Access, Activity, AuditedAct, Backup, Callers, DataKey, DataKeyState, Environment, Erasure,
+    Facts, Finding, FindingKind, History, Member, MemberState, Outside, Powers, Principal, Secret,
+    Sink, Slot, Trail,
 };
 use crate::tag::Tag;
 
@@ -206,7 +206,7 @@ pub(super) const FIXTURES: &[(u8, Edit, Edit)] = &[
         },
     ),
     (20, |_| {}, |f| f.access.is_enabled = false),
-    (21, |_| {}, |f| trail(f).callers.own_grants = vec![12]),
+    (21, |_| {}, |f| trail(f).callers.own_grants = vec![AuditedAct::default()]),
     (22, |_| {}, |f| end_exception(f, 22)),
     (23, |_| {}, |f| end_exception(f, 23)),
     (24, |_| {}, |f| state(f).acts_as_user = true),

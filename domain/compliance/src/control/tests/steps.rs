@@ -58,3 +58,11 @@ pub(super) fn attest(facts: &mut Facts, control: u8) {
         }
     }
 }
+
+/// Records an attestation of one item for the tenant on a day.
+pub(super) fn attest_item(facts: &mut Facts, control: u8, item: &str, day: Day) {
+    let Exception { owner, reason: statement, expires, author, .. } = exception(TODAY.plus(1));
+    let attestation =
+        Attestation { owner, statement, expires, author, recorded_ms: day.start_ms() };
+    facts.records.attestations.insert((control, "".into(), item.into()), attestation);
+}

@@ -151,7 +151,7 @@ impl FeatureWrite for RecordExchange {
                 let passage = Passage { bypassed: bypassed.clone(), ..Passage::default() };
                 let record =
                     Record::of(&self.author, &passage, readable_by_all_members(view, items));
-                let record = Record { reason, reached: scope::tagged(view)?, ..record };
+                let record = Record { reason, reached: scope::all(view)?, ..record };
                 record::ops(&Draft::over(&reader), &record, &passage, stamp)?
             }
         };

@@ -1,7 +1,8 @@
 //! Which environments with scope tags a write has reached, for the reports of `meridian_compliance`.
 //!
 //! The effect of an old change cannot be computed again once its revisions are compacted, so its record keeps what the guard has seen.
-//! An environment counts from its first tag on, also while it has none: removing a tag hides no change.
+//! An environment counts from its first tag on, also while it has none: removing a tag hides no change. So do its children,
+//! before and after the write: moving or deleting one hides nothing either.
 //!
 //! A rollout changes what instances get before its change is applied, and also if it never is. So its start has a record, too. This one
 //! is in [`Space::COMPLIANCE`], because everything in the history has taken effect.
@@ -18,14 +19,16 @@ use meridian_core::view::View;
 
 use crate::change::blast::Blast;
 use crate::change::history::{ChangedRow, Record};
+use crate::change::protection;
 use crate::name::Environment;
-use crate::reader::Draft;
+use crate::reader::{Draft, RowReader};
+use crate::resolve::Resolver;
 use crate::row::{Row, RowState as _, WriteStamp};
 
 /// The first bytes of keys in [`Space::COMPLIANCE`]. The name of an environment follows these two.
 pub const TAGS: u8 = b'g';
 pub const TAG_CHANGES: u8 = b't';
-/// The time and the name of a change follow. No other key is greater.
+/// The time and the name of a change follow. Keys from this one on are many or large, and are not read with the others.
 pub const ROLLOUTS: u8 = b'u';
 
 /// The environments that have or had tags. `None` if the tenant never had any, or earlier versions could not read the record.
@@ -48,8 +51,26 @@ pub(in crate::change) fn tagged(
 pub(in crate::change) fn reached(
     (draft, blast): (&Draft<'_, '_>, &Blast),
 ) -> Result<Option<BTreeSet<Environment>>, Rejection> {
-    let Some(mut found) = tagged(draft.stored().view())? else { return Ok(None) };
-    found.retain(|name| blast.reached.contains(&Some(name.clone())));
+    let Some(tagged) = tagged(draft.stored().view())? else { return Ok(None) };
+    let mut found = BTreeSet::new();
+    for name in blast.reached.iter().flatten() {
+        if protection::lineage(draft, name)?.iter().any(|(one, _)| tagged.contains(one)) {
+            found.insert(name.clone());
+        }
+    }
+    Ok(Some(found))
+}
+
+/// The value of [`Record::reached`] for a write that has replaced everything.
+pub(in crate::change) fn all(view: &dyn View) -> Result<Option<BTreeSet<Environment>>, Rejection> {
+    let Some(mut found) = tagged(view)? else { return Ok(None) };
+    let reader = RowReader::of(view);
+    let resolver = Resolver::new(&reader);
+    for (name, _) in resolver.environments()? {
+        if resolver.lineage(Some(&name))?.iter().any(|one| found.contains(one)) {
+            found.insert(name);
+        }
+    }
     Ok(Some(found))
 }
 

@@ -1,17 +1,19 @@
 //! Evaluates controls on facts. The same facts give the same report.
 
+mod verdict;
+
 use std::collections::BTreeSet;
 
-use meridian_core::actor;
 use meridian_core::revision::Revision;
 
+use self::verdict::Judge;
 use crate::ComplianceRejection;
 use crate::check::{Check, Status};
 use crate::control::{CATALOGUE, Control, Rule};
 use crate::day::{Day, Period};
 use crate::facts::{Change, Environment, Facts};
 use crate::record::{Exception, TagChange};
-use crate::reference::{Reference, ReferenceKind};
+use crate::span::Trouble;
 use crate::standard::{Standard, Uncovered};
 use crate::tag::Tag;
 
@@ -25,7 +27,7 @@ pub struct Selection {
     pub standard: Option<Standard>,
     /// Only the controls with these numbers; empty: all.
     pub controls: BTreeSet<u8>,
-    /// None: as [`Scope::of`](crate::scope::Scope::of) says.
+    /// None: as [`Scope::choose_period`](crate::scope::Scope::choose_period) says.
     pub from: Option<Day>,
     pub until: Option<Day>,
 }
@@ -37,6 +39,10 @@ pub struct ControlResult {
     /// Empty: the tenant or the cluster.
     pub environment: Box<str>,
     pub status: Status,
+    /// The status without the recorded evaluations. None if it would be that of settings which say nothing about the period.
+    pub status_now: Option<Status>,
+    /// What the continuous evaluation records, with the first finding.
+    pub trouble: Option<(Trouble, Box<str>)>,
     /// The needs are those that nobody has confirmed.
     pub check: Check,
     /// The exception that applies.
@@ -122,29 +128,30 @@ impl ControlResult {
         } else {
             format!(" --env {}", self.environment)
         };
-        match self.status {
-            Status::Fail => Some(self.control.remediation.into()),
-            Status::Incomplete if !self.check.covers_period => {
-                Some("supply the evidence that the gaps name; a report that was written during a period shows the state of its day".into())
-            }
-            Status::Incomplete => {
-                Some("use earlier reports or exports for the gaps, or choose a period without them with --from and --until".into())
-            }
-            Status::NeedsAttestation => {
-                let need = self.check.needs.first()?;
-                if !need.step.is_empty() {
-                    return Some(need.step.to_string());
-                }
-                let item = match &*need.item {
-                    "" => String::new(),
-                    item => format!(" --item {}", meridian_core::shell::quote(item)),
-                };
-                let id = self.control.id;
-                Some(format!(
-                    "check it, then `meridian compliance attest {id}{place}{item} --owner NAME --statement TEXT`"
-                ))
-            }
-            Status::Pass | Status::ByDesign | Status::Excepted | Status::NotApplicable => None,
+        let attest = |item: &str| {
+            let item = match item {
+                "" => String::new(),
+                item => format!(" --item {}", meridian_core::shell::quote(item)),
+            };
+            let id = self.control.id;
+            format!("`meridian compliance attest {id}{place}{item} --owner NAME --statement TEXT`")
+        };
+        let Check { failures, events, accepted, needs, .. } = &self.check;
+        match (self.status, events.first()) {
+            (Status::Fail, Some(event)) if events.len() + accepted.len() == failures.len() => Some(format!(
+                "this cannot be undone, but somebody who was not involved can accept it with {}; to prevent it: {}",
+                attest(&event.item),
+                self.control.remediation
+            )),
+            (Status::Fail, _) => Some(self.control.remediation.into()),
+            (Status::Incomplete, _) => Some(
+                "supply what the gaps name, use earlier reports or exports for them, or choose a period without them with --from and --until".into(),
+            ),
+            (Status::NeedsAttestation, _) => needs.first().map(|need| match &*need.step {
+                "" => format!("check it, then {}", attest(&need.item)),
+                step => step.into(),
+            }),
+            _ => None,
         }
     }
 }
@@ -180,15 +187,9 @@ fn evaluate(facts: &Facts, selection: &Selection, control: &'static Control) -> 
     let mut earlier = facts.scope.tagged_during(&tags, facts.period);
     let mut results = vec![];
     // What has lost its tag, or was deleted, stays in the period. Only its present state does not matter any more.
-    let mut add = |environment: &str, is_present: bool, mut check: Check| {
-        if check.covers_period {
-            for gap in facts.scope.gaps(environment, &tags, facts.period) {
-                check.gap(gap);
-            }
-        }
-        if is_present || check.covers_period {
-            results.push(judge(facts, control, environment, check));
-        }
+    let mut add = |environment: &str, is_present: bool, check: Check| {
+        results
+            .extend(Judge { facts, control, environment, tags: &tags, is_present }.result(check));
     };
     match control.rule {
         Rule::Cluster(rule) | Rule::Tenant(rule) => {
@@ -200,7 +201,9 @@ fn evaluate(facts: &Facts, selection: &Selection, control: &'static Control) -> 
         }
         Rule::Environment(rule) => {
             for one in &facts.environments {
-                if earlier.remove(&*one.name) || is_tagged(one) {
+                if earlier.remove(&*one.name)
+                    || is_tagged(one) && facts.scope.existed(&one.name, facts.period)
+                {
                     add(&one.name, is_tagged(one), rule(facts, one));
                 }
             }
@@ -232,74 +235,11 @@ fn not_applicable(control: &'static Control, tags: &[Tag]) -> ControlResult {
         control,
         environment: "".into(),
         status: Status::NotApplicable,
+        status_now: Some(Status::NotApplicable),
+        trouble: None,
         check,
         exception: None,
     }
-}
-
-/// The revision at which all facts about the tenant were read.
-fn record_of_state(facts: &Facts) -> Reference {
-    let revision = u64::try_from(facts.revision).unwrap_or_default();
-    Reference::numbered(ReferenceKind::Revision, revision)
-}
-
-/// Applies attestations and exceptions.
-fn judge(
-    facts: &Facts,
-    control: &'static Control,
-    environment: &str,
-    mut check: Check,
-) -> ControlResult {
-    let (records, today) = (&facts.records, facts.today);
-    let record = |kind, number| Reference { number, ..Reference::named(kind, control.id) };
-    let (mut confirmed, mut attestations) = (BTreeSet::new(), vec![]);
-    // These stay, however many other records there are.
-    let mut references = vec![record_of_state(facts)];
-    check.needs.retain(|need| {
-        let found = records.attestation(control.number, environment, &need.item, today);
-        let found = found.filter(|_| need.step.is_empty());
-        if let Some(found) = found {
-            attestations.push(record(ReferenceKind::Attestation, found.recorded_ms));
-            let item = if need.item.is_empty() { String::new() } else { format!(" {}", need.item) };
-            confirmed.insert(format!(
-                "{} recorded on {} that {} confirms{item} until {}: {}",
-                actor::name(&found.author),
-                Day::of(found.recorded_ms),
-                found.owner,
-                found.expires,
-                found.statement
-            ));
-        }
-        found.is_none()
-    });
-    check.evidence.extend(confirmed.into_iter().map(Into::into));
-    let mut status = check.status();
-    let exception = records.exception(control.number, environment, today).cloned();
-    if !matches!(status, Status::Pass | Status::ByDesign) {
-        let ended = [environment, ""].into_iter();
-        let ended = ended.filter_map(|at| records.exceptions.get(&(control.number, at.into())));
-        match (&exception, ended.into_iter().next()) {
-            (Some(exception), _) => {
-                references.push(record(ReferenceKind::Exception, exception.recorded_ms));
-                status = Status::Excepted;
-            }
-            (None, Some(ended)) => {
-                references.push(record(ReferenceKind::Exception, ended.recorded_ms));
-                check.fail(format!("the exception of {} ended on {}", ended.owner, ended.expires));
-                status = Status::Fail;
-            }
-            (None, None) => {}
-        }
-    }
-    if facts.period.until < today && !check.covers_period && status != Status::ByDesign {
-        check.gap(format!(
-            "this is the state on {today}; the cluster does not know that during the period"
-        ));
-        status = status.min(Status::Incomplete);
-    }
-    check.refer_first(references.into_iter().chain(attestations));
-    let exception = exception.filter(|_| status == Status::Excepted);
-    ControlResult { control, environment: environment.into(), status, check, exception }
 }
 
 impl Report {
@@ -311,7 +251,7 @@ impl Report {
             .environments
             .iter()
             .filter(|one| tags.iter().any(|tag| one.tags.contains_key(tag)));
-        names.extend(present.map(|one| &*one.name));
+        names.extend(present.map(|one| &*one.name).filter(|name| scope.existed(name, period)));
         names.remove("");
         let mut gaps = BTreeSet::new();
         for name in &names {
