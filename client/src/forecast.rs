@@ -69,8 +69,6 @@ pub struct Forecast {
     pub grant: Option<ForecastGrant>,
     /// The last change that was made or proposed; empty: none.
     pub change: String,
-    /// Whether a new range needs approvals.
-    pub needs_approval: bool,
 }
 
 /// A value of a metric, or of its forecast.
@@ -180,6 +178,5 @@ fn read_forecast(forecast: api::Forecast) -> Forecast {
             author: grant.author,
         }),
         change: forecast.change,
-        needs_approval: forecast.needs_approval,
     }
 }

@@ -21,7 +21,7 @@ use crate::scope::{CLUSTER_WIDE, Interval, Region, Scope, TENANT_WIDE, glob_matc
 use crate::{builtin, document, inheritance};
 
 /// The first segments of configuration paths, each with the maximum number of segments below it; `None` is no limit.
-const PATH_ROOTS: [(&str, Option<usize>); 24] = [
+const PATH_ROOTS: [(&str, Option<usize>); 26] = [
     ("defaults", Some(2)),
     ("profile", Some(3)),
     ("environment", Some(3)),
@@ -44,7 +44,9 @@ const PATH_ROOTS: [(&str, Option<usize>); 24] = [
     ("runbook", Some(1)),
     ("chaos", Some(1)),
     ("subject", Some(0)),
+    ("files", Some(0)),
     ("attestation", Some(0)),
+    ("compliance", Some(1)),
     ("kill-switch", Some(4)),
 ];
 

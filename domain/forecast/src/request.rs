@@ -50,8 +50,6 @@ pub struct ShownForecast {
     pub present: Option<i64>,
     /// Why the cluster cannot write the value that it wants.
     pub obstacle: Option<String>,
-    /// Whether a new range needs approvals.
-    pub needs_approval: bool,
 }
 
 /// Lists the forecasts that the caller may see, ordered by name.
@@ -170,8 +168,6 @@ fn shown(call: Call<'_>, scaling: &Scaling) -> Result<ShownForecast, Rejection> 
     Ok(ShownForecast {
         present: known.present.filter(|_| may_read).map(|it| it.value),
         obstacle: obstacle(call, &known)?,
-        needs_approval: call.view.cluster().level() >= APPROVED_FORECASTS
-            && !approval::demanded(&reader, &scaling.name)?.is_empty(),
         known,
     })
 }
@@ -203,7 +199,7 @@ fn obstacle(call: Call<'_>, forecast: &KnownForecast) -> Result<Option<String>, 
         }
         Some(ConfigRejection::ApprovalNeeded { environment, .. }) => {
             format!(
-                "its range is not approved for {environment}; propose it with `{command} --propose`"
+                "its range is not approved for {environment}; propose it with `{command} --propose=NAME`"
             )
         }
         Some(ConfigRejection::NoMandate { person, why }) => {

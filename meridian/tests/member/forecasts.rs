@@ -124,7 +124,7 @@ async fn a_protected_environment_approves_a_range_once() {
     until(&member, "alert list -o json", "ForecastBlocked").await;
     assert_eq!(listed(&member).await["state"], "blocked");
 
-    let proposed = run(&member, &format!("{grant} --propose -o json")).await.json();
+    let proposed = run(&member, &format!("{grant} --propose=range -o json")).await.json();
     let id = proposed["id"].as_str().unwrap();
     let plan = run(&member, &format!("change plan {id}")).await;
     assert!(plan.ok().contains("compute-scaling/minReplicas from 2 to 30"), "{}", plan.ok());

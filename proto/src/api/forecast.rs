@@ -49,7 +49,6 @@ pub fn forecast(shown: &ShownForecast, now_ms: u64) -> v1::Forecast {
         grant: known.grant.as_ref().map(|held| grant(held, name.application.as_str())),
         read_unix_ms: state.read_ms,
         change: state.change.to_string(),
-        needs_approval: shown.needs_approval,
     }
 }
 

@@ -44,6 +44,8 @@ enum Verb {
         days: u32,
     },
     /// Allow the cluster to change the value that follows a forecast, or end a suspension
+    ///
+    /// With --propose=NAME, the range waits for approvals once. With --propose alone, each step waits for a person.
     Grant(Grant),
     /// End this permission; the value stays as it is
     Revoke {
@@ -62,9 +64,6 @@ struct Grant {
     /// The largest value that it may write
     #[arg(long)]
     max: i64,
-    /// Only propose each change, which then waits for a person. --propose without a name means this if no approvals are required
-    #[arg(long, conflicts_with = "propose")]
-    propose_steps: bool,
     #[command(flatten)]
     guard: DirectOptions,
 }
@@ -72,20 +71,20 @@ struct Grant {
 impl Grant {
     async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         let Self { name, min, max, .. } = self;
-        // Earlier releases had only this meaning of --propose. It stays where the range has nothing to wait for.
-        let is_earlier = self.guard.proposes_unnamed() && {
-            let all = client.forecasts(name.application.clone()).await?.forecasts;
-            all.iter().any(|it| it.name == name.full() && !it.needs_approval)
-        };
-        let guard = if is_earlier { &self.guard.without_proposal() } else { &self.guard };
-        let proposes = self.propose_steps || is_earlier;
+        let proposes = self.guard.proposes_unnamed();
+        let guard = if proposes { &self.guard.without_proposal() } else { &self.guard };
         guard.client(client).await?.forecast_grant(name.full(), *min, *max, proposes).await?;
         if guard.show_proposal(client, out).await? {
             return Ok(());
         }
-        let verb = if proposes { "proposes" } else { "makes" };
-        let text =
-            format!("the cluster {verb} changes between {min} and {max} for {}", name.full());
+        let bounds = format!("changes between {min} and {max} for {}", name.full());
+        let text = if proposes {
+            format!(
+                "the cluster proposes {bounds}; each waits for a person. To have the range approved once, use --propose=NAME"
+            )
+        } else {
+            format!("the cluster makes {bounds}")
+        };
         out.done(&json!({"ok": true}), text)
     }
 }

@@ -15,7 +15,7 @@
   const place = $derived([forecast.application, ...option('env', forecast.environment)]);
   const isProposal = $derived(form.values.propose === 'range');
   const change = `range-${randomId().slice(0, 10)}`;
-  const options = $derived(isProposal ? [`--propose=${change}`] : form.values.propose ? ['--propose-steps'] : []);
+  const options = $derived(isProposal ? [`--propose=${change}`] : form.values.propose ? ['--propose'] : []);
 
   function finish(): void {
     ondone();

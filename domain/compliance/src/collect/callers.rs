@@ -120,7 +120,7 @@ impl CallerReader {
             }
             (Subject::User(_), _) if is_unknown => _ = self.found.passwords.remove(&name),
             (Subject::Token(id), Some(Fact::TokenIssued { holder })) => {
-                _ = self.holders.insert(id, holder.clone())
+                _ = self.holders.insert(id, holder.clone());
             }
             _ => {}
         }
@@ -144,10 +144,10 @@ impl CallerReader {
         }
         match fact {
             Fact::PolicySet { password_chars_min } => {
-                (self.chars_min, self.policy_ms) = (Some(*password_chars_min), at_ms)
+                (self.chars_min, self.policy_ms) = (Some(*password_chars_min), at_ms);
             }
             Fact::RightsAdded | Fact::RightsReplaced | Fact::TokenIssued { .. } => {
-                self.added_ms = at_ms
+                self.added_ms = at_ms;
             }
             _ => {}
         }
@@ -307,7 +307,7 @@ mod tests {
             assert_eq!(reader.holders, [("1-ab".into(), "ci".into())].into());
             let found = reader.finish();
             assert_eq!(found.passwords, [("user:eve".into(), Some(14))].into());
-            assert_eq!(Vec::from_iter(found.password_setters.into_keys()), ["user:eve".into()]);
+            assert_eq!(found.password_setters.into_keys().collect::<Vec<_>>(), ["user:eve".into()]);
             assert_eq!(found.disabled.map(|act| act.number), Some(3));
         }
     }

@@ -127,7 +127,7 @@ impl Judge<'_> {
             match span.until_ms {
                 None if fails_now => check.evidence(format!("it fails {times}")),
                 _ if self.control.forgets_failures => {
-                    check.evidence(format!("the alert of this control said {times}: {text}"))
+                    check.evidence(format!("the alert of this control said {times}: {text}"));
                 }
                 None => check.fail(format!("failed {times}: {text}")),
                 Some(until_ms) => {

@@ -156,12 +156,8 @@ fn is_free(effect: &Effect) -> bool {
 
 /// Whether a difference in the document of flags switches one off.
 pub(super) fn disables_flag(difference: &Difference) -> bool {
-    let steps: Vec<&str> = difference.pointer.steps().iter().map(|step| &**step).collect();
-    matches!(
-        (steps.as_slice(), &difference.after),
-        (["flags", _, "enabled"], Some(Value::Bool(false)))
-            | (["flags", _, "killed"], Some(Value::Bool(true)))
-    )
+    let after = difference.after.as_ref();
+    after.is_some_and(|after| super::kill_switch::is_off(difference.pointer.steps(), after))
 }
 
 fn adds_replicas(difference: &Difference) -> bool {

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 
+use meridian_access::document;
 use meridian_access::reach::Barrier;
 use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
@@ -51,7 +52,7 @@ pub fn restrictions(
     now_ms: u64,
 ) -> Result<Restrictions, Rejection> {
     let mut found = Restrictions::default();
-    if only_adds_protection(&record::changed_rows(draft)?, now_ms) && !adds_approvers(draft, blast)?
+    if only_adds_protection(&record::changed_rows(draft)?, now_ms) && !changes_people(draft, blast)?
     {
         return Ok(found);
     }
@@ -80,16 +81,22 @@ pub fn restrictions(
     Ok(found)
 }
 
-/// Whether a change protects the unprotected parent of a protected environment. Its approvers then also approve for that child.
-fn adds_approvers(draft: &Draft<'_, '_>, blast: &Blast) -> Result<bool, Rejection> {
+/// Whether the first approvals of an environment also change who has access. If it is the parent of a protected environment, its
+/// approvers then approve for that child. If it is a child, the roles of its parents no longer cover it, and programs can lose access.
+fn changes_people(draft: &Draft<'_, '_>, blast: &Blast) -> Result<bool, Rejection> {
+    let roles_cover_children = document::includes_child_environments(draft.stored().view())?;
     let is_edited = |name: &Environment| {
         let key = Key::Environment(name.clone()).encode();
         draft.changed().any(|(changed, _)| *changed == key)
     };
     for environment in blast.reached.iter().flatten() {
-        for (name, _) in lineage(draft, environment)?.iter().filter(|(name, _)| is_edited(name)) {
-            if required_approvals(draft, name)? == 0 && required_approvals(draft, environment)? > 0
-            {
+        let lineage = lineage(draft, environment)?;
+        for (name, own) in lineage.iter().filter(|(name, _)| is_edited(name)) {
+            let leaves_parents =
+                roles_cover_children && *own == 0 && name == environment && lineage.len() > 1;
+            let protects_child = required_approvals(draft, name)? == 0
+                && required_approvals(draft, environment)? > 0;
+            if leaves_parents || protects_child {
                 return Ok(true);
             }
         }

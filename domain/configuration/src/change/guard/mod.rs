@@ -113,6 +113,10 @@ pub fn decide(
     {
         exception = Exception::KillSwitch;
     }
+    // The permission for this exception alone does not cover a document that refers to the flag.
+    if exception == Exception::KillSwitch && !is_kill_switch(blast) {
+        return Err(first.rejection.clone().into());
+    }
     // No file contains a secret, so the review says nothing about these. They need their own exception.
     let mut replaced = BTreeSet::new();
     if exception == Exception::ReviewedElsewhere {
