@@ -6,6 +6,9 @@
 
 use super::route::{Answer, Body, Parameter, Route};
 
+/// The first and the last day of a report.
+const PERIOD: &[Parameter] = &[("from", "from"), ("until", "until")];
+
 // gRPC methods of several routes: service and method.
 const GET: Parameter = ("ConfigService", "Get");
 const CONTENT: Parameter = ("ConfigService", "Content");
@@ -267,16 +270,16 @@ pub const ROUTES: &[Route] = &[
     Route::post("/v1/drift", ("DriftService", "Edits")).body(Body::Message("change")),
     // ---- compliance ----------------------------------------------------------------------------------
     Route::get("/v1/compliance", ("ComplianceService", "Run"))
-        .query(&[&[("standard", "standard"), ("format", "format")]]),
+        .query(&[&[("standard", "standard"), ("format", "format")], PERIOD]),
     Route::get("/v1/compliance/controls", ("ComplianceService", "List"))
         .query(&[&[("standard", "standard")]]),
     Route::get("/v1/compliance/export", ("ComplianceService", "Run"))
-        .query(&[&[("standard", "standard"), ("format", "format")]])
+        .query(&[&[("standard", "standard"), ("format", "format")], PERIOD])
         .with_answer(Answer::File),
     Route::get("/v1/compliance/gdpr", ("ComplianceService", "Gdpr"))
-        .query(&[&[("format", "format")]]),
+        .query(&[&[("format", "format")], PERIOD]),
     Route::get("/v1/compliance/gdpr/export", ("ComplianceService", "Gdpr"))
-        .query(&[&[("format", "format")]])
+        .query(&[&[("format", "format")], PERIOD])
         .with_answer(Answer::File),
     Route::get("/v1/compliance/scope", ("ComplianceService", "GetScope")),
     Route::post("/v1/compliance/scope", ("ComplianceService", "SetScope")).body(Body::Message("")),
