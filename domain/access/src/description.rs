@@ -110,10 +110,8 @@ impl Describe for AccessChange {
             Self::IdentityUnlink { person, identity } => {
                 format!("request or confirm that {identity} is not {person}")
             }
-            Self::ChildEnvironmentsSet { are_included } => {
-                let verb = if *are_included { "let" } else { "do not let" };
-                format!("{verb} grants on an environment cover its children")
-            }
+            Self::ChildEnvironmentsSet { are_included: true } => "let roles cover children".into(),
+            Self::ChildEnvironmentsSet { .. } => "stop letting roles cover children".into(),
             Self::Assign { subject, assignment: given } => {
                 format!("assign the role {} to {subject}", assignment(given))
             }

@@ -67,6 +67,9 @@ fn moving_an_environment_needs_the_secrets_of_its_new_parent() {
     assert!(tenant.write("root", place("dev", Some("staging"))).unwrap());
     assert!(!may(&tenant, place("staging", Some("prod"))));
     allow(&mut tenant, "reveal", "secret/environment/prod");
+    // Her role for `prod` would then cover the secrets of `staging`.
+    assert!(!may(&tenant, place("staging", Some("prod"))));
+    allow(&mut tenant, "reveal", "secret/environment/staging");
     assert!(may(&tenant, place("staging", Some("prod"))));
 }
 

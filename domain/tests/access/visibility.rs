@@ -321,7 +321,10 @@ fn writes_do_not_reveal_unreadable_values() {
 #[test]
 fn a_token_approves_as_its_holder() {
     let mut fixture = VisibilityFixture::open(&[("read write propose approve", "environment")]);
-    for (id, holder) in [("t1", "eve"), ("t2", "user:eve"), ("t3", "bob"), ("t4", "bob")] {
+    let bob = AccessChange::UserAdd { name: "bob".into(), password: None };
+    fixture.tenant.change("root", bob).unwrap();
+    let holders = ["eve", "user:eve", "user:bob", "user:bob", "robot"];
+    for (id, holder) in ["t1", "t2", "t3", "t4", "t5"].into_iter().zip(holders) {
         let token = Token {
             id: id.into(),
             digest: [0; 32],
@@ -362,6 +365,7 @@ fn a_token_approves_as_its_holder() {
     for own in ["t1", "t2"] {
         assert_eq!(approve(own).unwrap_err().code(), "OWN_APPROVAL");
     }
+    assert_eq!(approve("t5").unwrap_err().code(), "PERSON_REQUIRED");
     assert_eq!(approve("t3"), Ok(1));
     // Another token of the same person does not count as another approver.
     assert_eq!(approve("t4"), Ok(1));

@@ -542,10 +542,11 @@ fn a_declined_change_waits_for_the_same_person_or_for_a_new_proposal() {
     fixture.tenant.level = level::NEWEST;
     fixture.protect(1);
     let set = fixture.set(vec![path("shop/limits@environment/prod", "/max", "300")]);
-    let (id, hash) = (set.id.clone(), set.hash());
+    let id = set.id.clone();
+    fixture.operation("ann", ChangeOperation::Propose(set)).unwrap();
+    let hash = fixture.plan(&id).hash;
     let approve = ChangeOperation::Approve { change: id.clone(), hash: hash.clone().into() };
     let apply = || ChangeOperation::Apply { change: id.clone() };
-    fixture.operation("ann", ChangeOperation::Propose(set.clone())).unwrap();
 
     remark(&mut fixture, "ann", &id, (None, "for the sale")).unwrap();
     let decline = Some(&*hash);

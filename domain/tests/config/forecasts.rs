@@ -220,7 +220,7 @@ fn a_range_that_nobody_has_approved_blocks_the_forecast() {
             fixture.protect(1);
         }
         assert_eq!(fixture.round(), 2);
-        let command = "`meridian forecast grant shop --env prod --min 2 --max 60 --propose`";
+        let command = "`meridian forecast grant shop --env prod --min 2 --max 60 --propose=NAME`";
         assert!(fixture.obstacle().contains(command), "{}", fixture.obstacle());
         assert_eq!(code(fixture.plan_value(4)), "APPROVAL_NEEDED");
         assert_eq!(code(fixture.grant_up_to(60, None)), "APPROVAL_NEEDED");

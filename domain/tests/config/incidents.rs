@@ -60,7 +60,7 @@ impl FeatureWrite for Automatic {
 
     fn plan(&self, _: Call<'_>) -> Result<Txn, Rejection> {
         let put = Op::Put(Put {
-            space: Space::ROTATION,
+            space: Space::ALERT,
             key: "k".into(),
             value: Some("v".into()),
             lease: Some(0),

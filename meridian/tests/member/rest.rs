@@ -198,6 +198,7 @@ fn access(operation: &str) -> &'static str {
             r#"{"name":"newcomer","password":"correct horse battery staple"}"#
         }
         "user_delete" | "user_disable" => r#"{"name":"newcomer"}"#,
+        "user_link" | "user_unlink" => r#"{"person":"newcomer","identity":"certificate:laptop"}"#,
         "user_change-password" => r#"{"old_password":"x","new_password":"correct horse battery"}"#,
         "bind" => {
             r#"{"subject":{"kind":"SUBJECT_KIND_USER","name":"newcomer"},"assignment":{"role":"reader"}}"#

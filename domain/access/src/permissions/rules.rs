@@ -23,9 +23,7 @@ pub fn change(
     match change {
         AccessChange::RoleAdd { .. } => require(required, Verb::PolicyWrite, Target::Tenant),
         // This also removes the role's deny grants from everybody, so it could allow anything.
-        AccessChange::RoleDelete { .. } => {
-            require(required, Verb::PolicyWrite, Target::Everything);
-        }
+        AccessChange::RoleDelete { .. } => require(required, Verb::PolicyWrite, Target::Everything),
         AccessChange::RolePut { name, parents, grants } => {
             replace_role(view, name, parents, grants, required)?;
         }
@@ -68,18 +66,13 @@ pub fn change(
             let roles = document::assignments(view, &Subject::Token(id.clone()))?;
             manage_token(view, &roles, required)?;
         }
-        AccessChange::TokenRevoke { id } => {
-            if !is_token(identity, id) {
-                require(required, Verb::AuthWrite, Target::Tenant);
-            }
-        }
+        AccessChange::TokenRevoke { id } if is_token(identity, id) => {}
+        AccessChange::TokenRevoke { .. } => require(required, Verb::AuthWrite, Target::Tenant),
         // The receiving member has verified the cookie of the browser.
         AccessChange::SignInEnd { .. }
         | AccessChange::LoginConfirm { .. }
         | AccessChange::KeyCreate { .. }
-        | AccessChange::Bootstrap { .. } => {
-            require(required, Verb::AuthWrite, Target::SystemOnly);
-        }
+        | AccessChange::Bootstrap { .. } => require(required, Verb::AuthWrite, Target::SystemOnly),
         // Shares give full access, so their creator must already have it.
         AccessChange::SharesSet(_) => {
             require(required, Verb::AuthWrite, Target::Everything);

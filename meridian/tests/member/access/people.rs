@@ -114,7 +114,7 @@ async fn a_person_from_an_identity_provider_can_be_disabled() {
     let kim = &*jwt(&authority, "00u1", &json!({"email": "kim@example.com"}));
     let again = &*jwt(&authority, "00u2", &json!({"email": "kim@example.com"}));
     let (token, _) = issue(&secured, root, "jwt:idp|00u1", "meridian:reader").await;
-    let later = "config set shop/limits /max 7 --env prod --propose=later --not-before 2999-01-01T00:00:00Z";
+    let later = "change create later --set shop/limits@environment/prod#/max=7 --not-before 2999-01-01T00:00:00Z";
     let setup =
         [(otto, &*propose("one"), "ok"), (kim, "change approve one", "ok"), (kim, later, "ok")];
     expect(&secured, &setup).await;

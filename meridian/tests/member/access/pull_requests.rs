@@ -248,7 +248,8 @@ async fn every_merged_pull_request_is_recorded_and_a_direct_push_is_not_applied(
     repository.expect("push", &apply, &refused).await;
 
     let accepted = repository.merge(WORKFLOW_FILE, &direct).await;
-    repository.expect("push", &format!("REVIEWED_UNTIL={direct}\n{apply}"), "ok 1 edit").await;
+    repository.expect("push", &format!("REVIEWED_UNTIL={direct}\n{apply}"), "ok").await;
+    repository.expect("push", "meridian config get shop/limits --env prod", "ok max: 6").await;
     repository.expect_reviews(&[&later, &accepted]).await;
 }
 

@@ -93,7 +93,7 @@ async fn a_secret_is_sent_only_while_the_author_may_reveal_it() {
         (dev, &set(RECEIVERS, "shop/key"), "ok"),
         (dev, "alert test shop --env prod", "ok"),
         // The list is inherited by an environment in which its author has no permission.
-        (root, "env create prod-eu --parent prod", "ok"),
+        (root, "env create prod-eu", "ok"),
         (
             root,
             "alert test shop --env prod-eu --wait 3s",

@@ -223,7 +223,8 @@ fn has_forecast(interval: &Interval<'_>) -> bool {
 fn is_in_range(interval: &Interval<'_>, Difference { spot, after, .. }: &Difference) -> bool {
     let value = after.as_ref().and_then(Value::as_u64);
     let contains = |range: &Value| {
-        matches!(spot.object, Object::Document { name, .. } if range["document"] == name)
+        let document = text(&range["document"]).rsplit('/').next();
+        matches!(spot.object, Object::Document { name, .. } if document == Some(name))
             && range["path"] == *spot.path
             && value.is_some_and(|it| (number(&range["min"])..=number(&range["max"])).contains(&it))
     };

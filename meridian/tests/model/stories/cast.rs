@@ -130,9 +130,10 @@ pub fn deny(play: &mut Play<'_, '_>, subject: &str) -> Told<String> {
     Ok(name)
 }
 
-/// The name of the person or program behind a credential.
+/// The name of the person or program behind a credential. A user whose login was refused has none, but keeps the name.
 pub fn holder(play: &Play<'_, '_>, credential: &str) -> String {
-    play.people().holder(play.people().credential(credential).unwrap()).to_owned()
+    let known = play.people().credential(credential);
+    known.map_or_else(|| format!("user:{credential}"), |one| play.people().holder(one).to_owned())
 }
 
 pub fn issue(
