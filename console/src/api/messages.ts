@@ -1110,8 +1110,6 @@ export interface components {
             gaps: string[];
             /** @description What the result is about: period, present or design; empty if the control does not apply. */
             judges: string;
-            /** @description The status without failures of settings that have ended, and without times that were not evaluated. */
-            status_now: string;
             /**
              * Format: int64
              * @description The number of further ones.
@@ -1125,8 +1123,10 @@ export interface components {
             references: components["schemas"]["ControlReference"][];
             /** @description The requirements of the standard. */
             requirements: string[];
-            /** @description pass, fail, incomplete, excepted, needs_attestation, by_design or not_applicable. */
+            /** @description For the period: pass, evidence (nothing was found, but that is no proof), fail, incomplete, excepted, needs_attestation, by_design or not_applicable. */
             status: string;
+            /** @description The status without failures of settings that have ended, and without times that were not evaluated. Present settings are never pass, and have no status here if the period has ended. */
+            status_now: string;
             /** @description What it checks. */
             title: string;
         };
@@ -1491,7 +1491,7 @@ export interface components {
         DisableUserRequest: {
             /** @description Enables the user instead. */
             enable: boolean;
-            /** @description The name. */
+            /** @description The name of a user, a known address, or an identity such as `jwt:ISSUER|SUBJECT` or `address:ADDRESS`. */
             name: string;
         };
         /** @description The user was disabled or enabled. */
@@ -1565,7 +1565,7 @@ export interface components {
             author_name: string;
             /** @description The bypassed conditions, as text. */
             bypassed: string[];
-            /** @description The exception that it has used: emergency-change, kill-switch, secret-replacement, scheduled-rotation, chaos-rollback, erasure, secret-restore, tenant-exchange, experiment-guardrail or reviewed-elsewhere. Empty if there is none, or if an earlier version has recorded the change. */
+            /** @description The exception that it has used: emergency-change, kill-switch, secret-replacement, scheduled-rotation, chaos-rollback, erasure, secret-restore, tenant-exchange, experiment-guardrail, reviewed-elsewhere or forecast-scaling. Empty if there is none, or if an earlier version has recorded the change. */
             exception: string;
             /** @description The ID of the change. */
             id: string;
@@ -2043,7 +2043,7 @@ export interface components {
             /** @description Why it is rejected; empty if it is accepted. */
             why: string;
         };
-        /** @description Where people have reviewed a change. */
+        /** @description Where people have reviewed a change. A change can have up to 256 of these, all with the same commit. */
         ExternalReview: {
             /** @description The commit, as hexadecimal digits. */
             commit: string;
@@ -2233,7 +2233,7 @@ export interface components {
              * @description When the metric was last read, in milliseconds since 1970-01-01T00:00:00Z; zero if never.
              */
             read_unix_ms: number;
-            /** @description ok, waiting if there is too little history, unanswered if the metric cannot be read, fallback if that takes too long, disabled if the value a week earlier was better and is used instead, or suspended after a person has changed the value. */
+            /** @description ok, waiting if there is too little history, unanswered if the metric cannot be read, fallback if that takes too long, disabled if the value a week earlier was better and is used instead, suspended after a person has changed the value, or blocked if the cluster cannot write the value. */
             state: string;
             /**
              * Format: int64
@@ -2418,6 +2418,8 @@ export interface components {
         };
         /** @description The security policy. */
         GetPolicyResponse: {
+            /** @description Whether grants on an environment also cover its children; see SetChildEnvironments. */
+            child_environments: boolean;
             /**
              * Format: int64
              * @description The length that new passwords need. In development mode it is 1 until a policy is set.
@@ -2440,7 +2442,7 @@ export interface components {
         };
         /** @description The response of Scope. */
         GetScopeTagsResponse: {
-            /** @description The tenant and the environments with tags. */
+            /** @description The tenant and the environments with own or inherited tags. */
             scopes: components["schemas"]["ScopeTags"][];
         };
         /** @description The response of Get. */
@@ -2920,6 +2922,14 @@ export interface components {
              */
             start: string;
         };
+        /** @description The identity was linked. */
+        LinkIdentityResponse: {
+            /**
+             * Format: int64
+             * @description The revision of the tenant after the change.
+             */
+            revision: number;
+        };
         /** @description The response of ListAccounts. */
         ListAccountsResponse: {
             /** @description The accounts, sorted by name. */
@@ -3006,6 +3016,8 @@ export interface components {
              * @description The number of entries on all pages.
              */
             total: number;
+            /** @description Whether uses of exceptions are missing here, because they are only recorded once the upgrade is finished. */
+            unrecorded: boolean;
         };
         /** @description The response of List. */
         ListExperimentsResponse: {
@@ -3127,6 +3139,16 @@ export interface components {
         ListLabelsResponse: {
             /** @description The labels, sorted by name. */
             labels: components["schemas"]["ListedLabel"][];
+        };
+        /** @description A page of people. */
+        ListPeopleResponse: {
+            /**
+             * Format: byte
+             * @description The start of the next page; empty on the last page.
+             */
+            next: string;
+            /** @description The people, and the programs that have a JWT or a certificate. */
+            people: components["schemas"]["Person"][];
         };
         /** @description The response of Procedures. */
         ListProceduresResponse: {
@@ -3636,6 +3658,24 @@ export interface components {
              */
             revision: number;
         };
+        /** @description A human or a program. */
+        Person: {
+            /** @description Whether the person is disabled. */
+            disabled: boolean;
+            /** @description Whether this is a human. Only they approve, review and attest. */
+            human: boolean;
+            /** @description The identities. In a list, the first one is a user if there is any. */
+            identities: components["schemas"]["PersonIdentity"][];
+        };
+        /** @description One identity of a person. */
+        PersonIdentity: {
+            /** @description The address or name that its identity provider gave it last; may be empty. */
+            display_name: string;
+            /** @description Such as `user:ann` or `jwt:okta|00u1`. */
+            identity: string;
+            /** @description The administrator who has asked to remove it from the person; empty if nobody has. */
+            unlink_requested_by: string;
+        };
         /** @description The response of History. */
         PlacementHistoryResponse: {
             /** @description The last 100 steps, oldest first. */
@@ -3734,7 +3774,7 @@ export interface components {
              * @description The number of effective documents that were checked.
              */
             checked: number;
-            /** @description For a waiting change: a hash of its edits and of this effect. Approve and Decline accept it instead of `hash`, and then fail if the effect has changed since this plan. */
+            /** @description For a waiting change: a hash of its edits and of this effect. Approve fails if either has changed since this plan. It equals `hash`, except during the upgrade from an earlier version. */
             effect_hash: string;
             /** @description The effective documents that it would change. */
             effects: components["schemas"]["ChangeEffect"][];
@@ -4513,7 +4553,7 @@ export interface components {
         };
         /** @description A condition outside of the cluster. If it fails, the rollout is aborted; without an answer, it waits. */
         RolloutAnalysis: {
-            /** @description The condition for the result of the query, for example `result[0] < 0.01`. */
+            /** @description The condition for the result of the query, for example `result[0] < 0.01`. With an ending such as `after 5m`, it applies from that time after the start of the rollout on; otherwise after the longest range of the query, up to ten minutes. */
             condition: string;
             /** @description The name of the endpoint in the settings of the members. */
             endpoint: string;
@@ -5010,7 +5050,7 @@ export interface components {
             objects: string[];
             /** @description Further ones that it may have reached, if an earlier version has recorded it. */
             possible_environments: string[];
-            /** @description Who has reviewed the exception and when, in words. */
+            /** @description Who has reviewed the exception and when, or why the change needs no approval, in words. */
             review: string;
             /**
              * Format: int64
@@ -5462,6 +5502,14 @@ export interface components {
             revision: number;
             /** @description The new setting. */
             setting?: components["schemas"]["BackupSetting"];
+        };
+        /** @description The setting was stored. */
+        SetChildEnvironmentsResponse: {
+            /**
+             * Format: int64
+             * @description The revision of the tenant after the change.
+             */
+            revision: number;
         };
         /** @description Replaces the content of a layer. One of `document`, `yaml`, `toml`, `properties`, `env`, `json` and `text` is required. */
         SetContent: {
@@ -6209,6 +6257,16 @@ export interface components {
         UndeliveredResponse: {
             /** @description The notifications, the oldest first. */
             notifications: components["schemas"]["Undelivered"][];
+        };
+        /** @description The request was stored, or the identity was removed. */
+        UnlinkIdentityResponse: {
+            /**
+             * Format: int64
+             * @description The revision of the tenant after the change.
+             */
+            revision: number;
+            /** @description Whether another administrator must still send the same request. */
+            waits_for_second_person: boolean;
         };
         /** @description The response of UnlockKeys. */
         UnlockSecretKeysResponse: Record<string, never>;
