@@ -39,7 +39,10 @@ pub fn change(
         AccessChange::PermissionRevoke { range, .. } => {
             manage(view, &Scope::raw(range.clone()), required);
         }
-        AccessChange::UserAdd { .. } => require(required, Verb::AuthWrite, Target::Tenant),
+        AccessChange::TokenRevoke { id } if is_token(identity, id) => {}
+        AccessChange::TokenRevoke { .. } | AccessChange::UserAdd { .. } => {
+            require(required, Verb::AuthWrite, Target::Tenant);
+        }
         // Whoever sets a password can log in as that user.
         AccessChange::UserDelete { name } | AccessChange::UserPassword { name, .. } => {
             require(required, Verb::AuthWrite, Target::Tenant);
@@ -66,8 +69,6 @@ pub fn change(
             let roles = document::assignments(view, &Subject::Token(id.clone()))?;
             manage_token(view, &roles, required)?;
         }
-        AccessChange::TokenRevoke { id } if is_token(identity, id) => {}
-        AccessChange::TokenRevoke { .. } => require(required, Verb::AuthWrite, Target::Tenant),
         // The receiving member has verified the cookie of the browser.
         AccessChange::SignInEnd { .. }
         | AccessChange::LoginConfirm { .. }

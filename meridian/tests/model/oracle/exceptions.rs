@@ -175,8 +175,8 @@ fn may_exchange(interval: &Interval<'_>) -> bool {
 /// Somebody who may bypass approvals has allowed that for an experiment, and has not left.
 fn has_guardrail(interval: &Interval<'_>, difference: &Difference) -> bool {
     let path = difference.spot.permission_path();
-    let may = |owner| interval.ever(|it| it.is_present(owner) && it.may(owner, "bypass", &path));
-    interval.ledger.guardrail_owners.iter().any(may)
+    let mut owners = interval.ledger.guardrail_owners.iter();
+    owners.any(|(owner, people)| people.may(owner, "bypass", &path))
 }
 
 /// The rules of a flag are the same, except that some are disabled.

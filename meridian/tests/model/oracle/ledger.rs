@@ -57,8 +57,8 @@ pub struct Ledger {
     pub is_tenant_protected: bool,
     /// Who has declined each change, and not approved it since.
     objections: BTreeMap<String, Vec<Credential>>,
-    /// Who has created an experiment that may bypass approvals.
-    pub guardrail_owners: Vec<Credential>,
+    /// Who has created an experiment that may bypass approvals, with the roles of that time: a guardrail outlasts its owner.
+    pub guardrail_owners: Vec<(Credential, People)>,
     /// Who has granted a range to the forecast.
     pub forecast_owner: Option<Credential>,
     /// The files that `meridian apply` has applied, the newest last.
@@ -142,7 +142,7 @@ impl Ledger {
             "Change.Decline" => self.objections.entry(id).or_default().push(caller.clone()),
             "Change.Rebase" => drop(self.objections.remove(&id)),
             "Experiment.Create" if call.request["definition"]["bypass_approval"] == true => {
-                self.guardrail_owners.push(caller.clone());
+                self.guardrail_owners.push((caller.clone(), people.clone()));
             }
             APPLY => self.files.push(call.request["file"].clone()),
             "Rollout.Start" => {
