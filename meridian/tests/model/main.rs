@@ -117,10 +117,15 @@ fn ordinary_run() {
         reached.add(tours.join().unwrap());
         reached
     });
+    // Beside the sequences, a busy host can be too slow for a step of a tour. No sequence would take its route instead.
+    if reached.missing().iter().any(|entry| entry.starts_with("route ")) {
+        reached.add(tours());
+    }
     for first in (SEQUENCES..SEQUENCES_MAX).step_by(search::PARALLEL) {
         if reached.missing().is_empty() {
             break;
         }
+        println!("sequences from {first} on look for {:?}", reached.missing());
         reached.add(search(&member, first..first + search::PARALLEL as u64));
     }
     println!("{reached}");
