@@ -1,7 +1,7 @@
 //! What an archive contains, and which full backup a restore begins with.
 
 use futures::stream::{self, StreamExt as _};
-use meridian_domain::revision::Revision;
+use meridian_core::revision::Revision;
 
 use crate::Archive;
 use crate::error::ArchiveError;

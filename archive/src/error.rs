@@ -1,6 +1,6 @@
 //! Errors. Each names the object, what is wrong with it, and what the operator can do.
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use meridian_storage::fault::Fault;
 
 use crate::encryption::{CryptoFailure, InvalidKey};

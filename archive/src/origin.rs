@@ -12,7 +12,7 @@
 use std::io;
 use std::path::Path;
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use meridian_private_file as private_file;
 use serde::{Deserialize, Serialize};
 

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use aws_lc_rs::signature::{ED25519, UnparsedPublicKey};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use meridian_domain::audit::checkpoint::{SIGNATURES_MAX, Signature};
-use meridian_domain::audit::verifier_key::VerifierKey;
+use meridian_audit::checkpoint::{SIGNATURES_MAX, Signature};
+use meridian_audit::verifier_key::VerifierKey;
 
 use crate::encryption::{Identity, Recipient};
 use crate::error::ArchiveError;

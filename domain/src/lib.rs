@@ -21,7 +21,6 @@ pub mod browse;
 pub mod intent;
 pub mod query;
 pub mod replacement;
-pub mod reserve;
 
 pub mod answer;
 pub mod plan;
@@ -34,7 +33,7 @@ pub use meridian_configuration::change;
 pub use meridian_core::shell;
 pub use meridian_core::{
     actor, changes, codec, command, epoch, hex, key, level, limits, name, rejection, rejections,
-    revision, stamp, swap, tenant, txn, view, words,
+    reserve, revision, stamp, swap, tenant, txn, view, words,
 };
 pub use meridian_cost as cost;
 pub use meridian_drift as drift;

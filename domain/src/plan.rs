@@ -23,7 +23,7 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::swap::SwapRejection;
 use meridian_core::txn::{Op, Txn, check};
-use meridian_core::view::{ClusterView, View};
+use meridian_core::view::View;
 use meridian_core::{level, limits};
 use meridian_incident::halt;
 use meridian_incident::run::names;
@@ -178,7 +178,7 @@ fn plan_admin(
             view.cluster().require_level(level::TENANT_SWAP)?;
             check_alarms(view, true)?;
         }
-        AdminCommand::MemberPublish(record) => check_residency(view.cluster(), &record.region)?,
+        AdminCommand::MemberPublish(record) => view.cluster().check_residency(&record.region)?,
         AdminCommand::AuditSwitch { .. }
         | AdminCommand::AuditPrune { .. }
         | AdminCommand::AuditSigner { .. } => view.cluster().require_level(level::AUDIT)?,
@@ -198,17 +198,6 @@ fn plan_admin(
         | AdminCommand::LevelRaise { .. } => {}
     }
     Ok(command)
-}
-
-/// Checks that the data of every tenant may be stored in a region: a member in it holds the data of all tenants.
-pub fn check_residency(cluster: &dyn ClusterView, region: &str) -> Result<(), Rejection> {
-    for (tenant, regions) in cluster.residencies() {
-        if !regions.iter().any(|allowed| **allowed == *region) {
-            let region = region.into();
-            return Err(Rejection::ResidencyTenant { tenant, region });
-        }
-    }
-    Ok(())
 }
 
 /// Checks that `revision` is above the compacted revision and not above the current one.

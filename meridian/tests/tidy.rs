@@ -11,9 +11,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The crates other than those below `domain/` and `node/`.
-const CRATES: [&str; 11] = [
-    "domain", "proto", "storage", "archive", "keyring", "raft", "node", "client", "meridian",
-    "chaos", "benches",
+const CRATES: [&str; 12] = [
+    "domain",
+    "proto",
+    "storage",
+    "archive",
+    "keyring",
+    "raft",
+    "node",
+    "client",
+    "meridian",
+    "chaos",
+    "benches",
+    "private-file",
 ];
 
 /// Folders of crates that a feature may add to without an entry here.
@@ -57,12 +67,14 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("domain/secret-value", &["core"]),
     ("domain/segment", &["core", "access", "configuration", "flags"]),
     ("domain/subject", &["core", "access", "audit", "configuration", "secret"]),
-    ("proto/api", &["core", "access", "audit", "placement"]),
+    ("proto/record", &["core", "access", "audit"]),
+    ("proto/api", &["core", "access", "audit", "placement", "record"]),
     ("proto", &["domain", "api"]),
-    ("storage", &["domain", "proto"]),
-    ("archive", &["domain", "storage", "private-file"]),
+    // The log, Raft and backups know no feature, so a change of one does not compile them again.
+    ("storage", &["core", "access", "audit", "record"]),
+    ("archive", &["core", "audit", "storage", "private-file"]),
     ("keyring", &["secret-value", "private-file"]),
-    ("raft", &["domain", "proto", "storage"]),
+    ("raft", &["core", "audit", "record", "storage"]),
     // Every program that reads a value compiles these.
     (
         "client",
@@ -75,6 +87,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "instance",
             "placement",
             "secret-value",
+            "record",
             "api",
             "private-file",
         ],
@@ -84,7 +97,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     // It serves programs like a member.
     ("client/agent", &["domain", "proto", "client", "http", "document-http"]),
     ("client/openfeature", &["client"]),
-    ("client/private-file", &[]),
+    ("private-file", &[]),
     ("node/http", &[]),
     ("node/document-http", &["proto"]),
     ("node/write", &["domain", "proto", "storage", "raft"]),
@@ -285,8 +298,8 @@ const LONG_FUNCTIONS: &[(&str, &str)] = &[
     ("domain/configuration/src/change/set/encoding.rs", "write"),
     ("domain/core/src/rejection/hint.rs", "hint"),
     ("domain/core/src/rejection/mod.rs", "basis"),
-    ("proto/src/record/proposal.rs", "read"),
-    ("proto/src/record/proposal.rs", "write_admin"),
+    ("proto/record/src/proposal.rs", "read"),
+    ("proto/record/src/proposal.rs", "write_admin"),
     ("storage/src/machine/facts/mod.rs", "parse"),
     ("storage/src/wal/mod.rs", "open"),
     ("storage/src/watch/model.rs", "read"),

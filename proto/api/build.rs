@@ -44,6 +44,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     prost_build::Config::new()
         .bytes(["."])
+        .extern_path(".meridian.peer", "::meridian_record::peer")
+        .extern_path(".meridian.record", "::meridian_record::schema")
+        .extern_path(".mvccpb", "::meridian_record::mvccpb")
         .skip_debug(names)
         .service_generator(Box::new(services))
         .compile_fds(code)?;

@@ -12,10 +12,10 @@ use prost_reflect::DescriptorPool;
 
 pub mod api;
 pub mod etcd;
-pub mod record;
 
 pub use meridian_api::{
-    authpb, etcdserverpb, flagd, health, mvccpb, peer, rpc, timestamp, v3electionpb, v3lockpb,
+    authpb, etcdserverpb, flagd, health, mvccpb, peer, record, rpc, timestamp, v3electionpb,
+    v3lockpb,
 };
 
 static DESCRIPTORS: LazyLock<DescriptorPool> = LazyLock::new(|| {

@@ -137,7 +137,7 @@ fn main() {
     let read_index = replace_each(
         text,
         &[
-            ("use meridian_proto::peer::{self, Lane, RefusalCode, envelope::Body};\n", ""),
+            ("use meridian_record::peer::{self, Lane, RefusalCode, envelope::Body};\n", ""),
             ("use openraft::errors::{LinearizableReadError, RaftError};\n", ""),
             ("use openraft::{LinearizerOption, ReadPolicy};\n", ""),
             ("use crate::network::connection::CallError;\n", ""),

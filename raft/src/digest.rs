@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_proto::peer::{self, Lane, envelope::Body};
+use meridian_record::peer::{self, Lane, envelope::Body};
 use meridian_storage::store::Store;
 use tokio::time::Instant;
 

@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use meridian_domain::limits;
-use meridian_domain::revision::LogId;
-use meridian_proto::peer;
+use meridian_core::limits;
+use meridian_core::revision::LogId;
+use meridian_record::peer;
 use meridian_storage::wal;
 use openraft::entry::RaftEntry;
 use openraft::raft::{AppendEntriesRequest, VoteRequest, VoteResponse};

@@ -27,8 +27,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use meridian_domain::limits::MEMBERS_MAX;
-use meridian_proto::peer::EmptyMember;
+use meridian_core::limits::MEMBERS_MAX;
+use meridian_record::peer::EmptyMember;
 
 use crate::join::{self, AddedMember, ExistingCluster, JoinError, PeerAnswer};
 use crate::network::dial::DialError;

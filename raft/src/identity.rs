@@ -23,7 +23,7 @@
 //! with the same flags. Then the instance, a random number in each data directory, keeps their members apart: see
 //! [`crate::roster::Roster::admits`] and [`crate::network::lanes::Peers`].
 
-use meridian_domain::hex::hex;
+use meridian_core::hex::hex;
 use meridian_storage::mutant;
 use sha2::{Digest, Sha256};
 

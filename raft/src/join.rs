@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use meridian_proto::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
+use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
 use prost::Message as _;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::{Instant, timeout};

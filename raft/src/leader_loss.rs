@@ -23,8 +23,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::stream::{FuturesUnordered, StreamExt};
-use meridian_domain::revision::LogId;
-use meridian_proto::peer::{self, Lane, envelope::Body};
+use meridian_core::revision::LogId;
+use meridian_record::peer::{self, Lane, envelope::Body};
 use openraft::raft::TransferLeaderRequest;
 use tokio::time::{Instant, timeout_at};
 

@@ -11,7 +11,7 @@
 
 use std::fmt;
 
-use meridian_proto::peer::Hello;
+use meridian_record::peer::Hello;
 
 /// A region and a zone within it. Empty names are unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -10,7 +10,7 @@
 //! openraft believes that the entries are gone and never reads them. After a restart it finds them again and purges them
 //! later. So only the time at which disk space is released changes.
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use meridian_storage::wal::Wal;
 use parking_lot::Mutex;
 

@@ -129,7 +129,7 @@ mod tests {
     use std::path::Path;
 
     use bytes::Bytes;
-    use meridian_domain::revision::LogId;
+    use meridian_core::revision::LogId;
     use meridian_storage::disk::FaultyDisk;
     use meridian_storage::seal::Plain;
     use meridian_storage::wal::{Entry, Kind};

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, stream};
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use meridian_storage::fault::Fault;
 use meridian_storage::mutant;
 use meridian_storage::wal::{self, Recovered, Wal};

@@ -3,7 +3,7 @@
 //!
 //! This member may have the only copy. So it keeps its files as they are and serves nothing.
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 /// Whether a log with the entry `other` cannot contain the entry `applied`. Terms never decrease along a log.
 pub fn contradicts(applied: LogId, other: LogId) -> bool {

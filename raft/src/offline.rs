@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use meridian_domain::audit::record::Origin;
-use meridian_domain::command::{Proposal, Verdict};
-use meridian_domain::revision::LogId;
-use meridian_proto::record::proposal;
+use meridian_audit::record::Origin;
+use meridian_core::command::{Proposal, Verdict};
+use meridian_core::revision::LogId;
+use meridian_record::proposal;
 use meridian_storage::fault::Fault;
 use meridian_storage::machine::Machine;
 use meridian_storage::wal::offline::OfflineLog;

@@ -16,7 +16,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use meridian_domain::command::Receipt;
+use meridian_core::command::Receipt;
 use meridian_storage::mutant;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -261,8 +261,8 @@ impl PendingWrites {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
     use bytes::Bytes;
-    use meridian_domain::command::{Reply, Verdict};
-    use meridian_domain::revision::LogId;
+    use meridian_core::command::{Reply, Verdict};
+    use meridian_core::revision::LogId;
 
     use super::*;
 

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::command::Receipt;
-use meridian_proto::peer::{self, Lane, RefusalCode, envelope::Body};
+use meridian_core::command::Receipt;
+use meridian_record::peer::{self, Lane, RefusalCode, envelope::Body};
 use openraft::errors::ClientWriteError;
 use openraft::raft::ClientWriteResult;
 use tokio::sync::Notify;

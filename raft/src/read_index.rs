@@ -19,8 +19,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::revision::LogId;
-use meridian_proto::peer::{self, Lane, RefusalCode, envelope::Body};
+use meridian_core::revision::LogId;
+use meridian_record::peer::{self, Lane, RefusalCode, envelope::Body};
 use meridian_storage::mutant;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::{LinearizerOption, ReadPolicy};

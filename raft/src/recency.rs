@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use meridian_proto::peer::{DurableLog, LogNote};
+use meridian_record::peer::{DurableLog, LogNote};
 use meridian_storage::fault::Fault;
 use meridian_storage::mutant;
 use meridian_storage::wal::Wal;

@@ -38,8 +38,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
-use meridian_proto::peer::{self, Lane, envelope::Body};
+use meridian_core::revision::LogId;
+use meridian_record::peer::{self, Lane, envelope::Body};
 use tokio::time::Instant;
 
 use crate::encoding;

@@ -17,8 +17,8 @@
 //!
 //! [`ClusterFacts::replacement_proof`]: meridian_storage::store::ClusterFacts::replacement_proof
 
-use meridian_domain::view::ClusterView;
-use meridian_proto::peer::Replacement;
+use meridian_core::view::ClusterView;
+use meridian_record::peer::Replacement;
 use meridian_storage::store::Store;
 
 /// The message of a member of the cluster `own` to a member of the cluster `old`; `None` if it does not replace that one.

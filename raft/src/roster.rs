@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use meridian_domain::level;
-use meridian_domain::revision::LogId;
-use meridian_domain::view::ClusterView;
-use meridian_proto::peer::{Hello, HelloRefusal, Lane, Replacement};
+use meridian_core::level;
+use meridian_core::revision::LogId;
+use meridian_core::view::ClusterView;
+use meridian_record::peer::{Hello, HelloRefusal, Lane, Replacement};
 use meridian_storage::mutant;
 use meridian_storage::store::Store;
 
@@ -206,7 +206,7 @@ impl Roster {
     /// Checks that the data of all tenants may be sent to a member in a region. This is not for connections on which this member gets
     /// entries or votes: its rules may be old.
     pub fn admits_region(&self, member: u64, region: &str) -> Result<(), (HelloRefusal, String)> {
-        meridian_domain::plan::check_residency(&*self.store.cluster(), region).map_err(|rejection| {
+        self.store.cluster().check_residency(region).map_err(|rejection| {
             let text = format!(
                 "member {} gets no data: {rejection}. Start it with --region in an allowed region, or remove it",
                 self.name_of(member)

@@ -149,7 +149,7 @@ impl Settings {
                             name with its initial-advertise-peer-urls";
                 return Err(InvalidSettings::InitialMembers(text.into()));
             }
-            if initial_members.len() > meridian_domain::limits::MEMBERS_MAX {
+            if initial_members.len() > meridian_core::limits::MEMBERS_MAX {
                 return Err(InvalidSettings::InitialMembers("too many initial members".into()));
             }
         }

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use meridian_storage::disk::Disk;
 use meridian_storage::disk::paced::{Pace, PacedFile};
 use meridian_storage::fault::Fault;

@@ -16,8 +16,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::{Stream, StreamExt};
-use meridian_domain::command::Receipt;
-use meridian_domain::revision::LogId;
+use meridian_core::command::Receipt;
+use meridian_core::revision::LogId;
 use meridian_storage::mutant;
 use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};

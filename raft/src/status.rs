@@ -1,6 +1,6 @@
 //! The status of a member and the cluster, as known to that member.
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use crate::wall_clock::ClockStatus;
 

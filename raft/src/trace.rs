@@ -11,7 +11,7 @@
 
 use std::sync::OnceLock;
 
-use meridian_proto::peer;
+use meridian_record::peer;
 use tracing::Span;
 
 /// The maximum length of a `traceparent` from another member, in bytes: longer than W3C's format.

@@ -16,7 +16,7 @@
 use std::fmt;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use openraft::raft::responder::Responder;
 use openraft::vote::leader_id_std;
 use openraft::{OptionalSend, RaftTypeConfig};

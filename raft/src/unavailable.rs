@@ -3,7 +3,7 @@
 //! [`Unavailable::has_no_effect`] distinguishes the two cases that matter for a retry: the write certainly has no effect,
 //! now or later, or its outcome is unknown.
 
-use meridian_proto::peer::RefusalCode;
+use meridian_record::peer::RefusalCode;
 
 /// etcd's clients send a write again, to another member, only after an error with this text: they expect it when no
 /// connection was made.

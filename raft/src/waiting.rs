@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use meridian_proto::peer::{self, EmptyMember, HelloRefusal, Lane, RefusalCode, envelope::Body};
+use meridian_record::peer::{self, EmptyMember, HelloRefusal, Lane, RefusalCode, envelope::Body};
 use prost::Message;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::{sleep, timeout};

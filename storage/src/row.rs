@@ -12,12 +12,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::changes::Change;
-use meridian_domain::key::Space;
-use meridian_domain::kv::KeyValue;
-use meridian_domain::limits::TENANT_ID_MAX;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::{LogId, Revision};
+use meridian_core::changes::Change;
+use meridian_core::key::Space;
+use meridian_core::kv::KeyValue;
+use meridian_core::limits::TENANT_ID_MAX;
+use meridian_core::name::TenantId;
+use meridian_core::revision::{LogId, Revision};
 
 /// The type of a tenant's rows: the two highest bits of the number under which they are stored on disk and in
 /// snapshots.
@@ -25,7 +25,7 @@ use meridian_domain::revision::{LogId, Revision};
 /// Rows of an audit trail are written, pinned, copied and removed like versions, but in separate series. The position
 /// of a body is the number of its record. The position of a tile is the number of records when it became full, and its
 /// level. The content is in the field `key` of [`Version`]. Audit trails exist from level
-/// [`meridian_domain::level::AUDIT`] on; below this level there are only versions.
+/// [`meridian_core::level::AUDIT`] on; below this level there are only versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Series {
     /// Versions of keys.

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use crate::disk::Disk;
 use crate::fault::Fault;

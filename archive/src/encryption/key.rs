@@ -13,7 +13,7 @@ use aws_lc_rs::agreement::{PrivateKey, UnparsedPublicKey, X25519, agree};
 use aws_lc_rs::encoding::{AsBigEndian, Curve25519SeedBin};
 use bech32::primitives::decode::CheckedHrpstring;
 use bech32::{Bech32, Hrp};
-use meridian_domain::hex::hex;
+use meridian_core::hex::hex;
 use sha2::{Digest, Sha256};
 
 use super::{CryptoFailure, FileKey, derive};

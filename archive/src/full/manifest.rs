@@ -1,7 +1,7 @@
 //! Manifests of full backups.
 
 use bytes::Bytes;
-use meridian_domain::revision::{LogId, Revision};
+use meridian_core::revision::{LogId, Revision};
 use meridian_storage::machine::outline::Outline;
 use serde::{Deserialize, Serialize};
 

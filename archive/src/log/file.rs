@@ -45,7 +45,7 @@ pub(super) fn split(
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use meridian_domain::revision::LogId;
+    use meridian_core::revision::LogId;
     use proptest::prelude::*;
 
     use super::super::segment::Writer;

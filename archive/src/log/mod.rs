@@ -26,7 +26,7 @@ mod tail;
 mod times;
 mod writer;
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use serde::{Deserialize, Serialize};
 
 pub use crate::point::Point;

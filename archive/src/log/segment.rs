@@ -1,7 +1,7 @@
 //! Segments: consecutive entries of the log, as a record with an encrypted part.
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use meridian_storage::store::Digest;
 use meridian_storage::wal::{Entry, Kind};
 use prost::Message;

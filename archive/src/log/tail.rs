@@ -1,6 +1,6 @@
 //! The end of the archived log, and the rule by which segments follow each other.
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use super::Point;
 use super::file::split;

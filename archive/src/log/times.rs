@@ -128,7 +128,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use bytes::Bytes;
-    use meridian_domain::revision::LogId;
+    use meridian_core::revision::LogId;
     use meridian_storage::wal::Kind;
     use proptest::prelude::*;
 

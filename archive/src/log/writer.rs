@@ -13,7 +13,7 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use super::Point;
 use super::file::split;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::TryStreamExt as _;
 use meridian_archive::log::{LogWriter, Until};
 use meridian_archive::{Archive, ArchiveError, Keys, Signer, Store};
-use meridian_domain::audit::verifier_key::VerifierKey;
+use meridian_audit::verifier_key::VerifierKey;
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};

@@ -29,6 +29,7 @@ pub mod key;
 pub mod kv;
 pub mod member;
 pub mod requirement;
+pub mod reserve;
 
 pub mod rejection;
 

@@ -82,6 +82,16 @@ pub trait ClusterView: Send + Sync {
     fn residencies(&self) -> Vec<(TenantName, Vec<Box<str>>)> {
         vec![]
     }
+    /// Checks that the data of every tenant may be stored in a region, because a member in it
+    /// holds the data of all tenants.
+    fn check_residency(&self, region: &str) -> Result<(), Rejection> {
+        for (tenant, regions) in self.residencies() {
+            if !regions.iter().any(|allowed| **allowed == *region) {
+                return Err(Rejection::ResidencyTenant { tenant, region: region.into() });
+            }
+        }
+        Ok(())
+    }
     /// Whether authentication is enabled in the tenant `default`, which holds the permissions on the cluster. Only
     /// called on views of other tenants.
     fn is_auth_enabled(&self) -> bool {

@@ -25,6 +25,7 @@ mod limits;
 mod oracle;
 mod outcomes;
 mod raw;
+mod reserve;
 mod rollouts;
 mod schemas;
 mod secrets;

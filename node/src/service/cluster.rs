@@ -189,7 +189,7 @@ fn check_location(cluster: &dyn ClusterView, location: &Location) -> Result<(), 
     if level < needed && *location != Location::default() {
         return Err(Rejection::LevelTooLow { level, needed });
     }
-    meridian_domain::plan::check_residency(cluster, &location.region)
+    cluster.check_residency(&location.region)
 }
 
 fn digest(digest: &store::Digest) -> StateDigest {

@@ -22,7 +22,6 @@ use meridian_domain::audit::record::AuditAction;
 use meridian_domain::command::AdminCommand;
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
-use meridian_domain::plan::check_residency;
 use meridian_domain::view::ClusterView;
 use meridian_keyring::SlotTable;
 use meridian_keyring::slot::{Method, Slot};
@@ -173,7 +172,7 @@ impl Admissions {
                 request.level
             )));
         }
-        check_residency(&*cluster, &request.region).map_err(|rejection| {
+        cluster.check_residency(&request.region).map_err(|rejection| {
             Refusal::Final(format!("{rejection}. Start it with --region in an allowed region"))
         })?;
         let keyring = self.pipeline.keyring();

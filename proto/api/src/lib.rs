@@ -1,11 +1,9 @@
-//! The messages and services of all protocols, generated from `proto/schema` when the crate is built.
+//! The messages and services of all APIs, generated from `proto/schema` when the crate is built.
 //!
 //! ```text
 //! schema/etcd/*.proto          etcd's API                      etcdserverpb mvccpb authpb v3lockpb ...
 //! schema/meridian/v1/*.proto   Meridian's own API              v1
 //! schema/flagd/*.proto         flagd's API                     flagd
-//! schema/peer.proto            the protocol between members    peer
-//! schema/record/*.proto        records in the log              record
 //! ```
 //!
 //! The other modules are the conversions that a client needs as well as a member. All others are in `meridian_proto`, so that a client
@@ -27,11 +25,6 @@ generated!(
     /// etcd's services and messages.
     etcdserverpb,
     "etcdserverpb.rs"
-);
-generated!(
-    /// etcd's keys and events.
-    mvccpb,
-    "mvccpb.rs"
 );
 generated!(
     /// etcd's users and roles.
@@ -62,12 +55,6 @@ pub mod flagd {
 }
 
 generated!(
-    /// The protocol between members.
-    peer,
-    "meridian.peer.rs"
-);
-
-generated!(
     /// Version 1 of Meridian's own API.
     v1,
     "meridian.v1.rs"
@@ -77,9 +64,10 @@ pub mod access;
 pub mod export;
 pub mod hashes;
 pub mod placement;
-pub mod record;
 pub mod rpc;
 pub mod timestamp;
+
+pub use meridian_record::{self as record, mvccpb, peer};
 
 /// The maximum number of chunks of a segment in one response. All of them together have at most 2 MiB.
 pub const SEGMENT_CHUNKS_MAX: usize = 64;

@@ -16,7 +16,7 @@ macro_rules! scenario {
     ($variant:ident) => {{
         use std::time::Duration;
 
-        use meridian_domain::revision::LogId;
+        use meridian_core::revision::LogId;
         use meridian_models::turns::time::Instant;
         use meridian_raft::leadership::Leadership;
         use meridian_raft::unavailable::{Delay, Unavailable};

@@ -15,12 +15,12 @@ use std::sync::{Arc, PoisonError};
 use std::task::Wake;
 
 use bytes::Bytes;
-use meridian_domain::changes::{Change, Changes};
-use meridian_domain::command::Commit;
-use meridian_domain::key::Space;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::{LogId, Revision};
-use meridian_domain::stamp::Stamp;
+use meridian_core::changes::{Change, Changes};
+use meridian_core::command::Commit;
+use meridian_core::key::Space;
+use meridian_core::name::TenantId;
+use meridian_core::revision::{LogId, Revision};
+use meridian_core::stamp::Stamp;
 use meridian_models::{check, find_failure, watch};
 use shuttle::sync::{Condvar, Mutex};
 
@@ -78,7 +78,7 @@ macro_rules! scenario {
         use std::sync::atomic::AtomicBool as Plain;
         use std::sync::atomic::Ordering::SeqCst;
 
-        use meridian_domain::key::KeyRange;
+        use meridian_core::key::KeyRange;
         use watch::$variant::{Filters, EventOptions, Hub, Session, Settings, Step, Watch};
 
         || {

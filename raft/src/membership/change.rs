@@ -1,6 +1,6 @@
 //! The membership changes and their errors.
 
-use meridian_proto::peer;
+use meridian_record::peer;
 
 use crate::location::Location;
 use crate::unavailable::Unavailable;

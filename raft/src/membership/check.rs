@@ -17,7 +17,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use meridian_domain::limits;
+use meridian_core::limits;
 use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::Instant;

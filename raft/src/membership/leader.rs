@@ -22,7 +22,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use meridian_proto::peer::{self, Lane, envelope::Body, transfer_leader_reply::Outcome};
+use meridian_record::peer::{self, Lane, envelope::Body, transfer_leader_reply::Outcome};
 use tokio::time::{Instant, timeout_at};
 
 use crate::encoding;

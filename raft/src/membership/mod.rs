@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use meridian_storage::mutant;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver as _;

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use openraft::ChangeMembers;
 use tokio::time::{Instant, timeout_at};
 

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::stream::{FuturesUnordered, StreamExt};
-use meridian_proto::peer::{self, HelloRefusal, Lane};
+use meridian_record::peer::{self, HelloRefusal, Lane};
 use prost::Message;
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
@@ -281,7 +281,7 @@ fn check_reply(hello: &peer::Hello, reply: &peer::HelloReply) -> Result<(), Dial
 
 /// The version in a handshake, with the highest level of the record formats that it supports.
 pub fn version() -> String {
-    meridian_domain::level::with_level(env!("CARGO_PKG_VERSION"))
+    meridian_core::level::with_level(env!("CARGO_PKG_VERSION"))
 }
 
 /// Creates the first message of a connection.

@@ -88,7 +88,7 @@ pub fn invalid_data(message: &str) -> io::Error {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
     use super::*;
-    use meridian_proto::peer;
+    use meridian_record::peer;
 
     fn hello() -> peer::Hello {
         peer::Hello { cluster_id: 1, version: "x".repeat(100), ..Default::default() }

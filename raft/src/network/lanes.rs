@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use meridian_proto::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
+use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
 use meridian_storage::mutant;
 use parking_lot::Mutex;
 use tokio::sync::Notify;

@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
 

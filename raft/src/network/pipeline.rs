@@ -182,7 +182,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use std::sync::Arc;
 
-    use meridian_domain::revision::LogId;
+    use meridian_core::revision::LogId;
     use parking_lot::Mutex;
     use tokio::sync::oneshot;
 

@@ -14,9 +14,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::level;
-use meridian_domain::revision::LogId;
-use meridian_proto::peer::{self, Lane, envelope::Body};
+use meridian_core::level;
+use meridian_core::revision::LogId;
+use meridian_record::peer::{self, Lane, envelope::Body};
 use meridian_storage::wal;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
-use meridian_proto::peer::{self, Lane, envelope::Body};
+use meridian_record::peer::{self, Lane, envelope::Body};
 use tokio::time::Instant;
 
 use crate::network::connection::Connection;

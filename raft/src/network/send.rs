@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::Stream;
-use meridian_proto::peer::envelope::Body;
-use meridian_proto::peer::{self, Lane, append_response, transfer_leader_reply};
+use meridian_record::peer::envelope::Body;
+use meridian_record::peer::{self, Lane, append_response, transfer_leader_reply};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{
     NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,

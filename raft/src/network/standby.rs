@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use meridian_proto::peer::Lane;
+use meridian_record::peer::Lane;
 use tokio::time::Instant;
 
 use crate::network::lanes::Peers;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use meridian_domain::revision::LogId;
-use meridian_proto::peer::{Lane, envelope::Body};
+use meridian_core::revision::LogId;
+use meridian_record::peer::{Lane, envelope::Body};
 use tokio::time::Instant;
 
 use crate::replica::Core;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_proto::peer::{self, RefusalCode};
+use meridian_record::peer::{self, RefusalCode};
 use tokio::time::timeout;
 
 use crate::pressure::{DiskPressure, WriteSpace};

@@ -29,10 +29,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use meridian_domain::command::Receipt;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
-use meridian_domain::stamp::RequestId;
+use meridian_core::command::Receipt;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
+use meridian_core::stamp::RequestId;
 use meridian_storage::disk::paced::Pace;
 use meridian_storage::fault::Fault;
 use meridian_storage::wal::Entry;
@@ -195,7 +195,7 @@ impl Replica {
     }
 
     /// Adds a member. If it runs elsewhere than in its region and zone, the others reject it before it gets any data. A location
-    /// needs the level [`meridian_domain::level::LOCATIONS`], and a name [`meridian_domain::level::PLANNED_NAMES`].
+    /// needs the level [`meridian_core::level::LOCATIONS`], and a name [`meridian_core::level::PLANNED_NAMES`].
     pub fn add(
         &self,
         member: NewMember,

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::stream::{FuturesUnordered, Stream, StreamExt};
-use meridian_proto::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
+use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
 use parking_lot::Mutex;
 use prost::Message;
 use rustls_pki_types::CertificateDer;

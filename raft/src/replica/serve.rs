@@ -11,9 +11,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::revision::LogId;
-use meridian_proto::peer::{self, Lane, RefusalCode, envelope::Body};
-use meridian_proto::peer::{append_response, transfer_leader_reply};
+use meridian_core::revision::LogId;
+use meridian_record::peer::{self, Lane, RefusalCode, envelope::Body};
+use meridian_record::peer::{append_response, transfer_leader_reply};
 use meridian_storage::mutant;
 use openraft::errors::{Fatal, RaftError};
 use openraft::raft::{

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use futures::future::BoxFuture;
-use meridian_domain::revision::LogId;
-use meridian_proto::peer::envelope::Body;
+use meridian_core::revision::LogId;
+use meridian_record::peer::envelope::Body;
 use meridian_storage::disk::Disk;
 use meridian_storage::fault::Fault;
 use meridian_storage::machine::Machine;

@@ -6,19 +6,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::command::{AdminCommand, Command, Guards, MemberRecord, Proposal, Receipt};
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::kv::{Put, Range};
-use meridian_domain::name::TenantId;
-use meridian_domain::stamp::Stamp;
-use meridian_domain::txn::{Op, Txn};
-use meridian_domain::view::View;
-use meridian_proto::record::proposal;
+use meridian_core::command::{AdminCommand, Command, Guards, MemberRecord, Proposal, Receipt};
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::kv::{Put, Range};
+use meridian_core::name::TenantId;
+use meridian_core::stamp::Stamp;
+use meridian_core::txn::{Op, Txn};
+use meridian_core::view::View;
 use meridian_raft::network::tls::SharedTls;
 use meridian_raft::{
     MemberAddress, MemberStorage, PeerSockets, Replica, Settings, Start, StartError, Unavailable,
     identity,
 };
+use meridian_record::proposal;
 use meridian_storage::disk::Disk;
 use meridian_storage::history::{self, History};
 use meridian_storage::machine::{self, Machine};

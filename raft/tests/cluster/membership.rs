@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use meridian_proto::peer::EmptyMember;
 use meridian_raft::founding::{self, Step, Way};
 use meridian_raft::{Expelled, MembershipError, Unavailable};
+use meridian_record::peer::EmptyMember;
 use tokio::time::Instant;
 
 use crate::harness::{Cluster, eventually, soon, url};

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_proto::peer::{self, HelloRefusal, Lane, append_response::Outcome, envelope::Body};
 use meridian_raft::network::connection::Connection;
 use meridian_raft::network::dial::{self, DialError};
 use meridian_raft::{Location, NewMember};
+use meridian_record::peer::{self, HelloRefusal, Lane, append_response::Outcome, envelope::Body};
 
 use crate::harness::{Cluster, put, soon, url};
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use meridian_raft::Location;
 use meridian_raft::roster::Identity;
 use meridian_raft::{Expelled, identity, recovery};

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use meridian_proto::peer::{HelloRefusal, Lane};
 use meridian_raft::join;
 use meridian_raft::network::dial::{self, DialError};
 use meridian_raft::network::tls::{PeerTls, SharedTls};
 use meridian_raft::roster::Identity;
+use meridian_record::peer::{HelloRefusal, Lane};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::server::WebPkiClientVerifier;

@@ -10,10 +10,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::audit::TILE_HASHES;
-use meridian_domain::audit::tree::{Hash, Tree, leaf_hash, node_hash};
-use meridian_domain::key::Space;
-use meridian_domain::name::TenantId;
+use meridian_audit::TILE_HASHES;
+use meridian_audit::tree::{Hash, Tree, leaf_hash, node_hash};
+use meridian_core::key::Space;
+use meridian_core::name::TenantId;
 
 use super::{Head, HeadCell, body_at};
 use crate::row::{RowPosition, Series, Version};

@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use meridian_domain::audit::TILE_HASHES;
-use meridian_domain::audit::proof::Subtrees;
-use meridian_domain::audit::tree::{Hash, leaf_hash, node_hash};
+use meridian_audit::TILE_HASHES;
+use meridian_audit::proof::Subtrees;
+use meridian_audit::tree::{Hash, leaf_hash, node_hash};
 
 use super::grow::{root_of_tile, tile_at};
 use super::{STEP_ROWS, Trail};
@@ -56,7 +56,7 @@ impl<'a> Hashes<'a> {
             rest -= 1 << level;
         }
         let mut smallest_first = roots.into_iter().rev();
-        let last = smallest_first.next().unwrap_or_else(meridian_domain::audit::tree::empty_root);
+        let last = smallest_first.next().unwrap_or_else(meridian_audit::tree::empty_root);
         Some(smallest_first.fold(last, |right, left| node_hash(&left, &right)))
     }
 

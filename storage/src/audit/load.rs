@@ -1,8 +1,8 @@
 //! Loads a trail from its rows and checks that they form the tree described by the facts.
 
-use meridian_domain::audit::TILE_HASHES;
-use meridian_domain::audit::tree::{Hash, leaf_hash};
-use meridian_domain::name::TenantId;
+use meridian_audit::TILE_HASHES;
+use meridian_audit::tree::{Hash, leaf_hash};
+use meridian_core::name::TenantId;
 
 use super::Head;
 use super::grow::{TrailWriter, full_tiles, root_of_tile, tree_of};

@@ -21,7 +21,7 @@
 //! Bodies may be pruned. Hashes remain, so all proofs stay valid. Like versions, rows are written in the background:
 //! the log and the last snapshot can rebuild them, and loaded rows are checked against the tree's compact range.
 //!
-//! Deliberately absent: the content of records ([`meridian_domain::audit`]), signatures, access control.
+//! Deliberately absent: the content of records ([`meridian_audit`]), signatures, access control.
 
 mod grow;
 mod hashes;
@@ -35,11 +35,11 @@ use std::task::{Context, Poll};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use meridian_domain::audit::checkpoint;
-use meridian_domain::audit::proof;
-use meridian_domain::audit::tree::{Hash, Tree};
-use meridian_domain::level;
-use meridian_domain::name::TenantId;
+use meridian_audit::checkpoint;
+use meridian_audit::proof;
+use meridian_audit::tree::{Hash, Tree};
+use meridian_core::level;
+use meridian_core::name::TenantId;
 
 use crate::fault::Fault;
 use crate::history::History;

@@ -42,9 +42,9 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
-use meridian_domain::audit::record::{JournalPosition, Record};
-use meridian_domain::limits::AUDIT_RECORD_BYTES_MAX;
-use meridian_proto::record::audit;
+use meridian_audit::record::{JournalPosition, Record};
+use meridian_core::limits::AUDIT_RECORD_BYTES_MAX;
+use meridian_record::audit;
 use parking_lot::{Condvar, Mutex};
 
 use crate::disk::Disk;

@@ -155,7 +155,7 @@ impl Segments {
 
     /// Whether the open file has space for the queued records and one more.
     pub(super) fn has_room(&self, queued_bytes: usize) -> bool {
-        let record_bytes_max = meridian_domain::limits::AUDIT_RECORD_BYTES_MAX;
+        let record_bytes_max = meridian_core::limits::AUDIT_RECORD_BYTES_MAX;
         // Include the headers of the queued records.
         let waiting = queued_bytes.saturating_mul(2);
         let open = self.files.last();

@@ -3,9 +3,9 @@
 
 use std::sync::mpsc;
 
-use meridian_domain::audit::record::{AuditAction, Origin, Outcome};
-use meridian_domain::name::TenantId;
-use meridian_domain::stamp::Stamp;
+use meridian_audit::record::{AuditAction, Origin, Outcome};
+use meridian_core::name::TenantId;
+use meridian_core::stamp::Stamp;
 use proptest::prelude::*;
 
 use super::*;

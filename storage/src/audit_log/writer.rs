@@ -254,8 +254,8 @@ impl Shared {
     }
 }
 
-fn log_id(incarnation: u64, number: u64) -> meridian_domain::revision::LogId {
-    meridian_domain::revision::LogId { term: incarnation, index: number }
+fn log_id(incarnation: u64, number: u64) -> meridian_core::revision::LogId {
+    meridian_core::revision::LogId { term: incarnation, index: number }
 }
 
 /// Whether a record of `bytes` bytes fits after `end`, with space for an empty header that marks the end.

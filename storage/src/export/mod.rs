@@ -18,10 +18,10 @@ pub(crate) mod bolt;
 use std::path::Path;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use meridian_domain::key::Space;
-use meridian_domain::kv::KeyValue;
-use meridian_domain::name::TenantId;
-use meridian_proto::mvccpb;
+use meridian_core::key::Space;
+use meridian_core::kv::KeyValue;
+use meridian_core::name::TenantId;
+use meridian_record::mvccpb;
 use prost::Message;
 
 use crate::disk::Disk;

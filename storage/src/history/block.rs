@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::name::TenantId;
+use meridian_core::name::TenantId;
 
 use super::envelope::{self, CONTENT_BYTES};
 use super::index::{BlockInfo, BlockKey};

@@ -14,7 +14,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use super::envelope::{self, CONTENTS};
 use super::index::Totals;

@@ -21,7 +21,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use meridian_domain::name::TenantId;
+use meridian_core::name::TenantId;
 
 use crate::fault::Fault;
 use crate::row::RowPosition;

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use meridian_domain::name::TenantId;
+use meridian_core::name::TenantId;
 
 use super::envelope;
 use crate::row::RowPosition;

@@ -9,8 +9,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
 use parking_lot::Mutex;
 
 use super::block;

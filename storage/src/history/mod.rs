@@ -61,8 +61,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
 use parking_lot::Mutex;
 
 pub use pin::Pin;

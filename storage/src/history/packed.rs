@@ -29,8 +29,8 @@
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use meridian_domain::key::Space;
-use meridian_domain::kv::KeyValue;
+use meridian_core::key::Space;
+use meridian_core::kv::KeyValue;
 
 use crate::row::{RowPosition, Version};
 

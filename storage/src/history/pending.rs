@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
 
 use super::run::{self, Entries};
 use crate::row::{Batch, RowPosition, Version};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::Revision;
+use meridian_core::name::TenantId;
+use meridian_core::revision::Revision;
 
 use super::History;
 use super::read::successor;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::name::TenantId;
+use meridian_core::name::TenantId;
 
 use super::block::{BlockWriter, has_room, row_bytes};
 use super::envelope::{self, CONTENT_BYTES};

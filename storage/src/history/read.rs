@@ -6,12 +6,12 @@
 
 use std::sync::Arc;
 
-use meridian_domain::changes::Changes;
-use meridian_domain::command::Commit;
-use meridian_domain::kv::KeyValue;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::{LogId, Revision};
-use meridian_domain::stamp::Stamp;
+use meridian_core::changes::Changes;
+use meridian_core::command::Commit;
+use meridian_core::kv::KeyValue;
+use meridian_core::name::TenantId;
+use meridian_core::revision::{LogId, Revision};
+use meridian_core::stamp::Stamp;
 
 use super::History;
 use super::block::{self, Block};

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use bytes::Bytes;
-use meridian_domain::name::TenantId;
+use meridian_core::name::TenantId;
 
 use super::envelope::{self, CONTENT_BYTES};
 use super::packed::{Memory, Unpacker, put_bytes};

@@ -8,8 +8,8 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
 use parking_lot::{Mutex, MutexGuard};
 use prometheus::{
     Histogram, IntCounter, IntGauge, register_histogram, register_int_counter, register_int_gauge,

@@ -26,9 +26,9 @@ mod tests;
 use std::path::Path;
 
 use bytes::{Buf, Bytes};
-use meridian_domain::kv::LeaseId;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::{GENESIS, LogId, Revision};
+use meridian_core::kv::LeaseId;
+use meridian_core::name::TenantId;
+use meridian_core::revision::{GENESIS, LogId, Revision};
 use prost::Message;
 use sha2::{Digest, Sha256};
 

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use meridian_domain::key::Space;
-use meridian_domain::kv::KeyValue;
-use meridian_domain::view::View as _;
+use meridian_core::key::Space;
+use meridian_core::kv::KeyValue;
+use meridian_core::view::View as _;
 use proptest::prelude::*;
 
 use super::*;

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use meridian_domain::key::Space;
-use meridian_domain::kv::{KeyValue, LeaseId};
-use meridian_proto::mvccpb;
+use meridian_core::key::Space;
+use meridian_core::kv::{KeyValue, LeaseId};
+use meridian_record::mvccpb;
 use prost::Message;
 
 use super::REVISION_MAX;

@@ -5,20 +5,20 @@
 //! none, because its request will be planned again.
 
 use bytes::Bytes;
-use meridian_domain::audit::checkpoint;
-use meridian_domain::audit::derive::{self, Header};
-use meridian_domain::audit::record::Origin;
-use meridian_domain::audit::tree::Hash;
-use meridian_domain::command::{AdminCommand, Command, Receipt, Reply};
-use meridian_domain::level;
-use meridian_domain::limits::{
+use meridian_audit::checkpoint;
+use meridian_audit::derive::{self, Header};
+use meridian_audit::record::Origin;
+use meridian_audit::tree::Hash;
+use meridian_core::command::{AdminCommand, Command, Receipt, Reply};
+use meridian_core::level;
+use meridian_core::limits::{
     AUDIT_BATCH_RECORDS_MAX, AUDIT_JOURNALS_MAX, AUDIT_SIGNERS_MAX, AUDIT_SINK_NAME_BYTES_MAX,
     AUDIT_SINKS_MAX,
 };
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::stamp::{RequestId, Stamp};
-use meridian_proto::record::audit;
+use meridian_core::name::TenantId;
+use meridian_core::rejection::Rejection;
+use meridian_core::stamp::{RequestId, Stamp};
+use meridian_record::audit;
 
 use super::{EntryContext, Machine, facts};
 use crate::audit::{TrailWriter, is_on};
@@ -85,7 +85,7 @@ impl Machine {
     /// Appends an encoded record to the trail of a tenant.
     pub(super) fn append(
         &mut self,
-        at: meridian_domain::revision::LogId,
+        at: meridian_core::revision::LogId,
         tenant: TenantId,
         body: Bytes,
     ) {

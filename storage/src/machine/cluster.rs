@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::audit::tree::Hash;
-use meridian_domain::command::{AlarmKind, JournalPosition, MemberRecord, Reply, SinkProgress};
-use meridian_domain::epoch::Epoch;
-use meridian_domain::level;
-use meridian_domain::limits::{TENANT_ID_MAX, TENANTS_MAX};
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::LogId;
-use meridian_domain::stamp::Stamp;
-use meridian_domain::tenant::{Quota, Retention, TenantRecord};
+use meridian_audit::tree::Hash;
+use meridian_core::command::{AlarmKind, JournalPosition, MemberRecord, Reply, SinkProgress};
+use meridian_core::epoch::Epoch;
+use meridian_core::level;
+use meridian_core::limits::{TENANT_ID_MAX, TENANTS_MAX};
+use meridian_core::name::{TenantId, TenantName};
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::LogId;
+use meridian_core::stamp::Stamp;
+use meridian_core::tenant::{Quota, Retention, TenantRecord};
 
 use super::requests::Requests;
 use super::{EntryContext, Machine, TenantState, facts};

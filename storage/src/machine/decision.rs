@@ -1,11 +1,11 @@
 //! Decides a proposal: already applied, stale, rejected, or applied now. Also writes its audit record.
 
-use meridian_domain::audit::record::Origin;
-use meridian_domain::command::{AdminCommand, Command, Guards, Proposal, Receipt, Reply, Verdict};
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::LogId;
-use meridian_domain::stamp::RequestId;
+use meridian_audit::record::Origin;
+use meridian_core::command::{AdminCommand, Command, Guards, Proposal, Receipt, Reply, Verdict};
+use meridian_core::name::TenantId;
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::LogId;
+use meridian_core::stamp::RequestId;
 
 use super::audit::RecordContext;
 use super::requests::StoredResult;

@@ -4,10 +4,10 @@ use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use meridian_domain::epoch::Epoch;
-use meridian_domain::level;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
+use meridian_core::epoch::Epoch;
+use meridian_core::level;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
 
 use super::cluster::Cluster;
 use super::facts;

@@ -10,7 +10,7 @@
 //! In Meridian, rules are ordinary rows. Therefore, a proposal that changes only rules or credentials appends its rows
 //! to the current revision. The positions of rows remain unique and ascending, as history, snapshots and compaction
 //! require, and watchers of keys do not notice it. A read of rules at this revision returns their last version. This
-//! applies from level [`meridian_domain::level::RULES_KEEP_REVISION`] on; earlier entries create revisions for rules
+//! applies from level [`meridian_core::level::RULES_KEEP_REVISION`] on; earlier entries create revisions for rules
 //! too.
 //!
 //! The same holds for the alerts that the leader raises by itself in a tenant without configuration, whose clients may know only
@@ -20,14 +20,14 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::changes::{Change, Changes};
-use meridian_domain::key::Space;
-use meridian_domain::kv::{KeyValue, LeaseId, Put};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::reserve::quota_for_row;
-use meridian_domain::revision::Revision;
-use meridian_domain::stamp::Stamp;
-use meridian_domain::tenant::QuotaKind;
+use meridian_core::changes::{Change, Changes};
+use meridian_core::key::Space;
+use meridian_core::kv::{KeyValue, LeaseId, Put};
+use meridian_core::rejection::Rejection;
+use meridian_core::reserve::quota_for_row;
+use meridian_core::revision::Revision;
+use meridian_core::stamp::Stamp;
+use meridian_core::tenant::QuotaKind;
 
 use crate::mvcc::Keyspace;
 use crate::mvcc::cell::{self, Cell};

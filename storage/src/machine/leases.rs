@@ -1,12 +1,12 @@
 //! Lease commands.
 
-use meridian_domain::command::{Command, Reply};
-use meridian_domain::kv::LeaseId;
-use meridian_domain::limits::{LEASE_TTL_SECONDS_MAX, LEASES_PER_TENANT_MAX};
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::Revision;
-use meridian_domain::tenant::QuotaKind;
+use meridian_core::command::{Command, Reply};
+use meridian_core::kv::LeaseId;
+use meridian_core::limits::{LEASE_TTL_SECONDS_MAX, LEASES_PER_TENANT_MAX};
+use meridian_core::name::TenantId;
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
+use meridian_core::tenant::QuotaKind;
 
 use super::{EntryContext, Machine, facts};
 use crate::mutant;

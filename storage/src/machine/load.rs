@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use meridian_domain::name::TenantId;
-use meridian_domain::tenant::TenantRecord;
+use meridian_core::name::TenantId;
+use meridian_core::tenant::TenantRecord;
 
 use super::cluster::Cluster;
 use super::facts::{self, Counters, Fact};

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use meridian_domain::changes::Changes;
+use meridian_core::changes::Changes;
 use prometheus::{IntCounter, register_int_counter};
 
 static PUTS: LazyLock<IntCounter> =

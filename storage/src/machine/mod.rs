@@ -49,15 +49,15 @@ use std::sync::atomic::AtomicU64;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use meridian_domain::command::{Commit, Receipt, Reply, Verdict};
-use meridian_domain::key::Space;
-use meridian_domain::kv::KeyValue;
-use meridian_domain::level;
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::{LogId, Revision};
-use meridian_domain::stamp::Stamp;
-use meridian_proto::record::proposal;
+use meridian_core::command::{Commit, Receipt, Reply, Verdict};
+use meridian_core::key::Space;
+use meridian_core::kv::KeyValue;
+use meridian_core::level;
+use meridian_core::name::TenantId;
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::{LogId, Revision};
+use meridian_core::stamp::Stamp;
+use meridian_record::proposal;
 
 use crate::audit::TrailWriter;
 use crate::fault::Fault;
@@ -281,7 +281,7 @@ impl Machine {
     fn txn(
         &mut self,
         entry: EntryContext<'_>,
-        txn: &meridian_domain::txn::Txn,
+        txn: &meridian_core::txn::Txn,
     ) -> Result<Reply, ReadError> {
         let keeps_revision = self.keeps_revision(entry, txn);
         let reply = self.write(entry, keeps_revision, |work, fetch| txn::run(work, txn, fetch))?;
@@ -289,14 +289,14 @@ impl Machine {
     }
 
     /// Whether a transaction appends its rows to the current revision: see [`key_writer`].
-    fn keeps_revision(&self, entry: EntryContext<'_>, txn: &meridian_domain::txn::Txn) -> bool {
+    fn keeps_revision(&self, entry: EntryContext<'_>, txn: &meridian_core::txn::Txn) -> bool {
         let level = self.cluster.level;
         let has_configuration = |tenant: &TenantState| {
             tenant.keyspace.space(Space::CONFIG).is_some_and(|rows| !rows.is_empty())
         };
         let is_builtin_alert = || {
             txn.writes_alerts_only()
-                && entry.actor == meridian_domain::access::Principal::System.name()
+                && entry.actor == meridian_access::Principal::System.name()
                 && !self.tenants.get(&entry.tenant).is_some_and(has_configuration)
         };
         (level >= level::RULES_KEEP_REVISION && txn.writes_rules_only())

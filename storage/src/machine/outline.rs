@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use meridian_domain::audit::tree::Hash;
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::revision::Revision;
+use meridian_audit::tree::Hash;
+use meridian_core::name::{TenantId, TenantName};
+use meridian_core::revision::Revision;
 
 use super::facts::{self, Fact};
 use crate::fault::Fault;
@@ -73,8 +73,8 @@ impl Outline {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use meridian_domain::stamp::Stamp;
-    use meridian_domain::tenant::{Quota, Retention, TenantRecord};
+    use meridian_core::stamp::Stamp;
+    use meridian_core::tenant::{Quota, Retention, TenantRecord};
 
     use super::*;
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::key_writer::WrittenRows;

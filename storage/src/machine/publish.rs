@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use meridian_domain::name::TenantId;
+use meridian_core::name::TenantId;
 
 use super::{Frozen, Machine, TenantState};
 use crate::mvcc::compact::{Dropped, Pass};

@@ -7,12 +7,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::command::Receipt;
-use meridian_domain::limits::{REQUEST_ANSWER_BYTES_MAX, REQUEST_IDS_PER_TENANT};
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::{LogId, Revision};
-use meridian_domain::stamp::RequestId;
-use meridian_proto::record::answer;
+use meridian_core::command::Receipt;
+use meridian_core::limits::{REQUEST_ANSWER_BYTES_MAX, REQUEST_IDS_PER_TENANT};
+use meridian_core::name::TenantId;
+use meridian_core::revision::{LogId, Revision};
+use meridian_core::stamp::RequestId;
+use meridian_record::answer;
 
 use super::{Machine, facts};
 use crate::mutant;

@@ -1,7 +1,7 @@
 //! Converts the facts of a snapshot for restoring it as a new cluster.
 
 use bytes::Bytes;
-use meridian_domain::epoch::Epoch;
+use meridian_core::epoch::Epoch;
 
 use super::facts::{self, Fact};
 use crate::fault::Fault;
@@ -104,7 +104,7 @@ pub fn with_raised_revisions(
 mod tests {
     #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
-    use meridian_domain::command::AlarmKind;
+    use meridian_core::command::AlarmKind;
 
     use super::facts::Counters;
     use super::*;
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn revisions_are_raised_and_compacted_only_on_request() {
-        let key = facts::counters_key(meridian_domain::name::TenantId(7));
+        let key = facts::counters_key(meridian_core::name::TenantId(7));
         let other = (facts::next_tenant_key(), facts::next_tenant(8));
         let before =
             Counters { revision: 40, compacted: 12, rules_revision: 3, ..Counters::default() };

@@ -10,14 +10,14 @@
 //! etcd's clients continue without a gap. Other tenants wait while the differences are written, so the member that receives a
 //! request limits them ([`crate::mvcc::exchange`]).
 
-use meridian_domain::audit::derive::{self, Header};
-use meridian_domain::command::{AdminCommand, Command, Receipt, Reply, Verdict};
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::swap::SwapRejection;
-use meridian_domain::tenant::QuotaKind;
-use meridian_proto::record::audit;
+use meridian_audit::derive::{self, Header};
+use meridian_core::command::{AdminCommand, Command, Receipt, Reply, Verdict};
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::name::{TenantId, TenantName};
+use meridian_core::rejection::Rejection;
+use meridian_core::swap::SwapRejection;
+use meridian_core::tenant::QuotaKind;
+use meridian_record::audit;
 
 use super::{EntryContext, Machine};
 use crate::mvcc::Keyspace;

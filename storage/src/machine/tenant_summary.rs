@@ -2,11 +2,11 @@
 //! tenant.
 
 use bytes::Bytes;
-use meridian_domain::kv::LeaseId;
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::revision::Revision;
-use meridian_domain::stamp::Stamp;
-use meridian_domain::tenant::{Quota, Retention, TenantRecord};
+use meridian_core::kv::LeaseId;
+use meridian_core::name::{TenantId, TenantName};
+use meridian_core::revision::Revision;
+use meridian_core::stamp::Stamp;
+use meridian_core::tenant::{Quota, Retention, TenantRecord};
 
 use super::facts::{self, Counters, Fact};
 use crate::fault::Fault;

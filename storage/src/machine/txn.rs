@@ -6,9 +6,11 @@
 //! 3. The operations run in order. Each operation sees the writes of the earlier ones. An error that occurs only here
 //!    (the quota, a key deleted earlier in the transaction) reverts the whole transaction.
 
-use meridian_domain::kv::{Delete, KeyValue, Put, Range, compare, read};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::txn::{Compare, Op, OpReply, Operand, Txn, TxnReply};
+use meridian_core::kv::{Delete, KeyValue, Put, Range};
+use meridian_core::read;
+use meridian_core::rejection::Rejection;
+use meridian_core::txn::compare;
+use meridian_core::txn::{Compare, Op, OpReply, Operand, Txn, TxnReply};
 
 use super::key_writer::{KeyWriter, Row};
 use crate::mutant;

@@ -12,9 +12,9 @@
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use meridian_domain::kv::{KeyValue, LeaseId};
-use meridian_domain::limits::PUT_OVERHEAD_BYTES;
-use meridian_domain::revision::Revision;
+use meridian_core::kv::{KeyValue, LeaseId};
+use meridian_core::limits::PUT_OVERHEAD_BYTES;
+use meridian_core::revision::Revision;
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -17,8 +17,8 @@
 
 use std::ops::Bound;
 
-use meridian_domain::key::Space;
-use meridian_domain::revision::Revision;
+use meridian_core::key::Space;
+use meridian_core::revision::Revision;
 
 use super::keyspace::Keyspace;
 use super::slot::{OlderVersion, Slot, VersionRef};
@@ -179,7 +179,7 @@ impl Pass {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use meridian_domain::kv::KeyValue;
+    use meridian_core::kv::KeyValue;
 
     use super::*;
     use crate::mvcc::cell::Cell;

@@ -15,9 +15,9 @@ use std::collections::HashMap;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use meridian_domain::key::Space;
-use meridian_domain::revision::Revision;
-use meridian_domain::view::{CachedRow, RowCache};
+use meridian_core::key::Space;
+use meridian_core::revision::Revision;
+use meridian_core::view::{CachedRow, RowCache};
 use parking_lot::Mutex;
 
 /// The maximum size of the encoded rows in each half, in bytes.

@@ -8,8 +8,8 @@ use std::cmp::Ordering;
 use std::iter::{self, Peekable};
 
 use bytes::Bytes;
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::limits::{
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::limits::{
     TENANT_SWAP_BYTES_MAX, TENANT_SWAP_COMPARED_MAX, TENANT_SWAP_KEYS_MAX,
 };
 

@@ -4,8 +4,8 @@
 //! checksum of the content. So it stays equal when the tenant is compacted up to this revision, and members agree even if only some
 //! have removed superseded versions.
 
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::Revision;
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use super::compact;

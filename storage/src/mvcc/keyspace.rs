@@ -3,10 +3,10 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use meridian_domain::key::Space;
-use meridian_domain::kv::LeaseId;
-use meridian_domain::revision::{GENESIS, Revision};
-use meridian_domain::tenant::{TenantRecord, Usage};
+use meridian_core::key::Space;
+use meridian_core::kv::LeaseId;
+use meridian_core::revision::{GENESIS, Revision};
+use meridian_core::tenant::{TenantRecord, Usage};
 
 use super::cell::Cell;
 use super::compact;
@@ -119,7 +119,7 @@ impl Keyspace {
         self.usage
     }
 
-    /// The size of all stored versions, including older ones, with [`meridian_domain::limits::PUT_OVERHEAD_BYTES`]
+    /// The size of all stored versions, including older ones, with [`meridian_core::limits::PUT_OVERHEAD_BYTES`]
     /// added for each. It decreases when compacted versions are actually removed, which can happen at different times
     /// on different members. Therefore replicated state must not depend on it.
     pub fn stored_bytes(&self) -> u64 {

@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::key::Space;
-use meridian_domain::kv::LeaseId;
-use meridian_domain::view::LeaseView;
+use meridian_core::key::Space;
+use meridian_core::kv::LeaseId;
+use meridian_core::view::LeaseView;
 
 use super::tree::{Entry, Tree, Weight};
 

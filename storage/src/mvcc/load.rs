@@ -8,8 +8,8 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::{BuildHasher, RandomState};
 
-use meridian_domain::key::Space;
-use meridian_domain::name::TenantId;
+use meridian_core::key::Space;
+use meridian_core::name::TenantId;
 
 use super::cell::Cell;
 use super::compact::{self, Dropped, Pruned};

@@ -13,10 +13,10 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use meridian_domain::key::{KeyRange, RangeEnd};
-use meridian_domain::kv::{KeyValue, Order, Range, RangeReply, Target};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::Revision;
+use meridian_core::key::{KeyRange, RangeEnd};
+use meridian_core::kv::{KeyValue, Order, Range, RangeReply, Target};
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
 
 use super::cell::Cell;
 use super::keyspace::Keyspace;

@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use meridian_domain::revision::Revision;
+use meridian_core::revision::Revision;
 
 use super::cell::Cell;
 use super::tree::{Entry, Filter, Tree, Weight};

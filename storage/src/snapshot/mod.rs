@@ -54,7 +54,7 @@ mod tests;
 
 use std::path::{Path, PathBuf};
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use crate::disk::encrypted::is_encrypted;
 use crate::disk::{Disk, if_present};

@@ -11,9 +11,9 @@
 //! ```
 
 use bytes::Bytes;
-use meridian_domain::key::Space;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::{LogId, Revision};
+use meridian_core::key::Space;
+use meridian_core::name::TenantId;
+use meridian_core::revision::{LogId, Revision};
 
 use super::SnapshotState;
 use crate::fault::Fault;

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 
 use bytes::Bytes;
-use meridian_domain::key::Space;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::{LogId, Revision};
+use meridian_core::key::Space;
+use meridian_core::name::TenantId;
+use meridian_core::revision::{LogId, Revision};
 
 use super::frame::{FrameReader, Head, Next, Trailer};
 use super::read::{Record, records};

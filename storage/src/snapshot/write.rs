@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use meridian_domain::key::Space;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::{LogId, Revision};
+use meridian_core::key::Space;
+use meridian_core::name::TenantId;
+use meridian_core::revision::{LogId, Revision};
 
 use super::frame::{
     CHUNK_BYTES, FORMAT, FORMAT_WITHOUT_TRAILS, FrameWriter, Head as FileHead, Kind,

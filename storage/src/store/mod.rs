@@ -17,17 +17,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
-use meridian_domain::access::document::{Location, decode};
-use meridian_domain::access::policy::{AuthState, Policy};
-use meridian_domain::audit::tree::Hash;
-use meridian_domain::command::{AlarmKind, JournalPosition, MemberRecord, SinkProgress};
-use meridian_domain::epoch::{ACTIVATED_KEY, Epoch, replaced_key};
-use meridian_domain::key::Space;
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::{LogId, Revision};
-use meridian_domain::tenant::{TenantRecord, Usage};
-use meridian_domain::view::ClusterView;
+use meridian_access::document::{Location, decode};
+use meridian_access::policy::{AuthState, Policy};
+use meridian_audit::tree::Hash;
+use meridian_core::command::{AlarmKind, JournalPosition, MemberRecord, SinkProgress};
+use meridian_core::epoch::{ACTIVATED_KEY, Epoch, replaced_key};
+use meridian_core::key::Space;
+use meridian_core::name::{TenantId, TenantName};
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::{LogId, Revision};
+use meridian_core::tenant::{TenantRecord, Usage};
+use meridian_core::view::ClusterView;
 use sha2::{Digest as _, Sha256};
 
 use crate::audit::{self, Trail};

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use meridian_domain::name::{TenantId, TenantName};
+use meridian_core::name::{TenantId, TenantName};
 
 use super::Tenant;
 use crate::mvcc::Keyspace;

@@ -3,12 +3,12 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use meridian_domain::key::Space;
-use meridian_domain::kv::{KeyValue, LeaseId, Range, RangeReply};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::Revision;
-use meridian_domain::tenant::{TenantRecord, Usage};
-use meridian_domain::view::{ClusterView, LeaseView, RowCache, View};
+use meridian_core::key::Space;
+use meridian_core::kv::{KeyValue, LeaseId, Range, RangeReply};
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
+use meridian_core::tenant::{TenantRecord, Usage};
+use meridian_core::view::{ClusterView, LeaseView, RowCache, View};
 
 use crate::fault::Fault;
 use crate::mvcc::Keyspace;

@@ -5,7 +5,7 @@
 //! segment that it was written to.
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use super::record::Fields;
 

@@ -15,7 +15,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use super::Entry;
 use super::log_state::{LogState, StateChange};

@@ -100,7 +100,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use parking_lot::Mutex;
 
 use self::log_state::StateChange;

@@ -17,7 +17,7 @@ use std::thread::ThreadId;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::memory::{ENTRY_OVERHEAD_BYTES, Memory};

@@ -1,7 +1,7 @@
 //! Reads entries from the segment files and verifies them.
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use super::memory::Location;
 use super::record::{self, Header, Kind as RecordKind, Parsed};

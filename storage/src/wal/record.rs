@@ -8,7 +8,7 @@
 //! be replaced by the entry of a peer, although it is encrypted differently each time, and the chain stays valid.
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use crate::seal::{EncryptionContext, OVERHEAD_BYTES, Seal, SealError};
 

@@ -29,7 +29,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use super::log_state::LogState;
 use super::lost_header::{self, OpenSegment};

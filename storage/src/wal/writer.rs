@@ -21,7 +21,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 
 use super::log_state::{LogState, StateChange};
 use super::manifest::Manifest;

@@ -9,9 +9,9 @@
 //! `next` never decreases. A cursor with `next > last` is idle. When it is marked at revision m, it has no events
 //! before m, so `next` advances to m.
 
-use meridian_domain::changes::Change;
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::revision::{GENESIS, Revision};
+use meridian_core::changes::Change;
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::revision::{GENESIS, Revision};
 
 use super::event::{Entry, EventOptions};
 use super::interest::WatcherId;

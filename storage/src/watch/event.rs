@@ -11,11 +11,11 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::{Bytes, BytesMut};
-use meridian_domain::changes::Change;
-use meridian_domain::command::Commit;
-use meridian_domain::kv::KeyValue;
-use meridian_domain::revision::Revision;
-use meridian_proto::mvccpb;
+use meridian_core::changes::Change;
+use meridian_core::command::Commit;
+use meridian_core::kv::KeyValue;
+use meridian_core::revision::Revision;
+use meridian_record::mvccpb;
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint};
 
@@ -152,12 +152,12 @@ fn wire(kv: &KeyValue, keys_only: bool) -> mvccpb::KeyValue {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use meridian_domain::changes::Changes;
-    use meridian_domain::key::Space;
-    use meridian_domain::name::TenantId;
-    use meridian_domain::revision::LogId;
-    use meridian_domain::stamp::Stamp;
-    use meridian_proto::etcdserverpb::WatchResponse;
+    use meridian_api::etcdserverpb::WatchResponse;
+    use meridian_core::changes::Changes;
+    use meridian_core::key::Space;
+    use meridian_core::name::TenantId;
+    use meridian_core::revision::LogId;
+    use meridian_core::stamp::Stamp;
 
     use super::*;
 

@@ -11,9 +11,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 
-use meridian_domain::command::Commit;
-use meridian_domain::key::Space;
-use meridian_domain::revision::Revision;
+use meridian_core::command::Commit;
+use meridian_core::key::Space;
+use meridian_core::revision::Revision;
 use parking_lot::{Mutex, RwLock};
 
 use super::cursor::Filters;

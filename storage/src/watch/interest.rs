@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use meridian_domain::key::Space;
+use meridian_core::key::Space;
 use smallvec::SmallVec;
 
 use super::cursor::Filters;
@@ -177,7 +177,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use bytes::Bytes;
-    use meridian_domain::key::KeyRange;
+    use meridian_core::key::KeyRange;
     use proptest::prelude::*;
 
     use super::super::model::commit_of;

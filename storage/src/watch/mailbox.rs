@@ -5,7 +5,7 @@
 
 use std::task::Waker;
 
-use meridian_domain::revision::Revision;
+use meridian_core::revision::Revision;
 use parking_lot::Mutex;
 
 /// A range of revisions that a watch must check. Empty if `from` is zero.

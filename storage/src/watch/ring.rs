@@ -13,8 +13,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use meridian_domain::command::Commit;
-use meridian_domain::revision::Revision;
+use meridian_core::command::Commit;
+use meridian_core::revision::Revision;
 
 use super::event::Entry;
 use crate::mutant;

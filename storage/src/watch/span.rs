@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use meridian_domain::key::{KeyRange, RangeEnd};
+use meridian_core::key::{KeyRange, RangeEnd};
 
 /// The type of the end of a [`Span`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

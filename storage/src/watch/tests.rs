@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Waker;
 
 use bytes::Bytes;
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::revision::Revision;
-use meridian_proto::etcdserverpb::WatchResponse;
+use meridian_api::etcdserverpb::WatchResponse;
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::revision::Revision;
 use prost::Message;
 
 use super::event::EventOptions;

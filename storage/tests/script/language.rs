@@ -4,9 +4,9 @@ use std::iter::Peekable;
 use std::vec::IntoIter;
 
 use bytes::Bytes;
-use meridian_domain::key::{KeyRange, RangeEnd, Space};
-use meridian_domain::kv::{Delete, Order, Put, Range, Target};
-use meridian_domain::txn::{Compare, Op, Operand, Relation, Txn};
+use meridian_core::key::{KeyRange, RangeEnd, Space};
+use meridian_core::kv::{Delete, Order, Put, Range, Target};
+use meridian_core::txn::{Compare, Op, Operand, Relation, Txn};
 
 use super::Failure;
 

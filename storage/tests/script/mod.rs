@@ -6,16 +6,16 @@ mod show;
 use std::error::Error;
 
 use bytes::Bytes;
-use meridian_domain::command::{AdminCommand, AlarmKind, Command, Guards, Proposal};
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::kv::{Put, Range};
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::revision::LogId;
-use meridian_domain::stamp::{RequestId, Stamp};
-use meridian_domain::tenant::{Quota, Retention};
-use meridian_domain::txn::{Op, Txn};
-use meridian_domain::view::View;
-use meridian_proto::record::proposal;
+use meridian_core::command::{AdminCommand, AlarmKind, Command, Guards, Proposal};
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::kv::{Put, Range};
+use meridian_core::name::{TenantId, TenantName};
+use meridian_core::revision::LogId;
+use meridian_core::stamp::{RequestId, Stamp};
+use meridian_core::tenant::{Quota, Retention};
+use meridian_core::txn::{Op, Txn};
+use meridian_core::view::View;
+use meridian_record::proposal;
 use meridian_storage::fault::Fault;
 use meridian_storage::history::{self, History};
 use meridian_storage::machine::{Frozen, Machine, Settings};
@@ -158,7 +158,7 @@ fn command(name: &str, args: &mut Args<'_>) -> Result<Option<Command>, Failure> 
         "put" => Command::Txn(Txn::single(Op::Put(put(args)?))),
         "delete" => {
             let (range, prev_kv) = (keys(args)?, args.take_key("prev").is_some());
-            let delete = meridian_domain::kv::Delete { space: Space::RAW, range, prev_kv };
+            let delete = meridian_core::kv::Delete { space: Space::RAW, range, prev_kv };
             Command::Txn(Txn::single(Op::Delete(delete)))
         }
         "txn" => Command::Txn(language::txn(needed(args, "the transaction")?)?),

@@ -3,12 +3,12 @@
 use std::fmt::Write;
 
 use bytes::Bytes;
-use meridian_domain::command::{Commit, Receipt, Reply, Verdict};
-use meridian_domain::kv::{KeyValue, RangeReply};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::tenant::{TenantRecord, Usage};
-use meridian_domain::txn::{OpReply, TxnReply};
-use meridian_domain::view::LeaseView;
+use meridian_core::command::{Commit, Receipt, Reply, Verdict};
+use meridian_core::kv::{KeyValue, RangeReply};
+use meridian_core::rejection::Rejection;
+use meridian_core::tenant::{TenantRecord, Usage};
+use meridian_core::txn::{OpReply, TxnReply};
+use meridian_core::view::LeaseView;
 use meridian_storage::row::Version;
 
 fn text(bytes: &[u8]) -> String {

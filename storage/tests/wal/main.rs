@@ -20,7 +20,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::revision::LogId;
+use meridian_core::revision::LogId;
 use meridian_storage::disk::{Disk, FaultyDisk};
 use meridian_storage::fault::Fault;
 use meridian_storage::seal::{EncryptionContext, Plain, Scrambled, Seal, SealError};

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use meridian_domain::name::TenantId;
+use meridian_core::name::TenantId;
 
 use super::naive::{BatchGenerator, Naive, small_settings};
 use crate::backend::memory::Memory;

@@ -4,10 +4,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::key::Space;
-use meridian_domain::kv::KeyValue;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
+use meridian_core::key::Space;
+use meridian_core::kv::KeyValue;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
 
 use crate::history::block::{self, BlockWriter};
 use crate::history::contents::Contents;

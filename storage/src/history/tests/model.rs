@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::thread;
 
-use meridian_domain::name::TenantId;
+use meridian_core::name::TenantId;
 use proptest::prelude::*;
 
 use super::naive::{BatchGenerator, Naive, flatten, small_settings};

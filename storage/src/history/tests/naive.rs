@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::key::Space;
-use meridian_domain::kv::KeyValue;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
+use meridian_core::key::Space;
+use meridian_core::kv::KeyValue;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
 
 use crate::history::{History, Settings};
 use crate::row::{Batch, Fact, RowPosition, Rows, Version};
@@ -97,9 +97,9 @@ impl Rows for Naive {
     }
 }
 
-pub fn flatten(commits: &[meridian_domain::command::Commit]) -> Vec<Change> {
+pub fn flatten(commits: &[meridian_core::command::Commit]) -> Vec<Change> {
     let change =
-        |c: &meridian_domain::changes::Change| (c.key.clone(), c.before.clone(), c.after.clone());
+        |c: &meridian_core::changes::Change| (c.key.clone(), c.before.clone(), c.after.clone());
     commits
         .iter()
         .map(|c| (c.changes.revision, c.changes.rows.iter().map(change).collect()))

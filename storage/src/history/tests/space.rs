@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::name::TenantId;
+use meridian_core::name::TenantId;
 use parking_lot::Mutex;
 
 use super::damage::copy;

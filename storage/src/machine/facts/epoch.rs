@@ -1,7 +1,7 @@
 //! The fact with the epoch of the cluster. It exists only in clusters that were restored or recovered.
 
 use bytes::Bytes;
-use meridian_domain::epoch::Epoch;
+use meridian_core::epoch::Epoch;
 use prost::Message;
 
 use super::{EPOCH, Fact, value};

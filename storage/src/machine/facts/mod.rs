@@ -26,14 +26,14 @@ mod epoch;
 mod trail;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use meridian_domain::audit::tree::Hash;
-use meridian_domain::command::{AlarmKind, JournalPosition, MemberRecord, SinkProgress};
-use meridian_domain::epoch::Epoch;
-use meridian_domain::kv::LeaseId;
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::revision::LogId;
-use meridian_domain::stamp::Stamp;
-use meridian_domain::tenant::{Quota, Retention, TenantRecord};
+use meridian_audit::tree::Hash;
+use meridian_core::command::{AlarmKind, JournalPosition, MemberRecord, SinkProgress};
+use meridian_core::epoch::Epoch;
+use meridian_core::kv::LeaseId;
+use meridian_core::name::{TenantId, TenantName};
+use meridian_core::revision::LogId;
+use meridian_core::stamp::Stamp;
+use meridian_core::tenant::{Quota, Retention, TenantRecord};
 use prost::Message;
 
 use super::requests::StoredRequest;

@@ -1,9 +1,9 @@
 //! Facts about audit trails, and the other facts that exist from the same level on.
 
 use bytes::Bytes;
-use meridian_domain::audit::tree::{Hash, Tree};
-use meridian_domain::command::{JournalPosition, SinkProgress};
-use meridian_domain::name::TenantId;
+use meridian_audit::tree::{Hash, Tree};
+use meridian_core::command::{JournalPosition, SinkProgress};
+use meridian_core::name::TenantId;
 use prost::Message;
 
 use super::{

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use meridian_domain::command::{AdminCommand, AlarmKind, MemberRecord};
-use meridian_domain::epoch::Epoch;
-use meridian_domain::level;
-use meridian_domain::limits;
-use meridian_domain::name::TenantName;
-use meridian_domain::tenant::{Quota, QuotaKind, Retention};
-use meridian_domain::view::ClusterView;
+use meridian_core::command::{AdminCommand, AlarmKind, MemberRecord};
+use meridian_core::epoch::Epoch;
+use meridian_core::level;
+use meridian_core::limits;
+use meridian_core::name::TenantName;
+use meridian_core::tenant::{Quota, QuotaKind, Retention};
+use meridian_core::view::ClusterView;
 
 use super::*;
 use crate::store::new_secret;
@@ -292,7 +292,7 @@ fn a_transaction_over_quota_changes_nothing_even_if_it_deletes_first() {
     });
     rig.run(change);
     rig.put("a", "1");
-    let delete = Op::Delete(meridian_domain::kv::Delete {
+    let delete = Op::Delete(meridian_core::kv::Delete {
         space: Space::RAW,
         range: KeyRange::single(Bytes::from_static(b"a")),
         prev_kv: false,

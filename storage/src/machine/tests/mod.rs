@@ -14,17 +14,17 @@ mod swap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::audit::record::Origin;
-use meridian_domain::command::{Command, Guards, Proposal, Receipt, Reply, Verdict};
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::kv::{LeaseId, Put, Range, RangeReply};
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::{LogId, Revision};
-use meridian_domain::stamp::{RequestId, Stamp};
-use meridian_domain::txn::{Op, Txn};
-use meridian_domain::view::View;
-use meridian_proto::record::proposal;
+use meridian_audit::record::Origin;
+use meridian_core::command::{Command, Guards, Proposal, Receipt, Reply, Verdict};
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::kv::{LeaseId, Put, Range, RangeReply};
+use meridian_core::name::TenantId;
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::{LogId, Revision};
+use meridian_core::stamp::{RequestId, Stamp};
+use meridian_core::txn::{Op, Txn};
+use meridian_core::view::View;
+use meridian_record::proposal;
 
 use super::{Frozen, Machine, Settings};
 use crate::fault::Fault;
@@ -226,9 +226,7 @@ fn a_read_within_a_batch_finds_versions_that_history_has_not_seen() {
     let txn = Txn { success: vec![put_op("a", "3", 0), Op::Range(old)], ..Txn::default() };
     let receipt = rig.apply(&record(&proposal_of(Command::Txn(txn))));
     let Reply::Txn(txn) = reply(&receipt) else { panic!() };
-    let meridian_domain::txn::OpReply::Range { revision, reply } = &txn.replies[1] else {
-        panic!()
-    };
+    let meridian_core::txn::OpReply::Range { revision, reply } = &txn.replies[1] else { panic!() };
     assert_eq!((*revision, reply.kvs[0].value.as_ref()), (4, &b"1"[..]));
 }
 

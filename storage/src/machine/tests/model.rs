@@ -1,7 +1,7 @@
 //! Model test: random programs on the machine and the naive store. Compares every reply and every retained revision.
 
-use meridian_domain::kv::{Delete, Order, RevisionBounds, Target};
-use meridian_domain::txn::{Compare, Operand, Relation};
+use meridian_core::kv::{Delete, Order, RevisionBounds, Target};
+use meridian_core::txn::{Compare, Operand, Relation};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
@@ -186,10 +186,7 @@ fn check(rig: &Rig, naive: &Naive, ranges: &[Range]) -> Result<(), TestCaseError
     prop_assert!(view.fault().is_none());
     let live = naive.range(&Range::of(Space::RAW, KeyRange::all())).unwrap().kvs;
     let bytes = live.iter().map(|kv| (kv.key.len() + kv.value.len() + 256) as u64).sum::<u64>();
-    prop_assert_eq!(
-        view.usage(),
-        meridian_domain::tenant::Usage { bytes, keys: live.len() as u64 }
-    );
+    prop_assert_eq!(view.usage(), meridian_core::tenant::Usage { bytes, keys: live.len() as u64 });
     prop_assert_eq!(view.leases(), naive.leases.keys().copied().collect::<Vec<_>>());
     for id in naive.leases.keys() {
         prop_assert_eq!(view.lease_keys(*id), naive.attached(*id));

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use meridian_domain::kv::{Delete, KeyValue, Order, Target};
-use meridian_domain::txn::{Compare, OpReply, Operand, TxnReply};
+use meridian_core::kv::{Delete, KeyValue, Order, Target};
+use meridian_core::txn::{Compare, OpReply, Operand, TxnReply};
 
 use super::*;
 use crate::row::RowPosition;

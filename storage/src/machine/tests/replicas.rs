@@ -1,8 +1,8 @@
 //! Members that apply the same entries reach the same state, regardless of when they publish, reclaim or restart.
 
-use meridian_domain::command::AdminCommand;
-use meridian_domain::name::TenantName;
-use meridian_domain::tenant::{Quota, Retention};
+use meridian_core::command::AdminCommand;
+use meridian_core::name::TenantName;
+use meridian_core::tenant::{Quota, Retention};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
@@ -25,7 +25,7 @@ fn records(steps: &[Step]) -> Vec<Bytes> {
             Step::Publish => Command::LeaseCheckpoint { remaining: vec![(1, i as i64), (9, 9)] },
             Step::Reclaim(budget) => Command::Admin(AdminCommand::Alarm {
                 member: *budget as u64,
-                kind: meridian_domain::command::AlarmKind::NoSpace,
+                kind: meridian_core::command::AlarmKind::NoSpace,
                 raised: i % 2 == 0,
             }),
         };

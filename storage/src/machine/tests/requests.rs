@@ -1,7 +1,7 @@
 //! Tests of request ids: a request is applied at most once.
 
-use meridian_domain::command::AdminCommand;
-use meridian_domain::limits::{REQUEST_ANSWER_BYTES_MAX, REQUEST_IDS_PER_TENANT};
+use meridian_core::command::AdminCommand;
+use meridian_core::limits::{REQUEST_ANSWER_BYTES_MAX, REQUEST_IDS_PER_TENANT};
 
 use super::*;
 
@@ -72,9 +72,9 @@ fn tenants_do_not_share_request_ids() {
     let mut rig = Rig::new();
     let create = |name: &str| {
         Command::Admin(AdminCommand::TenantCreate {
-            name: meridian_domain::name::TenantName::new(name).unwrap(),
-            quota: meridian_domain::tenant::Quota::default(),
-            retention: meridian_domain::tenant::Retention::default(),
+            name: meridian_core::name::TenantName::new(name).unwrap(),
+            quota: meridian_core::tenant::Quota::default(),
+            retention: meridian_core::tenant::Retention::default(),
         })
     };
     rig.run(create("other"));

@@ -1,13 +1,13 @@
 //! Tests of the rules revision: which changes increase it, and which plans become stale.
 
-use meridian_domain::access::document::{Location, encode};
-use meridian_domain::access::policy::AuthState;
-use meridian_domain::command::AdminCommand;
-use meridian_domain::kv::Delete;
-use meridian_domain::level;
-use meridian_domain::tenant::{Quota, Retention};
-use meridian_domain::txn::{Compare, Operand, Relation};
-use meridian_domain::view::ClusterView;
+use meridian_access::document::{Location, encode};
+use meridian_access::policy::AuthState;
+use meridian_core::command::AdminCommand;
+use meridian_core::kv::Delete;
+use meridian_core::level;
+use meridian_core::tenant::{Quota, Retention};
+use meridian_core::txn::{Compare, Operand, Relation};
+use meridian_core::view::ClusterView;
 
 use super::*;
 use crate::machine::key_writer::ROWS_MAX;
@@ -74,7 +74,7 @@ fn a_plan_made_under_older_rules_is_stale() {
     // The rules on the cluster are those of the tenant `default`.
     let create = || {
         Command::Admin(AdminCommand::TenantCreate {
-            name: meridian_domain::name::TenantName::new("b").unwrap(),
+            name: meridian_core::name::TenantName::new("b").unwrap(),
             quota: Quota::default(),
             retention: Retention::default(),
         })

@@ -1,8 +1,8 @@
 //! Tests of the exchange of two tenants.
 
-use meridian_domain::command::AdminCommand;
-use meridian_domain::name::TenantName;
-use meridian_domain::tenant::{Quota, Retention};
+use meridian_core::command::AdminCommand;
+use meridian_core::name::TenantName;
+use meridian_core::tenant::{Quota, Retention};
 
 use super::*;
 use crate::mvcc::exchange::{Work, first_beyond};

@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::key::Space;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::{LogId, Revision};
+use meridian_core::key::Space;
+use meridian_core::name::TenantId;
+use meridian_core::revision::{LogId, Revision};
 
 use super::*;
 use crate::disk::FaultyDisk;

@@ -1,11 +1,11 @@
 //! Tests of snapshots with audit trails (format 2).
 
-use meridian_domain::audit::record::Origin;
-use meridian_domain::command::{AdminCommand, Command, Guards, Proposal};
-use meridian_domain::kv::Put;
-use meridian_domain::stamp::Stamp;
-use meridian_domain::txn::{Op, Txn};
-use meridian_proto::record::proposal;
+use meridian_audit::record::Origin;
+use meridian_core::command::{AdminCommand, Command, Guards, Proposal};
+use meridian_core::kv::Put;
+use meridian_core::stamp::Stamp;
+use meridian_core::txn::{Op, Txn};
+use meridian_record::proposal;
 
 use super::*;
 use crate::machine::{Machine, Settings as MachineSettings};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::revision::Revision;
+use meridian_core::revision::Revision;
 
 use crate::watch::cursor::Cursor;
 use crate::watch::event::{Entry, EventOptions};

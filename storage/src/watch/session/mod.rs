@@ -17,8 +17,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::Waker;
 
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::revision::Revision;
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::revision::Revision;
 
 pub use self::batch::{Batch, Event, Step};
 use self::read::EntryRange;

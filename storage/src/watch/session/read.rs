@@ -6,9 +6,9 @@
 
 use std::sync::Arc;
 
-use meridian_domain::command::Commit;
-use meridian_domain::limits::WATCH_BATCH_REVISIONS_MAX;
-use meridian_domain::revision::Revision;
+use meridian_core::command::Commit;
+use meridian_core::limits::WATCH_BATCH_REVISIONS_MAX;
+use meridian_core::revision::Revision;
 
 use super::Session;
 use super::batch::{Batch, Step};

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use meridian_domain::command::{AdminCommand, JournalPosition, MemberRecord};
-use meridian_domain::kv::Delete;
+use meridian_core::command::{AdminCommand, JournalPosition, MemberRecord};
+use meridian_core::kv::Delete;
 
 use super::*;
 
@@ -222,8 +222,7 @@ fn checkpoints_move_forward_within_the_tree() {
     reply(&keep(6));
     assert_eq!(trail(&rig).checkpoint(), None, "an invalid checkpoint is not returned");
     let root = trail(&rig).root();
-    let note =
-        meridian_domain::audit::checkpoint::Checkpoint { origin: "test".into(), size: 6, root };
+    let note = meridian_audit::checkpoint::Checkpoint { origin: "test".into(), size: 6, root };
     let note = Bytes::from(note.note(&[]));
     rig.run(Command::Admin(AdminCommand::AuditCheckpoint {
         cluster: false,

@@ -4,14 +4,14 @@
 mod commands;
 mod tree;
 
-use meridian_domain::audit::proof;
-use meridian_domain::audit::record::{AuditAction, JournalPosition, Origin, Outcome, Record};
-use meridian_domain::audit::tree::{Hash, Tree, leaf_hash};
-use meridian_domain::command::{AdminCommand, AlarmKind};
-use meridian_domain::name::TenantName;
-use meridian_domain::tenant::{Quota, Retention};
-use meridian_domain::view::ClusterView;
-use meridian_proto::record::audit;
+use meridian_audit::proof;
+use meridian_audit::record::{AuditAction, JournalPosition, Origin, Outcome, Record};
+use meridian_audit::tree::{Hash, Tree, leaf_hash};
+use meridian_core::command::{AdminCommand, AlarmKind};
+use meridian_core::name::TenantName;
+use meridian_core::tenant::{Quota, Retention};
+use meridian_core::view::ClusterView;
+use meridian_record::audit;
 
 use super::*;
 use crate::audit::Trail;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use meridian_domain::audit::TILE_HASHES;
-use meridian_domain::command::AdminCommand;
+use meridian_audit::TILE_HASHES;
+use meridian_core::command::AdminCommand;
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -1,9 +1,9 @@
 //! Transactions in records.
 
 use bytes::Bytes;
-use meridian_domain::key::{KeyRange, RangeEnd, Space};
-use meridian_domain::kv::{Delete, Order, Put, Range, RevisionBounds, Target};
-use meridian_domain::txn::{Compare, Op, Operand, Relation, Txn};
+use meridian_core::key::{KeyRange, RangeEnd, Space};
+use meridian_core::kv::{Delete, Order, Put, Range, RevisionBounds, Target};
+use meridian_core::txn::{Compare, Op, Operand, Relation, Txn};
 
 use super::schema::{compare, op};
 use super::{NESTING_MAX, Unreadable, required, schema};

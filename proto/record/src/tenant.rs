@@ -1,9 +1,9 @@
 //! Tenants and members in records.
 
-use meridian_domain::command::MemberRecord;
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::stamp::Stamp;
-use meridian_domain::tenant::{Quota, Retention, TenantRecord};
+use meridian_core::command::MemberRecord;
+use meridian_core::name::{TenantId, TenantName};
+use meridian_core::stamp::Stamp;
+use meridian_core::tenant::{Quota, Retention, TenantRecord};
 
 use super::{Unreadable, required, schema};
 

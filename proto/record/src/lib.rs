@@ -18,16 +18,38 @@
 //!
 //! Decoded data is copied and does not share memory with the record. Otherwise a stored value of ten bytes could keep a
 //! log buffer of a megabyte in memory. The only exception is [`proposal::decode_shared`], for applying transactions.
+//!
+//! The crate also has the other messages that `storage` and `raft` need. It knows no feature, so
+//! that a change of one does not compile them again.
 
 pub mod answer;
+pub mod audit;
 pub mod proposal;
 mod tenant;
 mod txn;
+mod versioned;
 
-pub use meridian_api::record::{NESTING_MAX, Unreadable, audit, schema};
-use meridian_api::record::{
-    after_version, decode_all, decode_versioned, encode_versioned, required,
-};
+#[allow(rust_2018_idioms, clippy::all, clippy::pedantic, reason = "generated code")]
+mod generated {
+    /// The messages after the version byte.
+    pub mod schema {
+        include!(concat!(env!("OUT_DIR"), "/meridian.record.rs"));
+    }
+
+    /// The protocol between members.
+    pub mod peer {
+        include!(concat!(env!("OUT_DIR"), "/meridian.peer.rs"));
+    }
+
+    /// etcd's keys and events.
+    pub mod mvccpb {
+        include!(concat!(env!("OUT_DIR"), "/mvccpb.rs"));
+    }
+}
+
+pub use generated::{mvccpb, peer, schema};
+pub use versioned::{NESTING_MAX, Unreadable};
+use versioned::{after_version, decode_all, decode_versioned, encode_versioned, required};
 
 #[cfg(test)]
 mod tests;

@@ -2,18 +2,16 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use bytes::Bytes;
-use meridian_domain::command::{
+use meridian_core::command::{
     AdminCommand, AlarmKind, Command, Guards, MemberRecord, Proposal, Receipt, Reply, Verdict,
 };
-use meridian_domain::key::{KeyRange, RangeEnd, Space};
-use meridian_domain::kv::{
-    Delete, KeyValue, Order, Put, Range, RangeReply, RevisionBounds, Target,
-};
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::revision::LogId;
-use meridian_domain::stamp::{RequestId, Stamp};
-use meridian_domain::tenant::{Quota, Retention, TenantRecord};
-use meridian_domain::txn::{Compare, Op, OpReply, Operand, Relation, Txn, TxnReply};
+use meridian_core::key::{KeyRange, RangeEnd, Space};
+use meridian_core::kv::{Delete, KeyValue, Order, Put, Range, RangeReply, RevisionBounds, Target};
+use meridian_core::name::{TenantId, TenantName};
+use meridian_core::revision::LogId;
+use meridian_core::stamp::{RequestId, Stamp};
+use meridian_core::tenant::{Quota, Retention, TenantRecord};
+use meridian_core::txn::{Compare, Op, OpReply, Operand, Relation, Txn, TxnReply};
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;

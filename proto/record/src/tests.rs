@@ -4,15 +4,15 @@
 mod any;
 
 use bytes::Bytes;
-use meridian_domain::audit::record::Origin;
-use meridian_domain::command::{Command, Guards, Proposal, Receipt, Verdict};
-use meridian_domain::key::Space;
-use meridian_domain::kv::Put;
-use meridian_domain::level;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::LogId;
-use meridian_domain::stamp::{RequestId, Stamp};
-use meridian_domain::txn::{Op, Txn};
+use meridian_audit::record::Origin;
+use meridian_core::command::{Command, Guards, Proposal, Receipt, Verdict};
+use meridian_core::key::Space;
+use meridian_core::kv::Put;
+use meridian_core::level;
+use meridian_core::name::TenantId;
+use meridian_core::revision::LogId;
+use meridian_core::stamp::{RequestId, Stamp};
+use meridian_core::txn::{Op, Txn};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
@@ -107,7 +107,7 @@ fn decoded_values_share_no_memory_with_the_record() {
 fn only_transactions_share_the_memory_of_their_record() {
     let note = Bytes::from_static(b"a signed note");
     let checkpoint =
-        meridian_domain::command::AdminCommand::AuditCheckpoint { cluster: false, note, size: 1 };
+        meridian_core::command::AdminCommand::AuditCheckpoint { cluster: false, note, size: 1 };
     let checkpoint = Proposal { command: Command::Admin(checkpoint), ..put_proposal() };
     for (proposal, is_shared) in [(put_proposal(), true), (checkpoint, false)] {
         let record = proposal::encode(&proposal);

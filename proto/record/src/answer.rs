@@ -4,10 +4,10 @@
 //! change nothing and are not stored: a retry is evaluated again.
 
 use bytes::Bytes;
-use meridian_domain::command::{Receipt, Reply, Verdict};
-use meridian_domain::kv::{KeyValue, RangeReply};
-use meridian_domain::revision::LogId;
-use meridian_domain::txn::{OpReply, TxnReply};
+use meridian_core::command::{Receipt, Reply, Verdict};
+use meridian_core::kv::{KeyValue, RangeReply};
+use meridian_core::revision::LogId;
+use meridian_core::txn::{OpReply, TxnReply};
 
 use super::schema::answer::Reply as Body;
 use super::schema::op_reply;

@@ -1,12 +1,12 @@
 //! Proposals: one entry of the replicated log (`schema/record/proposal.proto`).
 
 use bytes::Bytes;
-use meridian_domain::audit::fact::Fact;
-use meridian_domain::audit::record::Origin;
-use meridian_domain::command::{AdminCommand, AlarmKind, Command, Guards, Proposal};
-use meridian_domain::level;
-use meridian_domain::name::TenantId;
-use meridian_domain::stamp::{RequestId, Stamp};
+use meridian_audit::fact::Fact;
+use meridian_audit::record::Origin;
+use meridian_core::command::{AdminCommand, AlarmKind, Command, Guards, Proposal};
+use meridian_core::level;
+use meridian_core::name::TenantId;
+use meridian_core::stamp::{RequestId, Stamp};
 
 use super::schema::proposal::Command as Body;
 use super::{

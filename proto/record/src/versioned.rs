@@ -1,17 +1,7 @@
-//! What all records share: a byte with the version, and then a message without unknown fields. Clients read the records of [`audit`];
-//! all others are in `meridian_proto::record`.
-
-pub mod audit;
+//! What all records share: a byte with the version, and then a message without unknown fields.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use prost::Message;
-
-/// The messages after the version byte.
-#[allow(missing_docs, rust_2018_idioms, unused_qualifications, clippy::all)]
-#[allow(clippy::pedantic, clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
-pub mod schema {
-    include!(concat!(env!("OUT_DIR"), "/meridian.record.rs"));
-}
 
 /// The maximum nesting of transactions in a record of version 1. It is larger than the limit for requests
 /// ([`meridian_core::limits::TXN_DEPTH_MAX`]) and part of the format: it must be the same on all members.
