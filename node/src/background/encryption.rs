@@ -316,7 +316,13 @@ pub async fn adopt(pipeline: &Pipeline, slots: &Bytes) -> Result<(), StepError> 
             Ok(())
         }
         Err(ChangeError::Keyring(KeyringError::NoSlotOfKey { .. })) => {
-            keyring.set_locked(Some(Locked::NoSlot));
+            // A reset may have replaced the slots and opened the keys meanwhile. It does so in this
+            // order, so they are read in the opposite one.
+            if keyring.locked() != Some(Locked::NoSlot)
+                && shared_keyring(pipeline)?.slots.as_ref() == Some(slots)
+            {
+                keyring.set_locked(Some(Locked::NoSlot));
+            }
             Ok(())
         }
         Err(error) => Err(error.into()),
