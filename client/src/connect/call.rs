@@ -365,7 +365,7 @@ impl Client {
         if is_repeatable && !self.has_one_member(call) {
             let first = self.inner().options.attempt_timeout;
             // A member does not continue where the previous one stopped: a longer computation needs a longer attempt.
-            let times = if call.is_planned { 1 << failures.min(10) } else { 1 };
+            let times = if call.is_planned || call.is_login { 1 << failures.min(10) } else { 1 };
             left.min(first.saturating_mul(times))
         } else {
             left

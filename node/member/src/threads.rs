@@ -46,7 +46,7 @@ pub fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
 }
 
 /// Lowers the priority of the calling thread. Only on Linux: other systems would lower that of the whole member.
-pub(crate) fn lower_priority(steps: i32) {
+fn lower_priority(steps: i32) {
     if cfg!(target_os = "linux")
         && let Err(error) = rustix::process::nice(steps)
     {

@@ -172,7 +172,7 @@ fn program() -> Vec<(TestCaller, &'static str, Value)> {
     all
 }
 
-/// Passwords are hashed with a low priority, so on a busy host a request can time out before it has done anything.
+/// Hashing a password is slow, so on a busy host a request can time out before it has done anything.
 async fn call_patiently(
     server: &Server,
     path: &str,

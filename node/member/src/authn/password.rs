@@ -2,13 +2,16 @@
 //!
 //! ```text
 //!   login --same user and password as another?--> shares its verification --------------------+
-//!     '-- no: queue per tenant, round robin --> threads, at most half the cores, niced ------> result
+//!     '-- no: queue per tenant, round robin --> threads, at most half the cores -------------> result
 //! ```
 //!
 //! Argon2id with 19 MiB, two passes and one lane (the minimum recommended by OWASP). The number of threads limits the
 //! concurrent hashes and thereby the memory. This is the only expensive work that unauthenticated clients can cause,
 //! and it must not affect authenticated ones. A login is rejected only if its queue is full. The threads are started
 //! with the first login.
+//!
+//! A thread pauses after a wrong password, so guesses get about half of its time. It has the usual
+//! priority, because logins would otherwise time out on a busy host.
 //!
 //! Services often log in with one account from many processes at once, after a restart or when their sessions expire
 //! together. Such logins share one verification, whether it is waiting or running. They are recognised by a keyed hash,
@@ -22,6 +25,7 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
 use argon2::{Algorithm, Argon2, Params, Version};
@@ -44,8 +48,8 @@ pub const BYTES_MAX: usize = 1024;
 const MEMORY_KIB: u32 = 19 * 1024;
 /// Number of passes.
 const PASSES: u32 = 2;
-/// Increment of the threads' nice value.
-const NICE: i32 = 5;
+/// The longest pause after a wrong password. A slower verification has already shared its core.
+const PAUSE_MAX: Duration = Duration::from_millis(50);
 /// The hash that is verified for unknown users. No known password matches it.
 const DUMMY_HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$bWVyaWRpYW4tbm9ib2R5cw$\
                        0Q5dE0q1Yk1V3nq0yq4t8m9b2c7l6k5j4h3g2f1e0dA";
@@ -279,12 +283,16 @@ impl Queues {
             }
             waiting.logins.insert(*sum, allowed);
         }
+        let began = Instant::now();
         let fits = matches_hash(password, stored_hash);
         let logins = self.waiting.lock().logins.remove(sum);
         for (number, login) in logins.into_iter().flatten().enumerate() {
             let is_first = number == 0;
             let verified = fits.map(|fits| Some(Verified { is_correct: fits, is_first }));
             let _ = login.result.send(verified);
+        }
+        if fits != Ok(true) {
+            std::thread::sleep(began.elapsed().min(PAUSE_MAX));
         }
     }
 }
@@ -311,7 +319,6 @@ fn start() -> Arc<Queues> {
 
 /// Runs until the member stops.
 fn serve(lines: &Queues) {
-    crate::threads::lower_priority(NICE);
     loop {
         let mut waiting = lines.waiting.lock();
         let job = loop {
