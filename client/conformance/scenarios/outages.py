@@ -167,7 +167,7 @@ def frozen_process(run: Run) -> None:
     adapter.wait_for_state("connected", 5.0)
     adapter.wait_for("changed", 5.0, value={"max_items": 2, "countries": []})
     time.sleep(0.5)
-    # gRPC has pings instead. One that is under way when the process stops has timed out when it continues.
+    # Rust may replace a connection whose ping was under way: see "Outages" in docs/clients/behaviour.md.
     if run.language.name != "rust":
         expect(relay.accepted, connections, "connections, since heartbeats were waiting in the socket")
 
