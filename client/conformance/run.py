@@ -2,9 +2,11 @@
 """Tests the clients of all languages against real members: see ``README.md``."""
 
 import argparse
+import contextlib
 import importlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -15,7 +17,6 @@ import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from datetime import date
 from pathlib import Path
 
 import frameworks
@@ -93,7 +94,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument(
         "--divide",
         action="store_true",
-        help="run scenarios that need much processor time with one language only, another one each day",
+        help="run scenarios that need much processor time with one language only, which the commit chooses",
     )
     parser.add_argument(
         "--slow", action="store_true", help="also run slow scenarios, and others with more faults and cases"
@@ -133,15 +134,37 @@ def print_list(files: list[Path], options: argparse.Namespace) -> None:
         print(f"{', '.join(map(str, one.numbers)):>10}  {language}{one.title}{' (slow)' if one.is_slow else ''}")
 
 
+def commit_id() -> str:
+    """The first digits of the commit under test, so that short and full ids agree. Zeros if it is unknown."""
+    commit = os.environ.get("CI_COMMIT")
+    if not commit:
+        commit = "0" * 7
+        with contextlib.suppress(OSError, subprocess.CalledProcessError):
+            command = ["git", "rev-parse", "HEAD"]
+            commit = subprocess.check_output(command, cwd=_HERE, stderr=subprocess.DEVNULL, text=True).strip()
+    if not re.fullmatch("[0-9a-fA-F]+", commit):
+        sys.exit(f"CI_COMMIT must be a hexadecimal id, not {commit!r}")
+    return commit[:7]
+
+
+def share(scenarios: list[Scenario], file: Path, files: list[Path]) -> list[Scenario]:
+    """The scenarios of one language, if each costly one runs with only one of them. Prints the choice."""
+    commit, place = commit_id(), sorted(files).index(file)
+    kept = [one for one in scenarios if not one.is_costly or place == (int(commit, 16) + one.numbers[0]) % len(files)]
+    costly = sorted(one.numbers[0] for one in kept if one.is_costly)
+    print(f"commit {commit}: {file.parent.name} runs the costly scenarios {costly}", flush=True)
+    return kept
+
+
 def plan(files: list[Path], options: argparse.Namespace, scratch: Path) -> list[tuple[Language, Scenario]]:
     """Builds the adapters, and returns what is to run, long scenarios first."""
-    pairs = []
-    today = date.today().toordinal()
-    for place, file in enumerate(files):
+    pairs: list[tuple[Language, Scenario]] = []
+    for file in files:
+        scenarios = selected(SCENARIOS + frameworks.of(file), options)
+        if options.divide:
+            scenarios = share(scenarios, file, files)
         language = Language.load(file, scratch / "adapters" / file.parent.name)
-        for one in selected(SCENARIOS + frameworks.of(file), options):
-            if not (options.divide and one.is_costly) or place == (today + one.numbers[0]) % len(files):
-                pairs.append((language, one))
+        pairs += [(language, one) for one in scenarios]
     return sorted(pairs, key=lambda pair: -pair[1].seconds)
 
 
@@ -155,7 +178,8 @@ def run_all(pairs: list[tuple[Language, Scenario]], session: Session, at_once: i
         return outcome
 
     with ThreadPoolExecutor(at_once) as pool:
-        outcomes = list(pool.map(finish, pairs))
+        outcomes = list(pool.map(finish, [pair for pair in pairs if not pair[1].runs_alone]))
+    outcomes += [finish(pair) for pair in pairs if pair[1].runs_alone]
     return repeat_failed(outcomes, {language.name: language for language, _ in pairs}, session)
 
 

@@ -30,18 +30,25 @@ class Scenario:
     """Whether it needs much processor time."""
     is_slow: bool = False
     """Whether it only runs with ``--slow``, or if it is named."""
+    runs_alone: bool = False
+    """Whether it runs after the others, because it must meet a time limit of the SDKs that no patience extends."""
 
 
 SCENARIOS: list[Scenario] = []
 
 
 def scenario(
-    *numbers: int, title: str, seconds: float = 2.0, is_costly: bool = False, is_slow: bool = False
+    *numbers: int,
+    title: str,
+    seconds: float = 2.0,
+    is_costly: bool = False,
+    is_slow: bool = False,
+    runs_alone: bool = False,
 ) -> Callable[[Callable[["Run"], None]], Callable[["Run"], None]]:
     """Adds a function to the list."""
 
     def add(run: Callable[["Run"], None]) -> Callable[["Run"], None]:
-        SCENARIOS.append(Scenario(numbers, title, run, seconds, is_costly, is_slow))
+        SCENARIOS.append(Scenario(numbers, title, run, seconds, is_costly, is_slow, runs_alone))
         return run
 
     return add

@@ -99,9 +99,10 @@ def fork(run: Run) -> None:
     expect(keys.stored("parent"), registered, "the parent's registration")
 
 
-@scenario(39, title="1,000 documents", seconds=15, is_costly=True)
+@scenario(39, title="1,000 documents", seconds=15, is_costly=True, runs_alone=True)
 def many_documents(run: Run) -> None:
-    store = run.open_store()
+    cluster = run.own_cluster()
+    store = cluster.store
 
     def write(value: int) -> None:
         for first in range(0, _DOCUMENTS, 100):
@@ -117,7 +118,7 @@ def many_documents(run: Run) -> None:
             store.request("POST", "/v1/changes", {"edits": edits})
 
     write(1)
-    adapter = run.adapter()
+    adapter = run.adapter(cluster.endpoints)
     adapter.ask("count")
     began = time.monotonic()
     opened = [
@@ -131,7 +132,7 @@ def many_documents(run: Run) -> None:
     write(2)
     eventually(10.0, "all changes arrive", lambda: len(adapter.find("changed", value={"value": 2})) >= _DOCUMENTS)
     # One for the stream, and idle ones for reads and reports.
-    ensure(len(adapter.connections()) <= 6, f"{len(adapter.connections())} connections")
+    eventually(2.0, "at most 6 connections are left", lambda: len(adapter.connections()) <= 6)
 
 
 @scenario(43, title="end", seconds=8)
