@@ -188,6 +188,16 @@ async fn the_automation_of_a_new_cluster_can_be_halted_at_once() {
     let api = Api { authority: member.authority() };
     let reason = json!({"cluster": true, "reason": "setup"});
     api.send("POST /v1/halt", &reason).await;
+    assert_eq!(api.get("/v1/halt").await["cluster"]["reason"], "setup");
+
+    let edits = json!([{"set_application": {"name": "shop", "state": {}}}]);
+    let due = json!({"id": "due", "edits": edits, "not_before_unix_ms": 1});
+    api.send("POST /v1/waiting", &due).await;
+    // Longer than the leader needs to apply a due change.
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    api.send("POST /v1/halt/resume", &reason).await;
+    assert_eq!(api.get("/v1/halt").await["missed"][0]["id"], "due");
+    api.send("POST /v1/waiting/due/apply", &Value::Null).await;
     member.stop().await;
 }
 

@@ -81,6 +81,24 @@ async fn each_step_of_a_change_is_one_message() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_message_says_that_an_approval_does_not_count() {
+    let test = Test::following_prod().await;
+    test.run("env change prod --approvals 1").await;
+    test.run("config set shop/limits /max 2 --propose=wide").await;
+    test.messages(["applied", "proposed"]).await;
+    for (name, role, counts) in [
+        ("lo", "meridian:approver --config --path defaults", false),
+        ("ap", "meridian:approver", true),
+    ] {
+        let approver = join(&test.secured, name, &[role]).await;
+        expect(&test.secured, &[(&approver, "change approve wide", "ok")]).await;
+        let [approved] = test.messages(["approved"]).await;
+        let warning = format!("the approval of user:{name} does not count for environment prod");
+        assert_eq!(approved["effect"].to_string().contains(&warning), !counts, "{approved}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_message_has_no_secret_and_nothing_that_its_subscriber_may_not_read() {
     let test = Test::following_prod().await;
     let folder = tempfile::tempdir().unwrap();

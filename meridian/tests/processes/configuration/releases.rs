@@ -179,7 +179,9 @@ fn the_data_directory_of_0_1_1_opens() {
     expect(&member, "token ci", "config get storefront/banner --env prod", true, "sale");
     // Nobody knows which environments the changes of the release have reached.
     expect(&member, "root", "compliance scope --env prod --add sox:icfr", true, "");
-    expect(&member, "aud", "compliance show C47 --from 2020-01-01", true, "incomplete");
+    for part in ["incomplete", "did not record which environments a change reached"] {
+        expect(&member, "aud", "compliance show C47", true, part);
+    }
 }
 
 #[test]
@@ -187,15 +189,29 @@ fn the_backup_of_0_1_1_is_restored() {
     let mut member = member_of_0_1_1();
     std::fs::remove_dir_all(member.dir.path().join("m")).unwrap();
     member.peer = PEER.into();
-    let member = restore(member, "0.1.1.snapshot");
+    // Without its signing key, the leader does not record the restore in the audit trail.
+    member.flags = &["--encryption", "--audit-key-file", "missing.pem"];
+    let mut member = restore(member, "0.1.1.snapshot");
     expect(&member, "root", "kv get greeting", true, "good morning");
     expect(&member, "token ci", "change apply approved", true, "");
     // What happened after the backup is lost, also for an auditor.
     expect(&member, "root", "compliance scope --env prod --add pci:cde", true, "");
-    for control in ["C35", "C38", "C40"] {
-        let line = format!("compliance show {control}");
-        expect(&member, "aud", &line, true, "the cluster was restored");
-    }
+    let reports_the_gap = |member: &Member| {
+        for control in ["C35", "C38", "C40"] {
+            let line = format!("compliance show {control}");
+            expect(member, "aud", &line, true, "the cluster was restored");
+        }
+    };
+    let is_recorded =
+        |member: &Member| run_as(member, "aud", "audit search").1.contains("continues");
+    reports_the_gap(&member);
+    assert!(!is_recorded(&member));
+
+    member.kill();
+    member.flags = &["--encryption", "--audit-checkpoint-interval", "200ms"];
+    member.spawn();
+    wait_until("the restore is recorded", || is_recorded(&member));
+    reports_the_gap(&member);
 }
 
 #[test]

@@ -58,6 +58,24 @@ fn an_upgrade_waits_for_the_operator() {
 }
 
 #[test]
+fn the_list_of_exceptions_says_that_it_waits_for_the_upgrade() {
+    let mut member = member_of_0_1_1();
+    member.spawn();
+    expect(&member, "root", "access bind add root meridian:on-call", true, "");
+    let emergency = |value: u32| {
+        let set = format!("config set checkout/limits /max_items {value} --env prod");
+        expect(&member, "root", &format!("{set} --break-glass -m outage-{value}"), true, "");
+    };
+    let notice = "only listed from `meridian upgrade finish` on";
+    emergency(11);
+    expect(&member, "root", "change exceptions", true, notice);
+    expect(&member, "root", "upgrade finish --yes", true, "finished the upgrade");
+    emergency(12);
+    let (_, listed) = run_as(&member, "root", "change exceptions");
+    assert!(listed.contains("outage-12") && !listed.contains(notice), "{listed}");
+}
+
+#[test]
 fn an_upgrade_finishes_by_itself_and_a_restart_does_not_delay_that() {
     let mut member = member_of_the_second_release();
     member.spawn();
