@@ -148,8 +148,7 @@ fn blocks(section: &str, language: &str) -> Vec<String> {
 
 /// The variables for a clock that is 25 hours ahead.
 fn second_day() -> String {
-    let variables =
-        crate::preloaded::faked_clock("25h").map(|(name, value)| format!("{name}={value}"));
+    let variables = crate::clock::ahead_by("25h").map(|(name, value)| format!("{name}={value}"));
     format!("export {}", variables.join(" "))
 }
 

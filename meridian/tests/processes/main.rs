@@ -11,6 +11,9 @@
     reason = "a test fails by panicking"
 )]
 
+mod audit;
+#[path = "../host/clock.rs"]
+mod clock;
 mod cluster;
 mod configuration;
 mod controls;
@@ -21,13 +24,22 @@ mod first_day;
 mod healing;
 mod live;
 mod long_computations;
+#[path = "../host/ports.rs"]
 mod ports;
 mod preloaded;
 mod production;
 mod quickstart;
 mod rotation;
-mod trail;
+
+use std::os::unix::fs::DirBuilderExt as _;
 
 /// A variable for every server. A new member writes the first file of its log before it is ready, and the default size takes
 /// seconds on a busy disk.
 pub const SMALL_LOG: (&str, &str) = ("MERIDIAN_WAL_SEGMENT_BYTES", "4194304");
+
+/// Lets a new member found its cluster at once. Otherwise it first listens for an existing one, for
+/// two election timeouts.
+pub fn permit_founding(data_dir: &std::path::Path) {
+    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir).unwrap();
+    std::fs::write(data_dir.join("found-cluster"), "").unwrap();
+}

@@ -75,7 +75,7 @@ async fn pending_writes_survive_the_loss_of_the_leader_and_take_effect_once() {
         }
         revisions
     });
-    tokio::time::sleep(Duration::from_millis(30)).await;
+    eventually("the first writes", || cluster.member(follower).get("w003")).await;
     cluster.kill(leader).await;
     let revisions = writing.await.unwrap();
     // There is only one writer: each write creates the next revision, none is lost and none is applied twice.

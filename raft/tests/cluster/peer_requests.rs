@@ -1,15 +1,13 @@
 //! Requests as another member sends them, on a real peer connection: what a working leader never sends.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use bytes::Bytes;
 use meridian_proto::peer::{self, HelloRefusal, Lane, append_response::Outcome, envelope::Body};
 use meridian_raft::network::connection::Connection;
 use meridian_raft::network::dial::{self, DialError};
 use meridian_raft::{Location, NewMember};
+use std::sync::Arc;
 
-use crate::harness::{Cluster, put, soon, url};
+use crate::harness::{Cluster, eventually, put, soon, url};
 
 /// The id of the member that these tests act as.
 const STRANGER: u64 = 0xbad;
@@ -76,8 +74,8 @@ async fn a_member_with_a_full_disk_still_informs_a_former_leader_of_the_new_term
     let full = cluster.follower().await;
     cluster.member(full).put("a", "1").await.unwrap();
     cluster.homes[full].disk.fill(true);
-    // The free space is checked a few times per second.
-    tokio::time::sleep(Duration::from_millis(600)).await;
+    let is_noticed = || cluster.replica(full).status().full_disks.contains(&cluster.homes[full].id);
+    eventually("the full disk to be noticed", || is_noticed().then_some(())).await;
     let term = cluster.replica(full).status().term;
     let connection = connect(&cluster, full, Lane::Entries).await;
     let entries_of = |term| {

@@ -63,6 +63,16 @@ async fn roles(cluster: &Cluster) -> (Vec<u64>, Vec<u64>) {
     (voters.into_iter().map(|peer| peer.id).collect(), learners)
 }
 
+/// Waits until each member has got a heartbeat. Only heartbeats say whose disk is full.
+async fn all_get_heartbeats(cluster: &Cluster) {
+    let follower = &cluster.homes[cluster.follower().await];
+    for is_full in [true, false] {
+        follower.disk.fill(is_full);
+        let knows = |at| cluster.replica(at).status().full_disks.contains(&follower.id) == is_full;
+        eventually("heartbeats", || (0..cluster.homes.len()).all(knows).then_some(())).await;
+    }
+}
+
 /// With such an election timeout, only an early election replaces the leader in time.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_hung_voter_does_not_delay_the_replacement_of_a_dead_leader() {
@@ -72,6 +82,10 @@ async fn a_hung_voter_does_not_delay_the_replacement_of_a_dead_leader() {
         settings.election_timeout_ms = 10_000;
     });
     cluster.start_all().await;
+    // A leader needs only a majority. But all followers must notice the end of its heartbeat
+    // connection, and their logs must not change while they choose the candidate.
+    all_get_heartbeats(&cluster).await;
+    cluster.converge().await;
     let hung = cluster.follower().await;
     cluster.kill(hung).await;
     // Its process accepts connections and answers nothing.

@@ -246,12 +246,8 @@ impl Runner {
 
     async fn restart(&mut self, days: &str) {
         self.stop().await;
-        let folders = std::fs::read_dir("/usr/lib").into_iter().flatten().flatten();
-        let mut libraries = folders.map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"));
-        let library = libraries.find(|library| library.exists()).expect("libfaketime is installed");
-        self.address =
-            std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
-        let (url, data) = (format!("http://{}", self.address), self.dir.path().join("data"));
+        let (url, data) = (crate::ports::url("http"), self.dir.path().join("data"));
+        self.address = url.replace("http://", "");
         let mut command = Command::new(env!("CARGO_BIN_EXE_meridian"));
         command.args([
             "server",
@@ -262,10 +258,7 @@ impl Runner {
             &url,
         ]);
         command.args(["--listen-peer-urls", "http://127.0.0.1:0", "--data-dir"]).arg(data);
-        command
-            .env("LD_PRELOAD", library)
-            .env("FAKETIME", format!("+{days}d"))
-            .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+        command.envs(crate::clock::ahead_by(&format!("{days}d")));
         self.process = Some(command.stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap());
         within_timeout(async {
             while tokio::net::TcpStream::connect(&self.address).await.is_err()

@@ -20,11 +20,28 @@ fn of<T>(tenant: &'static str, message: T) -> Request<T> {
     request
 }
 
-/// A gauge of a member.
-async fn gauge(cluster: &Cluster, i: usize, name: &str) -> i64 {
+/// The numbers of waiting writes of a member, and of its writes in flight.
+async fn writes(cluster: &Cluster, i: usize) -> [i64; 2] {
     let text = cluster.http(i, "/metrics").await;
-    let line = text.lines().find_map(|line| line.strip_prefix(name));
-    line.unwrap().trim().parse().unwrap()
+    ["meridian_node_writes_waiting ", "meridian_node_writes_in_flight "].map(|name| {
+        let line = text.lines().find_map(|line| line.strip_prefix(name));
+        line.unwrap().trim().parse().unwrap()
+    })
+}
+
+/// Three members with the longest election timeout. While the followers are stopped, the leader
+/// stays, and its requests do not time out. It founds the cluster alone, because a second attempt
+/// of an election would take as long.
+async fn patient_cluster() -> Cluster {
+    let mut cluster = Cluster::prepare(3);
+    crate::permit_founding(&cluster.members[0].data);
+    let founder = cluster.members[0].peer_url.clone();
+    for i in 0..3 {
+        let join: &[&str] = if i == 0 { &[] } else { &["--join", &founder] };
+        cluster.run(i, &[&["--election-timeout", "50000"], join].concat());
+        assert!(cluster.ready(i).await);
+    }
+    cluster
 }
 
 /// The local revision of a tenant on a member.
@@ -51,9 +68,7 @@ async fn flood(cluster: &Cluster, i: usize) -> JoinSet<Result<Response<PutRespon
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_backlog_of_a_tenant_does_not_delay_a_put_of_another() {
-    // Nothing is committed while the followers are stopped, and the long election timeout keeps the leader.
-    let slow = ["--election-timeout", "5000", "--heartbeat-interval", "500"];
-    let cluster = Cluster::start(3, &slow).await;
+    let cluster = patient_cluster().await;
     let leader = cluster.leader().await;
     let followers = [1, 2].map(|other| (leader + other) % 3);
     let mut tenants = TenantServiceClient::new(cluster.connect(leader).await.unwrap());
@@ -67,10 +82,7 @@ async fn the_backlog_of_a_tenant_does_not_delay_a_put_of_another() {
     }
     let mut backlog = flood(&cluster, leader).await;
     let cluster = &cluster;
-    let sum = async || {
-        let waiting = gauge(cluster, leader, "meridian_node_writes_waiting ").await;
-        waiting + gauge(cluster, leader, "meridian_node_writes_in_flight ").await
-    };
+    let sum = async || writes(cluster, leader).await.iter().sum::<i64>();
     // The sum may include proposals of the member itself.
     let backlog_size = until("the whole backlog", || async {
         let sum = sum().await;
@@ -105,7 +117,7 @@ async fn the_backlog_of_a_tenant_does_not_delay_a_put_of_another() {
         cluster.signal(i, Signal::CONT);
     }
     until("no write is waiting", || async {
-        let waiting = gauge(cluster, leader, "meridian_node_writes_waiting ").await;
+        let [waiting, _] = writes(cluster, leader).await;
         (waiting == 0).then_some(())
     })
     .await;

@@ -39,6 +39,9 @@ impl Cluster {
     /// Starts a cluster with `count` members and waits until each of them answers a linearizable read.
     pub async fn start(count: usize, flags: &[&str]) -> Self {
         Self::start_with(count, |cluster, i| {
+            if count == 1 {
+                crate::permit_founding(&cluster.members[i].data);
+            }
             let initial = cluster.initial_cluster();
             cluster.run(i, &[&["--initial-cluster", &initial], flags].concat());
         })
@@ -283,6 +286,9 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         for i in 0..self.members.len() {
+            if std::thread::panicking() {
+                eprintln!("the log of m{i}:\n{}", self.log(i));
+            }
             self.kill(i);
         }
     }

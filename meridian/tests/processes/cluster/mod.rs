@@ -12,7 +12,7 @@ mod leadership;
 mod live_instances;
 mod local_reads;
 mod login;
-mod members;
+pub mod members;
 mod membership;
 mod metrics;
 mod placement;

@@ -43,6 +43,7 @@ impl Drop for Member {
 impl Member {
     fn start() -> Self {
         let mut member = Self::planned();
+        crate::permit_founding(&member.dir.path().join("m"));
         member.spawn();
         member
     }

@@ -2,12 +2,13 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
+use meridian_proto::peer::LogNote;
+use prost::Message as _;
+
+use crate::cluster::members::until;
 use crate::healing::processes::Processes;
 
-/// Longer than members need to learn how far the logs of the others are, and to store that.
-const UNTIL_KNOWN: Duration = Duration::from_millis(2_500);
 const ABSTAINS: &str = "has lost entries that were on its disk";
 
 fn copy(from: &Path, to: &Path) {
@@ -23,10 +24,40 @@ fn take_copy(cluster: &mut Processes, at: usize) -> PathBuf {
     path
 }
 
+/// How far the log of the member `id` is, according to the note in a data directory.
+fn noted_index(data: &Path, id: u64) -> Option<u64> {
+    // `storage/src/wal/note.rs` describes the two slots of the file.
+    let file = std::fs::read(data.join("wal/note")).ok()?;
+    let notes = file.chunks(4096).filter_map(|slot| {
+        let length = u32::from_le_bytes(slot.get(12..16)?.try_into().ok()?) as usize;
+        LogNote::decode(slot.get(16..16 + length)?).ok()
+    });
+    let logs = notes.flat_map(|note| note.durable_logs);
+    logs.filter(|log| log.member == id).map(|log| log.index).max()
+}
+
+/// Waits until member `at` has noted that the member `other` has all entries.
+async fn until_noted(cluster: &Processes, at: usize, other: usize) {
+    until("the note is current", || async {
+        let (own, other) = (cluster.status(at).await?, cluster.status(other).await?);
+        let noted = noted_index(&cluster.members[at].data, other.header?.member_id)?;
+        (noted >= own.raft_index.max(other.raft_index)).then_some(())
+    })
+    .await;
+}
+
 /// Member 2 stops first. Then members 0 and 1 commit more and are killed, and member 1 gets the copy.
 async fn roll_back_member_1(cluster: &mut Processes) {
-    let old = take_copy(cluster, 1);
-    tokio::time::sleep(UNTIL_KNOWN).await;
+    cluster.stop(1);
+    let old = cluster.dir.path().join("copy");
+    copy(&cluster.members[1].data, &old);
+    let copied = cluster.status(cluster.leader().await).await.unwrap().raft_index;
+    cluster.start_member(1);
+    until("the start adds an entry", || async {
+        cluster.status(1).await.filter(|status| status.raft_index > copied)
+    })
+    .await;
+    until_noted(cluster, 2, 1).await;
     cluster.stop(2);
     cluster.fill(0, "paid", 9).await;
     cluster.meridian(0, &["defrag"]);
@@ -81,7 +112,8 @@ async fn copies_of_different_ages_continue_with_the_newest_one() {
     let mut cluster = Processes::start(3);
     let old = [take_copy(&mut cluster, 1), take_copy(&mut cluster, 2)];
     cluster.fill(0, "paid", 9).await;
-    tokio::time::sleep(UNTIL_KNOWN).await;
+    until_noted(&cluster, 0, 1).await;
+    until_noted(&cluster, 0, 2).await;
     (0..3).for_each(|at| cluster.kill(at));
     [cluster.members[1].data, cluster.members[2].data] = old;
     cluster.spawn(0);

@@ -94,17 +94,13 @@ async fn a_member_that_may_have_lost_its_vote_waits_for_all_other_voters() {
     cluster.kill(stopped);
     cluster.spawn(damaged);
     let waiting = "waiting for every other voter";
-    let deadline = std::time::Instant::now() + crate::healing::processes::TIMEOUT;
-    while !cluster.log_text(damaged).contains(waiting) {
-        assert!(std::time::Instant::now() < deadline, "{}", cluster.log_text(damaged));
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    cluster.logs(damaged, waiting).await;
     let note = std::fs::read_to_string(recovering(&cluster, damaged)).unwrap();
     assert!(note.starts_with("lost "), "{note:?}");
     // The member still waits after a restart.
     cluster.kill(damaged);
     cluster.spawn(damaged);
-    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    cluster.logs(damaged, waiting).await;
     assert!(!cluster.is_ready(damaged));
     cluster.spawn(stopped);
     cluster.ready(damaged);

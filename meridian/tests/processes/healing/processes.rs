@@ -81,6 +81,9 @@ impl Processes {
     /// Starts `count` members and waits until all of them are ready.
     pub fn start(count: usize) -> Self {
         let mut cluster = Self::prepare(count, "http");
+        if count == 1 {
+            crate::permit_founding(&cluster.members[0].data);
+        }
         cluster.start_all();
         cluster
     }
@@ -96,8 +99,7 @@ impl Processes {
 
     /// Starts an initial member that founds its cluster although others are down.
     pub fn spawn_as_founder(&mut self, at: usize) {
-        std::fs::create_dir_all(&self.members[at].data).unwrap();
-        File::create(self.members[at].data.join("found-cluster")).unwrap();
+        crate::permit_founding(&self.members[at].data);
         self.spawn(at);
     }
 
@@ -197,7 +199,7 @@ impl Processes {
             .arg("server")
             .args(flags)
             .envs([crate::SMALL_LOG])
-            .envs(member.clock_ahead.into_iter().flat_map(crate::preloaded::faked_clock))
+            .envs(member.clock_ahead.into_iter().flat_map(crate::clock::ahead_by))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::from(log))

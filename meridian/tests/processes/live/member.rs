@@ -43,6 +43,7 @@ impl Member {
             peer: crate::ports::url("http"),
             child: None,
         };
+        crate::permit_founding(&member.dir.path().join("m"));
         member.spawn();
         member
     }
@@ -178,12 +179,14 @@ pub fn is_ready(client: &str) -> bool {
 
 /// Waits until a condition is true.
 pub fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    // Most conditions run a command, which takes more time of a processor than this pause.
-    const PAUSE: Duration = Duration::from_millis(100);
+    const PAUSE_MAX: Duration = Duration::from_millis(250);
     let deadline = Instant::now() + TIMEOUT;
+    let mut began = Instant::now();
     while !is_so() {
         assert!(Instant::now() < deadline, "timeout: {what}");
-        std::thread::sleep(PAUSE);
+        // Many conditions run a command, and must leave the processors to the members.
+        std::thread::sleep((4 * began.elapsed()).clamp(POLL_INTERVAL, PAUSE_MAX));
+        began = Instant::now();
     }
 }
 

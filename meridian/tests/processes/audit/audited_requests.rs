@@ -20,8 +20,8 @@ use meridian_proto::record::audit;
 use tonic::transport::Channel;
 use tonic::{Code, Request};
 
+use crate::audit::storm::{log_in, retry_until_done, trail_of, user, wait_for_trails, with};
 use crate::healing::processes::{Processes, TIMEOUT};
-use crate::trail::storm::{log_in, retry_until_done, trail_of, user, wait_for_trails, with};
 
 /// Enables authentication. Returns a connection and the sessions of `root` and of `eve`, who may only read audit
 /// trails.

@@ -20,6 +20,7 @@ use rand::{Rng, SeedableRng};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 
+use crate::cluster::members::until;
 use crate::healing::processes::{Processes, TIMEOUT};
 
 const WRITERS: usize = 4;
@@ -159,6 +160,16 @@ async fn write(
     }
 }
 
+/// Waits for further writes that are acknowledged, or rejected if they are not permitted.
+async fn more_writes(results: &Mutex<WriteResults>, is_permitted: bool) {
+    let count = || {
+        let results = results.lock();
+        if is_permitted { results.acknowledged.len() } else { results.rejected.len() }
+    };
+    let wanted = count() + WRITERS * if is_permitted { 25 } else { 5 };
+    until("more writes", || async { (count() >= wanted).then_some(()) }).await;
+}
+
 /// The local trail of the tenant on a member.
 async fn trail(channel: &Channel, token: &str) -> Result<Vec<(u64, Vec<u8>)>, Status> {
     trail_of(channel, token, v1::AuditTailRequest::default()).await
@@ -267,7 +278,7 @@ async fn the_trail_is_complete_despite_revocations_and_kills() {
     for round in 0..KILLS {
         let at = random.random_range(0..3);
         let other = AuthClient::new(channels[(at + 1) % 3].clone());
-        tokio::time::sleep(Duration::from_millis(700)).await;
+        more_writes(&results, round % 2 == 0).await;
         permit(&other, &root, round % 2 == 1).await;
         tokio::time::sleep(Duration::from_millis(random.random_range(0..300))).await;
         cluster.kill(at);
@@ -275,7 +286,7 @@ async fn the_trail_is_complete_despite_revocations_and_kills() {
         cluster.start_member(at);
     }
     permit(&auth, &root, true).await;
-    tokio::time::sleep(Duration::from_millis(500)).await;
+    more_writes(&results, true).await;
     stop.store(true, Ordering::Relaxed);
     for task in tasks {
         task.await.unwrap();
