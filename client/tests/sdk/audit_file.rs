@@ -1,5 +1,4 @@
 //! Export files of the audit trail: an unchanged file is valid, a changed one is not.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests")]
 
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 use bytes::Bytes;

@@ -2,9 +2,7 @@
 //! in every process. The full test is `chaos simulate --kept --seeds 300`.
 //!
 //! The first of these tests builds the simulator (see `chaos/src/simulate.rs`), so they run only on request: `cargo
-//! test --workspace --test simulation -- --ignored`. `.ci/release` does this.
-
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
+//! test --workspace --test faults simulation -- --ignored`. `.ci/release` does this.
 
 use std::process::Command;
 

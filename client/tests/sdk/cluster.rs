@@ -1,6 +1,5 @@
 //! Starts real etcd processes on loopback for a test.
 
-use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -23,22 +22,20 @@ impl Etcd {
     /// Starts a cluster and waits until all members are ready.
     pub async fn start(size: usize) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let ports: Vec<u16> = free_ports(size * 2);
-        let peers: Vec<String> =
-            ports[size..].iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
+        let peers: Vec<String> = (0..size).map(|_| crate::ports::url("http")).collect();
         let cluster: Vec<String> =
             peers.iter().enumerate().map(|(i, peer)| format!("m{i}={peer}")).collect();
         let mut etcd = Self { members: vec![], folder };
-        for i in 0..size {
-            let endpoint = format!("http://127.0.0.1:{}", ports[i]);
+        for (i, peer) in peers.iter().enumerate() {
+            let endpoint = crate::ports::url("http");
             let data = etcd.folder.path().join(format!("m{i}"));
             let flags = [
                 ("--name", format!("m{i}")),
                 ("--data-dir", data.display().to_string()),
                 ("--listen-client-urls", endpoint.clone()),
                 ("--advertise-client-urls", endpoint.clone()),
-                ("--listen-peer-urls", peers[i].clone()),
-                ("--initial-advertise-peer-urls", peers[i].clone()),
+                ("--listen-peer-urls", peer.clone()),
+                ("--initial-advertise-peer-urls", peer.clone()),
                 ("--initial-cluster", cluster.join(",")),
                 ("--log-level", "error".into()),
             ];
@@ -109,10 +106,4 @@ impl Drop for Etcd {
     fn drop(&mut self) {
         (0..self.members.len()).for_each(|member| self.kill(member));
     }
-}
-
-/// Returns free ports. All are bound at the same time, so that they differ.
-fn free_ports(count: usize) -> Vec<u16> {
-    let held: Vec<_> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-    held.iter().map(|listener| listener.local_addr().unwrap().port()).collect()
 }

@@ -2,15 +2,12 @@
 //!
 //! If etcd is not installed, these tests are ignored.
 
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::expect_used, reason = "tests")]
-
-mod cluster;
-
 use std::collections::HashSet;
 use std::time::Duration;
 
-use cluster::Etcd;
 use meridian_client::{Client, Compare, Delete, Event, Keys, Kind, Options, Put, Range, Watch};
+
+use crate::cluster::Etcd;
 
 /// Reads events up to and including the one with this key. Panics if the watch ends.
 async fn events_until(watch: &mut Watch, key: &str) -> Vec<Event> {

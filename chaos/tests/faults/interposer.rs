@@ -1,12 +1,5 @@
 //! The library between a member and its disk: it keeps flushed data and loses the rest like a real disk.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
-
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -46,7 +39,7 @@ async fn flushed_data_remains_and_unflushed_data_is_lost_by_whole_sectors() {
         std::fs::create_dir(&data).unwrap();
         let interposer = Interposer::build(&root, 1, false).unwrap();
         let mut member = Command::new(std::env::current_exe().unwrap())
-            .args(["--ignored", "--exact", "write_and_wait"])
+            .args(["--ignored", "--exact", "interposer::write_and_wait"])
             .env(FOLDER, &root)
             .envs(interposer.variables(0, &data))
             .stdout(Stdio::null())

@@ -3,8 +3,6 @@
 //! The server applies every put, but its first response to each one is a timeout, so the outcome is unknown to the
 //! client. As Meridian, the server deduplicates by request id.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::collections::HashSet;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};

@@ -1,8 +1,6 @@
 //! Short runs of real processes, one for each kind of fault. The binary under test is built with the workspace and is next to this
 //! test's own. `.ci/release` runs all scenarios for longer, also with faults of different kinds after each other.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
-
 use std::path::PathBuf;
 use std::time::Duration;
 
