@@ -34,7 +34,7 @@ pub use meridian_configuration::change;
 pub use meridian_core::shell;
 pub use meridian_core::{
     actor, changes, codec, command, epoch, hex, key, level, limits, name, rejection, rejections,
-    revision, stamp, swap, tenant, txn, view, words,
+    revision, stamp, swap, tenant, text, time, txn, view, words,
 };
 pub use meridian_cost as cost;
 pub use meridian_drift as drift;

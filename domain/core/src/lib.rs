@@ -16,6 +16,8 @@ pub mod level;
 pub mod limits;
 pub mod revision;
 pub mod shell;
+pub mod text;
+pub mod time;
 pub mod words;
 
 pub mod actor;

@@ -1,0 +1,42 @@
+//! Shortening texts, always at the boundary of a character.
+
+/// Enough to recognise a name. The input of a request can be megabytes long.
+const EXCERPT_CHARS_MAX: usize = 80;
+
+/// The first `chars_max` characters.
+pub fn first_chars(text: &str, chars_max: usize) -> &str {
+    text.char_indices().nth(chars_max).and_then(|(end, _)| text.get(..end)).unwrap_or(text)
+}
+
+/// The characters that fit into `bytes_max` bytes.
+pub fn first_bytes(text: &str, bytes_max: usize) -> &str {
+    text.get(..text.floor_char_boundary(bytes_max)).unwrap_or_default()
+}
+
+/// The first `chars_max` characters, followed by `…` if the text has more.
+pub fn shorten(text: &str, chars_max: usize) -> String {
+    let kept = first_chars(text, chars_max);
+    if kept.len() < text.len() { format!("{kept}…") } else { text.to_owned() }
+}
+
+/// The part of an unchecked input that an error message repeats: its first 80 characters.
+pub fn excerpt(text: &str) -> &str {
+    first_chars(text, EXCERPT_CHARS_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_character_is_split() {
+        assert_eq!([0, 2, 3, 9].map(|max| first_chars("äöü", max)), ["", "äö", "äöü", "äöü"]);
+        assert_eq!([1, 3, 4, 9].map(|max| first_bytes("äöü", max)), ["", "ä", "äö", "äöü"]);
+        assert_eq!(excerpt(&"ä".repeat(81)), "ä".repeat(80));
+    }
+
+    #[test]
+    fn only_a_shortened_text_ends_with_an_ellipsis() {
+        assert_eq!([2, 3].map(|max| shorten("äöü", max)), ["äö…", "äöü"]);
+    }
+}
