@@ -33,7 +33,11 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("domain/access", &["core"]),
     ("domain/audit", &["core"]),
     ("domain/compliance", &["core", "access", "audit", "configuration", "secret-value"]),
-    ("domain/configuration", &["core", "schema", "access", "alert-rules", "secret-value", "flags"]),
+    (
+        "domain/configuration",
+        &["core", "schema", "access", "alert-rules", "secret-value", "flags", "format"],
+    ),
+    ("domain/format", &["core"]),
     ("domain/flags", &[]),
     ("domain/flag-import", &["flags"]),
     ("domain/flag-edit", &["core", "access", "configuration", "flags"]),

@@ -23,12 +23,10 @@
 //!
 //! Deliberately absent: clocks and random numbers (they are data in a change), and authentication.
 
-pub mod pointer;
-pub mod value;
+pub use meridian_format::{self as format, pointer, value};
 
 pub mod order;
 
-pub mod format;
 pub mod merge;
 pub mod rejection;
 

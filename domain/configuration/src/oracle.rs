@@ -1,12 +1,18 @@
 //! Test oracles: a naive implementation of merging, and generators of random values.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
+// Items of tests cannot be imported from another crate.
+#[path = "../../format/src/arbitrary.rs"]
+mod arbitrary;
+
+pub use self::arbitrary::any_value;
+
 use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::merge::{KNOCKOUT, Strategies, Strategy as MergeStrategy};
 use crate::pointer::Pointer;
-use crate::value::{Number, OWN_VALUE, Object, Value};
+use crate::value::{OWN_VALUE, Object, Value};
 
 /// Merges layers pairwise, lowest first, exactly as documented and without optimisations.
 pub fn naive_merge(layers: &[Value], strategies: &Strategies) -> Option<Value> {
@@ -89,35 +95,6 @@ fn merge_onto(
         }
         other => Some(other.clone()),
     }
-}
-
-fn any_name() -> impl Strategy<Value = String> {
-    prop_oneof![8 => "[a-c]", 1 => Just(String::new()), 2 => "\\PC{0,3}"]
-}
-
-/// Values with few different names, so that layers overlap.
-pub fn any_value() -> impl Strategy<Value = Value> {
-    let leaf = prop_oneof![
-        2 => Just(Value::Null),
-        1 => any::<bool>().prop_map(Value::Bool),
-        1 => "-?(0|[1-9][0-9]{0,3})(\\.[0-9]{1,2})?([eE][+-]?[0-9])?"
-            .prop_map(|text| Value::Number(Number::parse(&text).unwrap())),
-        2 => "(--)?[a-c]".prop_map(|text| Value::text(&text)),
-        1 => "\\PC{0,6}".prop_map(|text| Value::text(&text)),
-        1 => any::<char>().prop_map(|c| Value::text(&c.to_string())),
-    ];
-    leaf.prop_recursive(4, 24, 4, |inner| {
-        prop_oneof![
-            1 => vec(inner.clone(), 0..4).prop_map(Value::List),
-            3 => vec((any_name(), inner), 0..5).prop_map(|members| {
-                let mut object = Object::default();
-                for (name, value) in members {
-                    object.set(&name, value);
-                }
-                Value::Object(object)
-            }),
-        ]
-    })
 }
 
 /// Strategies for paths with the same few names.

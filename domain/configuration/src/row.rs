@@ -146,18 +146,6 @@ pub(crate) fn split_content(state: &[u8]) -> (&[u8], Option<&[u8]>) {
     (parts.next().unwrap_or_default(), parts.next())
 }
 
-/// The values of a layer, encoded as JSON in one line.
-impl Encoding for Value {
-    fn write(&self, writer: &mut Writer) {
-        writer.fixed_bytes(crate::format::json::write_in_order(self).as_bytes());
-    }
-
-    // Not used, because `decode` parses the whole text.
-    fn read(_: &mut Reader<'_>) -> Option<Self> {
-        None
-    }
-}
-
 impl RowState for Value {
     const KIND: &'static str = "content";
 

@@ -164,7 +164,6 @@ text_encoding! {
         Some(noun) => Some(SchemaRef::Catalogue(noun.into())),
         None => SchemaRef::parse(text).ok(),
     };
-    Format: |format: &Format| format.name(), Format::named;
 }
 
 impl RowState for SchemaState {

@@ -10,7 +10,6 @@ use crate::change::owned::AppliedFile;
 use crate::key::Key;
 use crate::layer::Layer;
 use crate::name::SecretName;
-use crate::pointer::Pointer;
 use crate::row::{RowState, last_text, sized};
 use crate::source::present;
 use crate::time::When;
@@ -49,7 +48,6 @@ encoding! {
 }
 
 text_encoding! {
-    Pointer: Pointer::to_string, Pointer::parse;
     SecretName: SecretName::to_string, |text: &str| text.parse().ok();
 }
 
@@ -97,6 +95,7 @@ mod tests {
     use super::*;
     use crate::layer::Place;
     use crate::name::{Application, ChangeId, Document, Environment, FreezeName, RevisionLabel};
+    use crate::pointer::Pointer;
     use crate::row::{ApplicationState, EnvironmentState, FreezeState, RetentionState};
     use crate::value::Value;
 

@@ -24,12 +24,7 @@ const ROUNDS_MAX: usize = 3;
 const EDITS_MAX: usize = 1_000;
 
 /// Edits a text that has the value `old`. Returns the new text and its value, which equals `new`.
-pub(crate) fn patch(
-    format: Format,
-    text: &str,
-    old: &Value,
-    new: &Value,
-) -> Option<(String, Value)> {
+pub fn patch(format: Format, text: &str, old: &Value, new: &Value) -> Option<(String, Value)> {
     let has_crlf = text.contains("\r\n") && format != Format::Text;
     let mut text = if has_crlf { text.replace("\r\n", "\n") } else { text.to_owned() };
     let mut found = old.clone();
@@ -54,7 +49,7 @@ pub(crate) fn patch(
 }
 
 /// As [`patch`], with a new text. `None` if the format cannot express the value.
-pub(crate) fn render(format: Format, new: &Value) -> Option<(String, Value)> {
+pub fn render(format: Format, new: &Value) -> Option<(String, Value)> {
     let text = write(format, new)?;
     let found = format.read(text.as_bytes()).ok()?;
     is_wanted(format, &found, new).then_some((text, found))

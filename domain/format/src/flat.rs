@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use meridian_core::revision::Revision;
 
-use crate::format::{self, NameTree};
+use crate::NameTree;
 use crate::pointer::Pointer;
 use crate::value::{Object, Value};
 
@@ -279,10 +279,10 @@ fn nest_with_own_values(properties: &Properties) -> Option<Value> {
     let mut names = NameTree::default();
     for (name, value) in properties {
         let steps = steps(name).into_iter().map(|step| match step {
-            Step::Member(member) => format::Step::Member(member.into()),
-            Step::Element(index) => format::Step::Element(index),
+            Step::Member(member) => crate::Step::Member(member.into()),
+            Step::Element(index) => crate::Step::Element(index),
         });
-        let steps: Vec<format::Step> = steps.collect();
+        let steps: Vec<crate::Step> = steps.collect();
         names.insert(&steps, value.clone()).ok()?;
     }
     names.value().ok()
@@ -377,7 +377,7 @@ fn finish(tree: Tree) -> Value {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use crate::format::json;
+    use crate::json;
 
     use super::*;
 

@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use std::ops::Range;
 use std::sync::Arc;
 
-use meridian_core::limits;
+use meridian_core::{codec, limits};
 
 use super::{Bounds, ParseError, ParserLimits};
 use crate::value::{Number, Object, Value};
@@ -457,6 +457,18 @@ pub(super) fn write_string(text: &mut String, string: &str) {
     text.push('"');
 }
 
+/// The values of a layer, encoded as JSON in one line.
+impl codec::Encoding for Value {
+    fn write(&self, writer: &mut codec::Writer) {
+        writer.fixed_bytes(write_in_order(self).as_bytes());
+    }
+
+    // Not used, because a row parses its whole text at once.
+    fn read(_: &mut codec::Reader<'_>) -> Option<Self> {
+        None
+    }
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -464,7 +476,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::oracle::any_value;
+    use crate::arbitrary::any_value;
 
     fn fault(text: &str) -> (usize, usize) {
         let fault = read(text.as_bytes()).unwrap_err();

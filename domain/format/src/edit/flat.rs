@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{Splices, with_last_break, write};
-use crate::format::{Assignment, Format, Step, dotenv, properties};
 use crate::value::Value;
+use crate::{Assignment, Format, Step, dotenv, properties};
 
 pub(super) fn patch(format: Format, text: String, old: &Value, new: &Value) -> Option<String> {
     let assignments = |text: &str| match format {

@@ -146,20 +146,21 @@ impl Object {
     }
 
     /// Creates an object from members that are sorted and unique.
-    pub(super) fn from_sorted(members: Vec<Member>) -> Self {
+    pub(crate) fn from_sorted(members: Vec<Member>) -> Self {
         debug_assert!(members.is_sorted_by(|(a, _), (b, _)| a < b));
         Self { members, order: None }
     }
 
     /// As [`Self::from_sorted`], with a number for each member that is larger for those that were written later.
-    pub(super) fn from_ranked(members: Vec<Member>, ranks: Vec<u32>) -> Self {
+    pub fn from_ranked(members: Vec<Member>, ranks: Vec<u32>) -> Self {
         let end = ranks.iter().max().map_or(0, |last| last.saturating_add(1));
         let order = (!ranks.is_sorted()).then(|| Box::new(Order { ranks, end }));
         Self { order, ..Self::from_sorted(members) }
     }
 
     /// An object with the same order and other values. `members` has the names of [`Self::iter`].
-    pub(super) fn with_members(&self, members: Vec<Member>) -> Self {
+    #[must_use]
+    pub fn with_members(&self, members: Vec<Member>) -> Self {
         debug_assert_eq!(members.len(), self.len());
         Self { members, order: self.order.clone() }
     }
@@ -173,17 +174,17 @@ impl Object {
     }
 
     /// A number below [`Self::ranks_end`] that is larger for members that were written later.
-    pub(super) fn rank(&self, name: &str) -> Option<u32> {
+    pub fn rank(&self, name: &str) -> Option<u32> {
         let at = self.find(name).ok()?;
         self.order.as_ref().map_or(Some(at as u32), |order| order.ranks.get(at).copied())
     }
 
-    pub(super) fn ranks_end(&self) -> u32 {
+    pub fn ranks_end(&self) -> u32 {
         self.order.as_ref().map_or(self.len() as u32, |order| order.end)
     }
 
     /// The value of the member [`OWN_VALUE`].
-    pub(super) fn own_value(&self) -> Option<&Value> {
+    pub fn own_value(&self) -> Option<&Value> {
         // The empty name sorts first.
         let (name, value) = self.members.first()?;
         (**name == *OWN_VALUE).then_some(value)
@@ -332,7 +333,7 @@ impl Value {
     }
 
     /// Marks the content of a layer as flat names, as in properties: a value and the names below it do not replace each
-    /// other if they are in different layers. The mark is an empty object without a name; [`crate::merge`] omits it.
+    /// other if they are in different layers. The mark is an empty object without a name; merging omits it.
     pub fn mark_flat_names(&mut self) {
         if let Self::Object(object) = self
             && object.own_value().is_none()
@@ -351,7 +352,7 @@ impl Value {
     }
 
     /// The name of the mark if there is one ([`Self::mark_flat_names`]).
-    pub(super) fn flat_names(&self) -> Option<&Arc<str>> {
+    pub fn flat_names(&self) -> Option<&Arc<str>> {
         let (name, value) = self.as_object()?.iter().next()?;
         (**name == *OWN_VALUE && *value == Self::empty()).then_some(name)
     }
@@ -383,7 +384,7 @@ impl Value {
     }
 
     /// The value after one step of a pointer.
-    pub(super) fn step(&self, step: &str) -> Option<&Self> {
+    pub fn step(&self, step: &str) -> Option<&Self> {
         match self {
             Self::Object(object) => object.get(step),
             Self::List(list) => list.get(index(step)?),
@@ -500,7 +501,7 @@ impl Value {
     }
 
     /// The same without the values in a list or an object.
-    pub(crate) fn own_bytes(&self) -> usize {
+    pub fn own_bytes(&self) -> usize {
         match self {
             Self::Null | Self::Bool(_) | Self::List(_) => 0,
             Self::Number(number) => number.literal().len(),
@@ -557,7 +558,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
-    use crate::format::json::read;
+    use crate::json::read;
 
     fn at(pointer: &str) -> Pointer {
         Pointer::parse(pointer).unwrap()

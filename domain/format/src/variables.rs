@@ -153,7 +153,7 @@ fn name(prefix: Option<&str>, pointer: &Pointer, naming: Naming) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
-    use crate::format::json;
+    use crate::json;
 
     fn of(text: &str, prefix: Option<&str>) -> Result<Vec<String>, String> {
         let value = json::read(text.as_bytes()).unwrap();

@@ -9,6 +9,10 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Pointer(Vec<Arc<str>>);
 
+meridian_core::text_encoding! {
+    Pointer: Pointer::to_string, Pointer::parse;
+}
+
 impl Pointer {
     /// The whole document.
     pub const fn root() -> Self {
@@ -61,7 +65,7 @@ impl Pointer {
 }
 
 /// A name as a step of a pointer.
-pub(crate) fn escape(step: &str) -> Cow<'_, str> {
+pub fn escape(step: &str) -> Cow<'_, str> {
     if step.contains('~') || step.contains('/') {
         Cow::Owned(step.replace('~', "~0").replace('/', "~1"))
     } else {

@@ -1,4 +1,4 @@
-//! File formats: parsing and writing documents.
+//! The [values](value) of documents, and their file formats: parsing, writing and [editing](edit).
 //!
 //! ```text
 //!   json         RFC 8259                       files may have comments and last commas
@@ -14,10 +14,15 @@
 //!
 //! Size, depth and number of values are bounded during parsing. Errors have a line and a column. Writing fails if the
 //! format cannot express the document (`null` in TOML, a list at the top level of properties).
+//!
+//! Deliberately absent: layers, references and schemas, which are in `meridian_configuration`.
+
+pub mod pointer;
+pub mod value;
 
 mod comments;
 pub mod dotenv;
-pub(crate) mod edit;
+pub mod edit;
 pub mod encoding;
 pub mod flat;
 pub mod json;
@@ -74,7 +79,7 @@ pub struct ParseError {
 
 impl ParseError {
     /// Creates an error at a byte offset of a text.
-    pub(super) fn at(text: &str, byte: usize, why: impl Into<Box<str>>) -> Self {
+    fn at(text: &str, byte: usize, why: impl Into<Box<str>>) -> Self {
         let mut byte = byte.min(text.len());
         while !text.is_char_boundary(byte) {
             byte -= 1;
@@ -87,6 +92,10 @@ impl ParseError {
             why: why.into(),
         }
     }
+}
+
+meridian_core::text_encoding! {
+    Format: |format: &Format| format.name(), Format::named;
 }
 
 impl Format {
@@ -277,5 +286,7 @@ impl Bounds {
     }
 }
 
+#[cfg(test)]
+mod arbitrary;
 #[cfg(test)]
 mod tests;

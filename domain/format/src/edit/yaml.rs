@@ -13,8 +13,8 @@ use std::sync::Arc;
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
 
 use super::{Action, Child, Splices, align, with_last_break};
-use crate::format::yaml::{write, write_flow};
 use crate::value::{Object, Value};
+use crate::yaml::{write, write_flow};
 
 pub(super) fn patch(text: String, old: &Value, new: &Value) -> Option<String> {
     let text = with_last_break(text);

@@ -102,6 +102,6 @@ fn edit_elements(item: &mut Item, actions: Vec<Action<'_>>) -> Option<()> {
 /// Converts a value by its text, so that numbers keep their literals.
 fn inline(value: &Value) -> Option<toml_edit::Value> {
     let mut text = String::new();
-    crate::format::toml::inline(&mut text, value, &[]).ok()?;
+    crate::toml::inline(&mut text, value, &[]).ok()?;
     text.parse().ok()
 }

@@ -4,7 +4,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::oracle::any_value;
+use crate::arbitrary::any_value;
 
 fn json(text: &str) -> Value {
     json::read(text.as_bytes()).unwrap()

@@ -287,8 +287,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::format::json;
-    use crate::format::variables::Case;
+    use crate::json;
+    use crate::variables::Case;
 
     fn shown(text: &str) -> String {
         json::write(&read(text.as_bytes()).unwrap())

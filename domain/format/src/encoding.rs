@@ -160,7 +160,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
-    use crate::format::{Format, json};
+    use crate::{Format, json};
 
     #[test]
     fn every_format_is_read_in_every_encoding_of_windows() {
