@@ -2,8 +2,8 @@
 
 use meridian_access::description::{Describe, Description};
 
+use crate::change::guard::exception_uses::ReviewException;
 use crate::change::guard::exchange::{ExchangeStep, RecordExchange};
-use crate::change::guard::uses::ReviewException;
 use crate::change::review::AddRemark;
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};

@@ -8,14 +8,14 @@ use meridian_core::words::Words;
 
 use crate::binding::rows::{SchemaRef, SchemaState};
 use crate::change::WaitingChange;
-use crate::change::affected::DocumentVariants;
-use crate::change::blast::Effect;
-use crate::change::guard::uses::ExceptionUse;
+use crate::change::affected_environments::SecretEffect;
+use crate::change::affected_instances::DocumentVariants;
+use crate::change::guard::exception_uses::ExceptionUse;
 use crate::change::history::ChangedRow;
-use crate::change::notes::Note;
+use crate::change::impact::Effect;
 use crate::change::plan::ReachedEnvironment;
+use crate::change::plan_notes::Note;
 use crate::change::protection::Restrictions;
-use crate::change::reached::SecretEffect;
 use crate::change::set::ChangeSet;
 use crate::explain::Leaf;
 use crate::format::Format;
@@ -432,7 +432,7 @@ pub struct ChangePreview {
     pub effects_shown: Vec<Disclosure>,
     /// The number of effective documents that were checked.
     pub checked: usize,
-    /// The affected documents with their variants, for [`crate::change::affected`].
+    /// The affected documents with their variants, for [`crate::change::affected_instances`].
     pub documents: DocumentVariants,
     pub violations: Vec<Violation>,
     /// The secrets of which environments would get another version, as far as the caller may see them.

@@ -8,10 +8,10 @@ use meridian_access::principal::Caller;
 use meridian_access::request::{Call, KeyRanges, Read, Required};
 use meridian_configuration::binding::BoundSchema;
 use meridian_configuration::binding::defaults::with_defaults;
-use meridian_configuration::change::blast::Effect;
 use meridian_configuration::change::diff::{Difference, diff, state_as_value};
 use meridian_configuration::change::draft::apply_edits;
 use meridian_configuration::change::history::ChangedRow;
+use meridian_configuration::change::impact::Effect;
 use meridian_configuration::change::plan::dry_run;
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::key::Key;
@@ -241,7 +241,7 @@ impl Read for EditDrift {
         let edited = Resolver::new(&draft);
         let mut exceptions = ExceptionReader::new(view, call.now_ms);
         let mut report = DriftReport::default();
-        for effect in dry.blast.effects {
+        for effect in dry.impact.effects {
             let Effect { application, document, target, before, after } = effect;
             // The same schemas for both sides: a new default alone is no difference.
             let bound = schemas(&edited, &application, &document, &target)?;

@@ -6,7 +6,7 @@
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
 use meridian_configuration::change::diff::{self, Difference};
-use meridian_configuration::change::guard::uses;
+use meridian_configuration::change::guard::exception_uses;
 use meridian_configuration::change::history::{self, ChangedRow, HistoryEntry};
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Layer;
@@ -93,7 +93,7 @@ impl Read for FlagHistory {
         }
         for FlagChange { entry, .. } in &mut found.changes {
             if !entry.record.bypassed.is_empty() {
-                entry.exception = uses::find(&reader, &entry.change, entry.at_ms)?;
+                entry.exception = exception_uses::find(&reader, &entry.change, entry.at_ms)?;
             }
         }
         Ok(found)

@@ -15,7 +15,7 @@ use meridian_configuration::change::plan::{
     author, commit_for, propose_for, read_waiting, scale_for,
 };
 use meridian_configuration::change::set::{ChangeSet, Edit};
-use meridian_configuration::change::{ChangeOperation, standing::Mandate};
+use meridian_configuration::change::{ChangeOperation, reauthorization::Mandate};
 use meridian_configuration::layer::Target;
 use meridian_configuration::name::{Application, ChangeId};
 use meridian_configuration::paths::any_key;

@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, KeyRanges, Read, Required};
-use meridian_configuration::change::blast::blast;
-use meridian_configuration::change::budget::{self, BudgetRestriction, Restriction};
+use meridian_configuration::change::error_budget::{self, BudgetRestriction, Restriction};
+use meridian_configuration::change::impact::impact;
 use meridian_configuration::change::plan::read_waiting;
 use meridian_configuration::change::{draft, protection};
 use meridian_configuration::name::ChangeId;
@@ -114,7 +114,7 @@ fn strongest_restriction(
 ) -> Result<Option<BudgetRestriction>, Rejection> {
     let mut found: Option<BudgetRestriction> = None;
     for place in &stored.documents {
-        let restriction = budget::find(view, &place.application, place.environment.as_ref())?;
+        let restriction = error_budget::find(view, &place.application, place.environment.as_ref())?;
         if restriction.as_ref().map(|it| it.restriction) > found.as_ref().map(|it| it.restriction) {
             found = restriction;
         }
@@ -159,8 +159,8 @@ pub(crate) fn obstacle(
             return Ok(false);
         }
         // The guard lets remedies pass.
-        let Ok(blast) = blast(&draft, &|_| false) else { return Ok(true) };
-        Ok(!protection::restrictions(&draft, &blast, now_ms)?.freezes.is_empty())
+        let Ok(impact) = impact(&draft, &|_| false) else { return Ok(true) };
+        Ok(!protection::restrictions(&draft, &impact, now_ms)?.freezes.is_empty())
     };
     let is_declined = waiting.objections().next().is_some();
     let is_frozen =

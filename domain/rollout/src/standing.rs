@@ -1,10 +1,10 @@
 //! Whether the person behind a rollout may still apply its change.
 //!
 //! A rollout continues for hours or days in the name of the person who started it, or resumed it last. Like a scheduled change
-//! ([`meridian_configuration::change::standing`]), it must not if this person was removed meanwhile or lost the permission. Then
+//! ([`meridian_configuration::change::reauthorization`]), it must not if this person was removed meanwhile or lost the permission. Then
 //! instances keep their values until somebody else resumes the rollout. Nothing prevents its abort.
 
-use meridian_configuration::change::standing;
+use meridian_configuration::change::reauthorization;
 use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
 use meridian_core::{actor, level};
@@ -23,7 +23,7 @@ pub(crate) fn lapse(
         return Ok(None);
     }
     let (who, since) = (&stored.responsible.author, stored.responsible.revision);
-    let lapse = standing::of_applicant(view, &stored.change, who, since, now_ms)?;
+    let lapse = reauthorization::of_applicant(view, &stored.change, who, since, now_ms)?;
     let who = actor::name(who);
     Ok(lapse.map(|lapse| format!("{who}, who started or resumed it, {}", lapse.text()).into()))
 }

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
-use meridian_configuration::change::budget::{self as restrictions, BudgetRestriction};
+use meridian_configuration::change::error_budget::{self as restrictions, BudgetRestriction};
 use meridian_configuration::name::{Application, Environment};
 use meridian_configuration::paths::any_key;
 use meridian_configuration::visibility::Visibility;

@@ -1,6 +1,6 @@
 //! Approvals, freezes, schedules, reverting changes, and the guards of a plan.
 
-use meridian_domain::change::affected::AffectedInstances;
+use meridian_domain::change::affected_instances::AffectedInstances;
 use meridian_domain::change::permissions::{self, ApplyPermissions};
 use meridian_domain::change::review::{AddRemark, REMARKS_MAX};
 use meridian_domain::change::set::schema::SchemaEdit;

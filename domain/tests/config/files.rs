@@ -1,7 +1,7 @@
 //! The order and the files of layers in changes.
 
-use meridian_domain::change::clean::Cleaner;
 use meridian_domain::change::credentials;
+use meridian_domain::change::history_redaction::Cleaner;
 use meridian_domain::config::row::RowState as _;
 use meridian_domain::config::source::{Content, STATE_BYTES_MAX, Source};
 use meridian_domain::config::value::Value;

@@ -35,8 +35,8 @@ mod trees;
 
 use meridian_domain::access::Principal;
 use meridian_domain::answer::answer;
-use meridian_domain::change::blast::blast_within;
 use meridian_domain::change::draft::apply_edits;
+use meridian_domain::change::impact::impact_within;
 use meridian_domain::change::set::{ChangeSet, Edit, Scope};
 use meridian_domain::change::{ChangeOperation, ConfigIntent};
 use meridian_domain::config::format::json;
@@ -417,7 +417,7 @@ fn documents_above_the_limit_can_be_changed_but_not_grow() {
         let mut draft = Draft::over(&reader);
         let edit = path("shop/limits@defaults", pointer, value);
         apply_edits(&mut draft, &[edit], &by).unwrap();
-        code(blast_within(&draft, &|_| true, values_max))
+        code(impact_within(&draft, &|_| true, values_max))
     };
     // The document has 6 values in 5 environments (one is none) and 2 regions.
     assert_eq!(change("/retry/times", "4", 40), "accepted");

@@ -1,8 +1,8 @@
 //! Secrets: versions, references in documents, permissions, and credentials in ordinary configuration. The tests seal nothing:
 //! planning does not look into a ciphertext.
 
-use meridian_domain::change::clean::Cleaner;
 use meridian_domain::change::credentials::{credentials, replace};
+use meridian_domain::change::history_redaction::Cleaner;
 use meridian_domain::change::set::Edit;
 use meridian_domain::command::AlarmKind;
 use meridian_domain::config::key::{Key, RowKind};

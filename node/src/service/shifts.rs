@@ -6,7 +6,7 @@ use std::sync::Arc;
 use meridian_domain::alert::documents::ESCALATION;
 use meridian_domain::alert::documents::schedule::Shift;
 use meridian_domain::alert::request::{CompareShifts, ComparedShift};
-use meridian_domain::change::blast::Effect;
+use meridian_domain::change::impact::Effect;
 use meridian_domain::config::binding::plain_json;
 use meridian_domain::config::query::{ChangePreview, Disclosure};
 use meridian_domain::config::value::Value;

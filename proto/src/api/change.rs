@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 use meridian_domain::actor;
-use meridian_domain::change::blast::Effect;
+use meridian_domain::change::applied_files::AppliedFile;
 use meridian_domain::change::diff::{self, Difference};
-use meridian_domain::change::files;
-use meridian_domain::change::guard::elsewhere::ExternalReview;
+use meridian_domain::change::diff_lines::Line;
+use meridian_domain::change::guard::external_review::ExternalReview;
 use meridian_domain::change::history::{ChangedRow, HistoryEntry};
-use meridian_domain::change::lines::Line;
-use meridian_domain::change::owned::AppliedFile;
+use meridian_domain::change::impact::Effect;
+use meridian_domain::change::layer_files;
 use meridian_domain::change::review::{Remark, Verdict};
 use meridian_domain::change::set::secret::SecretEdit;
 use meridian_domain::change::set::{ChangeSet, Edit, Scope};
@@ -363,8 +363,8 @@ fn file_difference(
 ) -> Result<Option<v1::ChangeDifference>, ConfigRejection> {
     let content = |state: &Option<Bytes>| state.as_deref().map(Content::decode).transpose();
     let (before, after) = (content(&item.before)?, content(&item.after)?);
-    Ok(files::file_lines(before.as_ref(), after.as_ref()).map(|lines| v1::ChangeDifference {
-        path: files::FILE_PATH.into(),
+    Ok(layer_files::file_lines(before.as_ref(), after.as_ref()).map(|lines| v1::ChangeDifference {
+        path: layer_files::FILE_PATH.into(),
         lines: lines.into_iter().filter(|_| shown == Disclosure::Full).map(line).collect(),
         before: None,
         after: None,
@@ -384,7 +384,7 @@ fn item(item: &ChangedRow, values: Disclosure) -> Result<v1::ChangeItem, ConfigR
         let (before, after) = (shown(&item.before)?, shown(&item.after)?);
         let (all, file) = match key {
             Key::Content(_) => (
-                files::diff_with_order(before.as_ref(), after.as_ref()),
+                layer_files::diff_with_order(before.as_ref(), after.as_ref()),
                 file_difference(item, values)?,
             ),
             _ => (diff::diff(before.as_ref(), after.as_ref()), None),

@@ -172,20 +172,20 @@ impl Validate {
             )
         })?;
         let mut violations: Vec<api::ChangeViolation> =
-            outcome.blast.violations.iter().map(meridian_proto::api::change::violation).collect();
+            outcome.impact.violations.iter().map(meridian_proto::api::change::violation).collect();
         let each = violations.iter().map(|violated| {
             json!({"document": violated.document, "target": violated.target, "path": violated.path,
                 "layer": violated.layer, "rule": violated.rule, "value": violated.value})
         });
         let each: Vec<_> = each.collect();
-        let json = json!({"checked": outcome.blast.checked, "violations": each});
+        let json = json!({"checked": outcome.impact.checked, "violations": each});
         out.show(&json, |out| {
             desired.sources.name_in_violations(&mut violations);
             show_violations(out, &violations)?;
             if violations.is_empty() {
                 out.line(format!(
                     "{count} edits, {} effective documents: valid",
-                    outcome.blast.checked
+                    outcome.impact.checked
                 ))?;
             }
             Ok(())

@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use meridian_configuration::change::blast::Effect;
-use meridian_configuration::change::{standing, summary};
+use meridian_configuration::change::impact::Effect;
+use meridian_configuration::change::{reauthorization, summary};
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Place;
 use meridian_configuration::name::{Application, Environment};
@@ -105,16 +105,16 @@ pub(super) fn messages(
     each.map(|followed| followed.notification(&reader, occurrence, now_ms)).collect()
 }
 
-fn concerns(Occurrence { rows, blast, .. }: &Occurrence) -> Vec<Concern> {
+fn concerns(Occurrence { rows, impact, .. }: &Occurrence) -> Vec<Concern> {
     let mut found = vec![];
     let mut add = |part, application: Option<&Application>, environment: Option<&Environment>| {
         let (application, environment) = (application.cloned(), environment.cloned());
         found.push(Concern { part, application, environment, is_general: false });
     };
-    for (at, effect) in blast.effects.iter().enumerate() {
+    for (at, effect) in impact.effects.iter().enumerate() {
         add(Part::Effect(at), Some(&effect.application), effect.target.environment.as_ref());
     }
-    for (at, secret) in blast.secrets.iter().enumerate() {
+    for (at, secret) in impact.secrets.iter().enumerate() {
         add(Part::Secret(at), Some(&secret.name.application), secret.environment.as_ref());
     }
     let mut general = vec![];
@@ -129,9 +129,9 @@ fn concerns(Occurrence { rows, blast, .. }: &Occurrence) -> Vec<Concern> {
             Key::Freeze(_) => {
                 general.push(Concern { part, application, environment: None, is_general: true });
             }
-            _ if blast.reached.is_empty() => add(part, application.as_ref(), None),
+            _ if impact.reached.is_empty() => add(part, application.as_ref(), None),
             _ => {
-                for environment in &blast.reached {
+                for environment in &impact.reached {
                     add(part, application.as_ref(), environment.as_ref());
                 }
             }
@@ -231,7 +231,7 @@ impl Followed<'_> {
     fn differences(
         &self,
         reader: &RowReader<'_>,
-        Occurrence { rows, blast, has_references, approvals, .. }: &Occurrence,
+        Occurrence { rows, impact, has_references, approvals, .. }: &Occurrence,
         now_ms: u64,
     ) -> Result<Vec<String>, Rejection> {
         let (mut lines, mut documents) = (Lines::default(), BTreeSet::new());
@@ -239,7 +239,7 @@ impl Followed<'_> {
         for (examined, (part, authors)) in self.parts.iter().enumerate() {
             match *part {
                 Part::Effect(at) => {
-                    let Some(effect) = blast.effects.get(at) else { continue };
+                    let Some(effect) = impact.effects.get(at) else { continue };
                     documents.insert((&effect.application, &effect.document));
                     lines.is_incomplete |= examined >= EFFECTS_MAX;
                     if examined < EFFECTS_MAX {
@@ -254,7 +254,7 @@ impl Followed<'_> {
                     }
                 }
                 Part::Secret(at) => {
-                    let Some(secret) = blast.secrets.get(at) else { continue };
+                    let Some(secret) = impact.secrets.get(at) else { continue };
                     let after =
                         secret.after.as_ref().map(|it| format!("version {}", it.version.number));
                     let text = format!(
@@ -298,7 +298,7 @@ fn may_read(
     let at = effective_path(&effect.application, &effect.document, &effect.target);
     let required = Requirements::from_iter([path(Verb::Read, at)]);
     for WriteStamp { author, revision, .. } in authors {
-        if standing::of_actor(view, author, *revision, &required, now_ms)?.is_some() {
+        if reauthorization::of_actor(view, author, *revision, &required, now_ms)?.is_some() {
             return Ok(false);
         }
     }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
-use meridian_configuration::change::news;
+use meridian_configuration::change::recent_activity;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
 use meridian_core::revision::Revision;
@@ -76,7 +76,7 @@ impl Read for ReadMessages {
         if !self.documents.is_valid_for(view)? {
             return Ok(Messages { until: self.after, has_more: true, ..Messages::default() });
         }
-        let (all, until) = news::after(view, self.after, CHANGES_MAX)?;
+        let (all, until) = recent_activity::after(view, self.after, CHANGES_MAX)?;
         let ended = (self.rollouts)(view, self.after)?;
         let revisions = all.iter().map(|it| it.revision).chain(ended.iter().map(|it| it.revision));
         let mut revisions: Vec<Revision> = revisions.filter(|at| *at <= until).collect();

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use meridian_access::reach::Exception;
-use meridian_configuration::change::blast::Blast;
 use meridian_configuration::change::guard::is_kill_switch;
 use meridian_configuration::change::history::HistoryEntry;
-use meridian_configuration::change::news::{News, NewsEffect, Subject};
+use meridian_configuration::change::impact::Impact;
+use meridian_configuration::change::recent_activity::{News, NewsEffect, Subject};
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Layer;
@@ -38,7 +38,7 @@ pub(super) struct Occurrence {
     /// The events under which it can be followed: a kill switch is also an applied change.
     pub events: Vec<ChangeEvent>,
     pub rows: Vec<Key>,
-    pub blast: Blast,
+    pub impact: Impact,
     /// See [`NewsEffect::has_references`].
     pub has_references: bool,
     /// See [`NewsEffect::approvals`].
@@ -47,7 +47,7 @@ pub(super) struct Occurrence {
 
 impl Occurrence {
     pub(super) fn of_news(view: &dyn View, news: &News, now_ms: u64) -> Self {
-        let NewsEffect { rows, blast, has_references, uncounted, approvals } =
+        let NewsEffect { rows, impact, has_references, uncounted, approvals } =
             news.effect(view, now_ms);
         let id = news.change.to_string();
         let (mut change, mut link) = (id.clone(), format!("changes?waiting={id}"));
@@ -70,7 +70,7 @@ impl Occurrence {
             Subject::Applied(past) => {
                 link = format!("changes?applied={id}");
                 let why = with_ticket(&past.record.reason, &past.record.ticket);
-                (events_of_record(news.exception(), &rows, &blast), why, decisions(past))
+                (events_of_record(news.exception(), &rows, &impact), why, decisions(past))
             }
             Subject::Secret(_) => {
                 if let Some(Key::Secret(name)) = rows.first() {
@@ -89,7 +89,7 @@ impl Occurrence {
             lines: lines.into_iter().map(Into::into).collect(),
             link: link.into(),
         };
-        Self { message, events, rows, blast, has_references, approvals }
+        Self { message, events, rows, impact, has_references, approvals }
     }
 
     pub(super) fn of_rollout(ended: &EndedRollout) -> Self {
@@ -108,7 +108,7 @@ impl Occurrence {
             events: vec![message.event],
             message,
             rows,
-            blast: Blast::default(),
+            impact: Impact::default(),
             has_references: false,
             approvals: BTreeMap::new(),
         }
@@ -116,7 +116,11 @@ impl Occurrence {
 }
 
 /// The events of an applied change, the most specific one first.
-fn events_of_record(exception: Option<Exception>, rows: &[Key], blast: &Blast) -> Vec<ChangeEvent> {
+fn events_of_record(
+    exception: Option<Exception>,
+    rows: &[Key],
+    impact: &Impact,
+) -> Vec<ChangeEvent> {
     let is_emergency = match exception {
         Some(Exception::SecretReplacement | Exception::ScheduledRotation)
             if rows.iter().all(|key| matches!(key, Key::Secret(_) | Key::Setting { .. })) =>
@@ -136,7 +140,7 @@ fn events_of_record(exception: Option<Exception>, rows: &[Key], blast: &Blast) -
     let all = [
         (
             ChangeEvent::KillSwitch,
-            exception == Some(Exception::KillSwitch) || is_kill_switch(blast),
+            exception == Some(Exception::KillSwitch) || is_kill_switch(impact),
         ),
         (ChangeEvent::Emergency, is_emergency),
         (ChangeEvent::Applied, true),

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use meridian_alert_rules::Parsed;
 use meridian_configuration::authors::contributions;
 use meridian_configuration::binding::plain_json;
-use meridian_configuration::change::outside;
+use meridian_configuration::change::outbound_permissions;
 use meridian_configuration::layer::{Place, Target};
 use meridian_configuration::name::{Application, Document, Environment};
 use meridian_configuration::pointer::Pointer;
@@ -165,7 +165,7 @@ impl Documents {
             let authors = |is_needed: bool, pointer| {
                 is_needed.then(|| documents.authors(&scope, pointer)).flatten().unwrap_or_default()
             };
-            let receiver_authors = authors(has_secret, outside::receivers());
+            let receiver_authors = authors(has_secret, outbound_permissions::receivers());
             let subscribers = authors(is_followed, Pointer::root().child("changes"));
             let each =
                 ScopeDocuments { rules, channels, receiver_authors, subscribers, escalation };

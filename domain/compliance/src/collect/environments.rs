@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use meridian_configuration::change::blast::Blast;
+use meridian_configuration::change::impact::Impact;
 use meridian_configuration::change::protection::restrictions;
 use meridian_configuration::reader::{Draft, RowReader};
 use meridian_configuration::resolve::Resolver;
@@ -28,7 +28,7 @@ pub(super) fn all(reader: &RowReader<'_>, scope: &Scope) -> Result<Vec<Environme
     let resolver = Resolver::new(reader);
     let names: Vec<_> = resolver.environments()?.into_iter().map(|(name, _)| name).collect();
     let everywhere =
-        Blast { reached: names.iter().cloned().map(Some).collect(), ..Blast::default() };
+        Impact { reached: names.iter().cloned().map(Some).collect(), ..Impact::default() };
     let needed = restrictions(&Draft::over(reader), &everywhere, 0)?.approvals;
     let needed: BTreeMap<_, _> = needed.into_iter().collect();
     let mut found = vec![];

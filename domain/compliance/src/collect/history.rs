@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use meridian_access::person;
 use meridian_access::principal::Principal;
 use meridian_access::reach::Exception;
+use meridian_configuration::change::guard::exception_uses::{self, ExceptionUse};
 use meridian_configuration::change::guard::only_adds_protection;
 use meridian_configuration::change::guard::scope;
-use meridian_configuration::change::guard::uses::{self, ExceptionUse};
 use meridian_configuration::change::history::Record;
 use meridian_configuration::change::persons::{check_approver, own_approval};
 use meridian_configuration::key::{Key, RowKind};
@@ -317,7 +317,7 @@ impl Search<'_, '_> {
         record: &Record,
         environments: impl Iterator<Item = &'n Box<str>>,
     ) -> Result<UsedException, Rejection> {
-        let used = uses::find(&RowReader::of(self.reader.view()), id, at_ms)?;
+        let used = exception_uses::find(&RowReader::of(self.reader.view()), id, at_ms)?;
         let exception = used.as_ref().map(|used| used.exception);
         let review = used.and_then(|used| used.review);
         if exception == Some(Exception::ReviewedElsewhere) {

@@ -15,12 +15,12 @@ use meridian_core::view::View;
 use meridian_core::{level, limits};
 
 use super::only;
-use crate::change::guard::{approvals, uses};
+use crate::change::guard::{approvals, exception_uses};
 use crate::change::history::{self, ChangedRow, HistoryEntry};
 use crate::change::plan::{self, dry_run, read_waiting_row};
 use crate::change::problems::problems;
 use crate::change::set::ChangeSet;
-use crate::change::{WaitingChange, applied, permissions, protection, waiting};
+use crate::change::{WaitingChange, past_impact, permissions, protection, waiting};
 use crate::key::{Key, RowKind};
 use crate::layer::Target;
 use crate::name::{Application, ChangeId, Document, Environment};
@@ -85,7 +85,7 @@ impl Read for query::Waiting {
         problems.extend_from_slice(&dry.tally.problems);
         problems.retain(|problem| !conflicts.iter().any(|conflict| conflict.ends_with(problem)));
         let (set, visibility) = (&waiting.set, reviewer(view, principal, &waiting.author)?);
-        let effect_hash = approvals::effect_hash(set, &dry.blast, &dry.restrictions, visibility);
+        let effect_hash = approvals::effect_hash(set, &dry.impact, &dry.restrictions, visibility);
         let mut preview = preview(visibility, set, dry)?;
         if view.cluster().level() >= level::EFFECT_HASHES {
             preview.hash.clone_from(&effect_hash);
@@ -305,7 +305,7 @@ impl Read for query::AppliedChange {
 
 fn with_exception(view: &dyn View, mut past: HistoryEntry) -> Result<HistoryEntry, Rejection> {
     if !past.record.bypassed.is_empty() {
-        past.exception = uses::find(&RowReader::of(view), &past.change, past.at_ms)?;
+        past.exception = exception_uses::find(&RowReader::of(view), &past.change, past.at_ms)?;
     }
     Ok(past)
 }
@@ -320,11 +320,11 @@ impl Read for query::AppliedEffect {
 
     fn answer(&self, call: Call<'_>) -> Result<ChangePreview, Rejection> {
         let past = history::find(&RowReader::of(call.view), &self.change)?;
-        let blast = applied::blast(call.view, &past)?;
+        let impact = past_impact::impact(call.view, &past)?;
         let visibility = reviewer(call.view, call.principal, &past.record.author)?;
         let history::Record { reason, ticket, items, .. } = past.record;
         let set = ChangeSet { reason, ticket, ..ChangeSet::new(past.change, vec![]) };
-        preview(visibility, &set, plan::DryRun::of_applied(items, blast))
+        preview(visibility, &set, plan::DryRun::of_applied(items, impact))
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {
@@ -351,13 +351,13 @@ fn preview(
     set: &ChangeSet,
     mut dry: plan::DryRun,
 ) -> Result<ChangePreview, Rejection> {
-    dry.blast.secrets.retain(|secret| {
+    dry.impact.secrets.retain(|secret| {
         let key = Key::Secret(secret.name.at(secret.environment.clone()));
         visibility.row_disclosure(&key) != Disclosure::Hidden
     });
     dry.environments.retain(|it| it.needed > 0 || it.is_frozen || visibility.environment(&it.name));
     let mut notes = vec![];
-    for (note, environments) in dry.blast.notes.all {
+    for (note, environments) in dry.impact.notes.all {
         let shown = |environment: &Option<Environment>| {
             let target = Target { environment: environment.clone(), ..Target::default() };
             visibility.effective(&note.application, &note.document, &target)
@@ -374,7 +374,7 @@ fn preview(
         let key = Key::decode(&item.key).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
         items_shown.push(visibility.row_disclosure(&key));
     }
-    let effects = dry.blast.effects.iter();
+    let effects = dry.impact.effects.iter();
     let shown = effects
         .map(|effect| visibility.effective(&effect.application, &effect.document, &effect.target));
     let effects_shown: Vec<Disclosure> = shown.collect();
@@ -384,14 +384,14 @@ fn preview(
         set: set.clone(),
         hash: dry.hash,
         items: dry.items,
-        effects: dry.blast.effects,
-        checked: dry.blast.checked,
-        documents: dry.blast.documents,
-        violations: dry.blast.violations,
+        effects: dry.impact.effects,
+        checked: dry.impact.checked,
+        documents: dry.impact.documents,
+        violations: dry.impact.violations,
         restrictions: dry.restrictions,
-        secrets: dry.blast.secrets,
+        secrets: dry.impact.secrets,
         notes,
-        has_more_notes: dry.blast.notes.is_incomplete,
+        has_more_notes: dry.impact.notes.is_incomplete,
         environments: dry.environments,
         effect_hash: String::new(),
         waiting: None,

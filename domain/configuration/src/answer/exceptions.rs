@@ -10,7 +10,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use super::only;
-use crate::change::guard::uses::ExceptionUse;
+use crate::change::guard::exception_uses::ExceptionUse;
 use crate::key::{Key, RowKind};
 use crate::name::Environment;
 use crate::paths::any_key;

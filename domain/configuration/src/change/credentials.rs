@@ -13,7 +13,7 @@ use meridian_secret_value::detect::{Finding, inspect, is_group};
 use meridian_secret_value::personal;
 use sha2::{Digest as _, Sha256};
 
-use crate::change::owned::AppliedFile;
+use crate::change::applied_files::AppliedFile;
 use crate::change::set::{ChangeSet, Edit};
 use crate::format::json;
 use crate::key::Key;

@@ -7,7 +7,7 @@
 //! records that are too old or too many, but none since the oldest labelled revision. Queries for earlier revisions are
 //! rejected ([`check_retained`]).
 //!
-//! Records are changed only to remove secrets that were ordinary configuration before ([`crate::change::clean`]).
+//! Records are changed only to remove secrets that were ordinary configuration before ([`crate::change::history_redaction`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
-use crate::change::guard::uses::ExceptionUse;
+use crate::change::guard::exception_uses::ExceptionUse;
 use crate::change::history_index::HistoryIndex;
 use crate::change::reapply::has_same_parents;
 use crate::change::{Approval, WaitingChange};

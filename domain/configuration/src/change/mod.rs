@@ -1,7 +1,7 @@
 //! Changes of configuration: preview, approval, atomic application, and revert.
 //!
 //! ```text
-//!   edits --draft--> new rows --blast--> affected effective documents, before and after
+//!   edits --draft--> new rows --impact-> affected effective documents, before and after
 //!                                             |                 |
 //!                                  violations |                 | affected environments
 //!                                             v                 v
@@ -17,14 +17,14 @@
 //! | [`draft`] | the rows after the edits |
 //! | `flat_names` | values and names below them in different layers |
 //! | `affected_documents` | the documents that the edits affect |
-//! | [`blast`] | their values before and after, and violations |
-//! | [`reached`] | the environments that it reaches by secrets and settings |
-//! | [`notes`] | where it does not arrive, and what becomes empty |
-//! | [`diff`], [`lines`], `rule_words` | the comparison of two values, and how people read it |
-//! | [`files`] | the same for the order of members and for the files of layers |
-//! | `applied` | the same effect for a change of the history |
-//! | [`affected`] | the live instances that would receive another value |
-//! | `inherited` | single values below an inherited list |
+//! | [`impact`] | their values before and after, and violations |
+//! | [`affected_environments`] | the environments that it reaches by secrets and settings |
+//! | [`plan_notes`] | where it does not arrive, and what becomes empty |
+//! | [`diff`], [`diff_lines`], `rule_words` | the comparison of two values, and how people read it |
+//! | [`layer_files`] | the same for the order of members and for the files of layers |
+//! | `past_impact` | the same effect for a change of the history |
+//! | [`affected_instances`] | the live instances that would receive another value |
+//! | `inherited_lists` | single values below an inherited list |
 //! | `revert` | reverting changes and restoring old states |
 //! | `reapply` | repeating an edit on content that others have edited since then |
 //! | `waiting` | applying a waiting change to the present rows |
@@ -32,14 +32,14 @@
 //! | [`protection`] | the approvals and freeze windows of environments |
 //! | [`guard`] | whether a write may take effect; exceptions |
 //! | [`permissions`] | the permissions that changes require |
-//! | [`outside`] | those for documents that lead to requests to outside services |
+//! | [`outbound_permissions`] | those for documents that lead to requests to outside services |
 //! | [`persons`] | authors, and who counts as somebody else |
-//! | [`standing`] | whether authors and approvers still have their permissions |
+//! | [`reauthorization`] | whether authors and approvers still have their permissions |
 //! | [`ownership`] | who answers for work that continues after its author has left |
 //! | [`history`], `history_index`, `record` | records of applied changes |
-//! | [`owned`] | what directories of files have applied last |
-//! | [`news`], [`summary`] | what has happened since a revision, and its effect for a message |
-//! | [`clean`] | removing secrets from these records |
+//! | [`applied_files`] | what directories of files have applied last |
+//! | [`recent_activity`], [`summary`] | what has happened since a revision, and its effect for a message |
+//! | [`history_redaction`] | removing secrets from these records |
 //! | [`secret`] | new versions of secrets |
 //! | [`transfer`] | the edits that promote, copy and rename |
 //! | [`plan`] | all steps in order, for dry runs and for commits |
@@ -51,44 +51,44 @@
 
 pub mod set;
 
-pub mod affected;
 mod affected_documents;
-pub(crate) mod applied;
-pub mod blast;
-pub mod budget;
-pub mod clean;
+pub mod affected_environments;
+pub mod affected_instances;
+pub mod applied_files;
 mod consistency;
 pub mod credentials;
 pub mod diff;
+pub mod diff_lines;
 pub mod draft;
-pub mod files;
+pub mod error_budget;
 mod flat_names;
 pub mod guard;
 pub mod history;
 mod history_index;
-mod inherited;
+pub mod history_redaction;
+pub mod impact;
+mod inherited_lists;
 mod kill_switch;
-pub mod lines;
-pub mod news;
-pub mod notes;
-pub mod outside;
-pub mod owned;
+pub mod layer_files;
+pub mod outbound_permissions;
 pub mod ownership;
 mod parent_secrets;
+pub(crate) mod past_impact;
 pub mod permissions;
 pub mod persons;
 pub mod plan;
+pub mod plan_notes;
 pub mod problems;
 pub mod protection;
-pub mod reached;
 mod reapply;
+pub mod reauthorization;
+pub mod recent_activity;
 mod record;
 mod revert;
 pub mod review;
 mod rule_words;
 mod schema_edit;
 pub mod secret;
-pub mod standing;
 pub mod summary;
 pub mod transfer;
 mod undo;

@@ -1,7 +1,7 @@
 //! Owners: who answers for work that continues after they have left.
 //!
 //! Stopping a rotation, a guardrail or an alert rule would remove a protection, so this work does not end with its author as a
-//! [`Mandate`](super::standing::Mandate) does. It becomes an [`Orphan`], which raises an alert until somebody sets it again.
+//! [`Mandate`](super::reauthorization::Mandate) does. It becomes an [`Orphan`], which raises an alert until somebody sets it again.
 //!
 //! ```text
 //!   Space::OWNER     r <secret>     e <experiment>     q <layer>        the actor; the revision of the row says since when
@@ -24,7 +24,7 @@ use meridian_core::txn::Op;
 use meridian_core::view::View;
 use meridian_core::{actor, encoding, level};
 
-use crate::change::outside;
+use crate::change::outbound_permissions;
 use crate::change::set::{ChangeSet, Edit};
 use crate::key::{self, Key};
 use crate::layer::{Layer, Place};
@@ -147,7 +147,7 @@ impl Work<'_> {
 
 /// The endpoints that a stored layer queries.
 fn endpoints(layer: &Layer, held: &DecodedRow) -> Result<Vec<Option<String>>, Rejection> {
-    Ok(outside::queried_endpoints(&layer.document, &*held.content()?))
+    Ok(outbound_permissions::queried_endpoints(&layer.document, &*held.content()?))
 }
 
 /// The operations with which a change takes over the layers that it sets unchanged, and releases those that it removes.
@@ -167,11 +167,11 @@ pub(super) fn of_change(
             _ => continue,
         };
     }
-    unchanged.retain(|layer| outside::has_queries(&layer.document));
+    unchanged.retain(|layer| outbound_permissions::has_queries(&layer.document));
     for (key, held) in draft.changed() {
         let Some(Key::Content(layer)) = Key::decode(key) else { continue };
         unchanged.remove(&layer);
-        if held.is_none() && outside::has_queries(&layer.document) {
+        if held.is_none() && outbound_permissions::has_queries(&layer.document) {
             ops.extend(Work::Queries(&layer).release(view)?);
         }
     }
@@ -179,7 +179,8 @@ pub(super) fn of_change(
     for layer in unchanged {
         let Some(held) = draft.get(&Key::Content(layer.clone()))? else { continue };
         // An unchanged layer needs no permission for its endpoints, but its owner does.
-        let required = outside::endpoint_permissions(&caller.rights, &endpoints(layer, &held)?);
+        let required =
+            outbound_permissions::endpoint_permissions(&caller.rights, &endpoints(layer, &held)?);
         if !required.is_empty() && is_allowed(&caller.rights, &required) {
             ops.extend(Work::Queries(layer).take(view, principal)?);
         }
@@ -192,7 +193,7 @@ pub fn orphaned_queries(view: &dyn View) -> Result<Vec<Orphan>, Rejection> {
     let (reader, mut found) = (RowReader::of(view), vec![]);
     let applications = Resolver::new(&reader).applications()?;
     for application in applications.iter().map(|(name, _)| Some(name)).chain([None]) {
-        for purpose in outside::QUERYING {
+        for purpose in outbound_permissions::QUERYING {
             let layers = key::layers(application, &Document::new(purpose.schema())?);
             for (key, held) in reader.peek(&layers, false)? {
                 let Key::Content(layer) = key else { continue };

@@ -41,7 +41,7 @@ use crate::change::plan::read_waiting;
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::{
-    ChangeOperation, draft, history, kill_switch, outside, parent_secrets, waiting,
+    ChangeOperation, draft, history, kill_switch, outbound_permissions, parent_secrets, waiting,
 };
 use crate::key::Key;
 use crate::layer::{Layer, Place};
@@ -120,7 +120,7 @@ pub fn write_by(view: &dyn View, operation: &ChangeOperation, caller: Option<&Ca
     if is_allowed(rights, &[any_key(Verb::Reveal)]) {
         parent_secrets::require(&reader, rights, &set, &mut required)?;
     }
-    outside::require(&reader, rights, &set, &mut required)?;
+    outbound_permissions::require(&reader, rights, &set, &mut required)?;
     Ok(required)
 }
 

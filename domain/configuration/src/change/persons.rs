@@ -12,7 +12,7 @@ use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
 
 use crate::change::WaitingChange;
-use crate::change::standing::{self, Lapse};
+use crate::change::reauthorization::{self, Lapse};
 use crate::name::AuthorName;
 use crate::reader::DecodedRow;
 use crate::rejection::ConfigRejection;
@@ -95,7 +95,7 @@ pub(super) fn check_author(
     if !is_same {
         return Err(state(waiting, "by another author: only the author can propose it again"));
     }
-    if standing::of_proposer(view, held, waiting)? == Some(Lapse::Replaced) {
+    if reauthorization::of_proposer(view, held, waiting)? == Some(Lapse::Replaced) {
         let why = "by a deleted user of the same name: withdraw it, and create a new one";
         return Err(state(waiting, why));
     }

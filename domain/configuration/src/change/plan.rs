@@ -17,20 +17,20 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::binding::rows::KeyBindingState;
-use crate::change::blast::{Blast, Effect, MaySee, ViolationSource, blast, blast_with_notes};
 use crate::change::guard::approvals::{self, Tally};
-use crate::change::guard::{self, Claim, scope, uses};
+use crate::change::guard::{self, Claim, exception_uses, scope};
 use crate::change::history::{self, ChangedRow, Record};
+use crate::change::impact::{Effect, Impact, MaySee, ViolationSource, impact, impact_with_notes};
 use crate::change::kill_switch;
 use crate::change::persons::{check_author, check_rebase, own_approval};
 use crate::change::protection::{self, Restrictions};
 use crate::change::reapply::SamePath;
+use crate::change::reauthorization::{self, Mandate};
 use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
-use crate::change::standing::{self, Mandate};
 use crate::change::{
-    Approval, ChangeOperation, ConfigIntent, WaitingChange, credentials, draft, inherited, owned,
-    ownership, revert, review, secret, waiting,
+    Approval, ChangeOperation, ConfigIntent, WaitingChange, applied_files, credentials, draft,
+    inherited_lists, ownership, revert, review, secret, waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -51,7 +51,7 @@ pub struct DryRun {
     /// The rows that would change, with their states before and after.
     pub items: Vec<ChangedRow>,
     /// The affected documents.
-    pub blast: Blast,
+    pub impact: Impact,
     /// The required approvals and open freeze windows.
     pub restrictions: Restrictions,
     /// The approvals that a waiting change has.
@@ -74,8 +74,8 @@ pub struct ReachedEnvironment {
 
 impl DryRun {
     /// The same result for a change that has taken effect. It needs nothing any more.
-    pub(crate) fn of_applied(items: Vec<ChangedRow>, blast: Blast) -> Self {
-        let names = blast.reached.iter().flatten().cloned();
+    pub(crate) fn of_applied(items: Vec<ChangedRow>, impact: Impact) -> Self {
+        let names = impact.reached.iter().flatten().cloned();
         let each = names.map(|name| ReachedEnvironment {
             name,
             needed: 0,
@@ -89,7 +89,7 @@ impl DryRun {
             restrictions: Restrictions::default(),
             tally: Tally::default(),
             environments: each.collect(),
-            blast,
+            impact,
         }
     }
 }
@@ -112,11 +112,12 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
                 now_ms,
                 may_see: &may_see,
             };
-            Ok(commit(&reader, &owned::permitted(set, principal, Verb::Write), &by, None)?.txn)
+            Ok(commit(&reader, &applied_files::permitted(set, principal, Verb::Write), &by, None)?
+                .txn)
         }
         ChangeOperation::Propose(set) => {
             check_no_rollout(&reader, &set.id)?;
-            let set = owned::permitted(set, principal, Verb::Propose);
+            let set = applied_files::permitted(set, principal, Verb::Propose);
             propose(&reader, (&*caller, now_ms), &set, false, &may_see)
         }
         ChangeOperation::Rebase { change } => {
@@ -133,7 +134,7 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
             check_no_rollout(&reader, change)?;
             if *principal == Principal::System {
                 let (held, waiting) = read_waiting_row(&reader, change)?;
-                standing::check_author(view, &held, &waiting, now_ms)?;
+                reauthorization::check_author(view, &held, &waiting, now_ms)?;
             }
             Ok(apply(&reader, change, (principal, &caller), now_ms, &may_see)?.txn)
         }
@@ -288,17 +289,19 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
         waiting::apply(&mut draft, waiting, SamePath::IsReplaced, &now)?;
     } else {
         draft::apply_edits(&mut draft, &set.edits, &now)?;
-        inherited::check(&draft, &set.edits)?;
+        inherited_lists::check(&draft, &set.edits)?;
     }
-    let mut blast = blast_with_notes(&draft, &|source| may_see(view, principal, source))?;
-    blast.violations.extend(credentials::violations(&reader, set)?);
-    let restrictions = protection::restrictions(&draft, &blast, now_ms)?;
+    let mut impact = impact_with_notes(&draft, &|source| may_see(view, principal, source))?;
+    impact.violations.extend(credentials::violations(&reader, set)?);
+    let restrictions = protection::restrictions(&draft, &impact, now_ms)?;
     let tally = match &stored {
-        Some((held, waiting)) => Tally::of(&draft, &blast, &restrictions, (held, waiting), now_ms)?,
+        Some((held, waiting)) => {
+            Tally::of(&draft, &impact, &restrictions, (held, waiting), now_ms)?
+        }
         None => Tally::default(),
     };
     let mut environments = vec![];
-    for name in blast.reached.iter().flatten() {
+    for name in impact.reached.iter().flatten() {
         let own = restrictions.of(&draft, name, now_ms)?;
         environments.push(ReachedEnvironment {
             name: name.clone(),
@@ -306,12 +309,12 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
             given: tally.count(name),
             is_frozen: !own.freezes.is_empty(),
             is_approval_denied: !own.approvals.is_empty()
-                && !approvals::may_approve(&draft, &blast, principal, name)?,
+                && !approvals::may_approve(&draft, &impact, principal, name)?,
         });
     }
     environments.sort_by_key(|reached| reached.needed == 0 && !reached.is_frozen);
     let (hash, items) = (set.hash(), changed_rows(&draft)?);
-    Ok(DryRun { hash, items, blast, restrictions, tally, environments })
+    Ok(DryRun { hash, items, impact, restrictions, tally, environments })
 }
 
 /// The transaction of a commit, and what it does to the effective documents.
@@ -369,15 +372,15 @@ fn commit(
         waiting::apply(&mut draft, waiting, SamePath::Conflicts, &now)?;
     } else {
         draft::apply_edits(&mut draft, &set.edits, &now)?;
-        inherited::check(&draft, &set.edits)?;
+        inherited_lists::check(&draft, &set.edits)?;
     }
-    let mut blast = blast(&draft, by.may_see)?;
-    blast.violations.extend(credentials::violations(reader, set)?);
-    if !blast.violations.is_empty() {
-        let all = blast.violations;
+    let mut impact = impact(&draft, by.may_see)?;
+    impact.violations.extend(credentials::violations(reader, set)?);
+    if !impact.violations.is_empty() {
+        let all = impact.violations;
         return Err(ConfigRejection::Violations { all }.into());
     }
-    let passage = pass_guard((&draft, &blast), set, by, waiting)?;
+    let passage = pass_guard((&draft, &impact), set, by, waiting)?;
     let items = changed_rows(&draft)?;
     let mut ops = row_ops(reader, &draft)?;
     let (more_guards, more_ops) = match set.prepared() {
@@ -385,19 +388,20 @@ fn commit(
         None => (key_guards, secret::value_ops(reader, &draft, set)?),
     };
     ops.extend(more_ops);
-    let files = [owned::ops(set, &now), ownership::of_change(&draft, set, by.principal)?].concat();
+    let files =
+        [applied_files::ops(set, &now), ownership::of_change(&draft, set, by.principal)?].concat();
     if waiting.is_some() {
         ops.push(delete(&Key::Waiting(set.id.clone())));
     } else if reader.get(&Key::Waiting(set.id.clone()))?.is_some()
         // Otherwise reviewers would be shown the later change.
-        || uses::is_open(reader.view(), &set.id)?
+        || exception_uses::is_open(reader.view(), &set.id)?
     {
         return Err(already_exists(&set.id).into());
     }
     if items.is_empty() && waiting.is_none() {
         // The configuration already has the requested state.
         let txn = if files.is_empty() { Txn::default() } else { Txn::guarded(vec![], files) };
-        return Ok(PlannedCommit { txn, effects: blast.effects, exception: vec![] });
+        return Ok(PlannedCommit { txn, effects: impact.effects, exception: vec![] });
     }
     ops.extend(files);
     ops.extend(environments::changed(reader.view()).filter(|_| moves_environments(&items)));
@@ -409,25 +413,25 @@ fn commit(
         ticket: set.ticket.clone(),
         owner: set.owner.clone(),
         not_before_ms: set.scheduled_ms().filter(|_| has_schedule).unwrap_or(0),
-        reached: scope::reached((&draft, &blast))?,
+        reached: scope::reached((&draft, &impact))?,
         ..Record::of(by.author, &passage, items)
     };
-    let used = uses::put(reader.view(), &record, &passage, &now);
+    let used = exception_uses::put(reader.view(), &record, &passage, &now);
     let exception =
         used.into_iter().chain(waiting.and_then(|_| scope::rollout(&record, &now))).collect();
     ops.extend(record::ops(&draft, &record, &passage, now)?);
-    if blast.raw.bindings_changed {
+    if impact.raw.bindings_changed {
         ops.push(Op::put(Space::ACCESS, raw_keys::marker(), set.id.as_str().to_owned().into()));
     }
-    let mut txn = guarded_txn(reader, ops, &blast.raw.keys)?;
+    let mut txn = guarded_txn(reader, ops, &impact.raw.keys)?;
     txn.compares.extend(more_guards);
     segment::mark_used(&draft, by.now_ms, &mut txn)?;
-    Ok(PlannedCommit { txn, effects: blast.effects, exception })
+    Ok(PlannedCommit { txn, effects: impact.effects, exception })
 }
 
 /// Asks the guard, with the exception that the change claims.
 fn pass_guard(
-    (draft, blast): (&Draft<'_, '_>, &Blast),
+    (draft, impact): (&Draft<'_, '_>, &Impact),
     set: &ChangeSet,
     by: &CommitContext<'_>,
     waiting: Option<(&DecodedRow, &WaitingChange)>,
@@ -439,7 +443,7 @@ fn pass_guard(
     };
     let CommitContext { principal, mandate, now_ms, .. } = *by;
     let claim = Claim { principal, mandate, waiting, exception, now_ms };
-    let mut passage = guard::decide(draft, blast, &claim)?;
+    let mut passage = guard::decide(draft, impact, &claim)?;
     match (review, passage.exception) {
         (Some(review), Some(Exception::ReviewedElsewhere)) => passage.review = Some(review.clone()),
         // Its secrets still wait for a review.
@@ -535,12 +539,12 @@ fn propose(
     let now = stamp(caller, now_ms, &set.id);
     draft::apply_edits(&mut draft, &set.edits, &now)?;
     if !is_rebased {
-        inherited::check(&draft, &set.edits)?;
+        inherited_lists::check(&draft, &set.edits)?;
     }
-    let mut blast = blast(&draft, may_see)?;
-    blast.violations.extend(credentials::violations(reader, set)?);
-    if !blast.violations.is_empty() {
-        let all = blast.violations;
+    let mut impact = impact(&draft, may_see)?;
+    impact.violations.extend(credentials::violations(reader, set)?);
+    if !impact.violations.is_empty() {
+        let all = impact.violations;
         return Err(ConfigRejection::Violations { all }.into());
     }
     let mut bases: Vec<(bytes::Bytes, Revision)> = vec![];
@@ -577,7 +581,7 @@ fn approve(
     let approver = check_approver(view, principal, &waiting.author, caller)?;
     let seen = approvals::seen_by(reader, &waiting, (principal, caller), hash, now_ms)?;
     // Somebody with the name of a deleted user can approve, too.
-    let (valid, _) = standing::of_approvers(view, &held, &waiting, now_ms)?;
+    let (valid, _) = reauthorization::of_approvers(view, &held, &waiting, now_ms)?;
     waiting.approvals = valid;
     let approvers = waiting.approvals.iter().map(|given| &*given.approver);
     let earlier: Option<Box<str>> = own_approval(view, approvers, caller)?.map(Into::into);

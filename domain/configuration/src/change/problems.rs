@@ -10,7 +10,7 @@ use meridian_core::rejection::Rejection;
 
 use crate::change::plan::{apply_rolled_out, read_waiting_row};
 use crate::change::set::ChangeSet;
-use crate::change::{review, standing, waiting};
+use crate::change::{reauthorization, review, waiting};
 use crate::name::ChangeId;
 use crate::reader::RowReader;
 use crate::rejection::ConfigRejection;
@@ -27,15 +27,15 @@ pub(crate) fn problems(
     let (held, waiting) = read_waiting_row(&reader, change)?;
     let scheduled_ms = waiting.set.not_before_ms;
     let mut found = vec![];
-    let (_, lapsed) = standing::of_approvers(view, &held, &waiting, now_ms)?;
+    let (_, lapsed) = reauthorization::of_approvers(view, &held, &waiting, now_ms)?;
     for (approval, lapse) in lapsed {
         let who = actor::name(&approval.approver);
         found.push(format!("the approval of {who} does not count: {who} {}", lapse.text()));
     }
     let author = actor::name(&waiting.author);
     let lapse = match scheduled_ms {
-        0 => standing::of_proposer(view, &held, &waiting)?,
-        _ => standing::of_author(view, &held, &waiting, now_ms)?,
+        0 => reauthorization::of_proposer(view, &held, &waiting)?,
+        _ => reauthorization::of_author(view, &held, &waiting, now_ms)?,
     };
     match lapse {
         Some(lapse) if scheduled_ms == 0 => {

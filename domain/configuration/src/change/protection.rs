@@ -1,7 +1,7 @@
 //! Protection of environments: approvals and freeze windows.
 //!
-//! A write has the restrictions of all environments that it [reaches](Blast::reached), wherever the edit was made: a new default that
-//! is visible in `prod` is a change of `prod`. An error budget that is used up has the same effect for one application ([`budget`]).
+//! A write has the restrictions of all environments that it [reaches](Impact::reached), wherever the edit was made: a new default that
+//! is visible in `prod` is a change of `prod`. An error budget that is used up has the same effect for one application ([`error_budget`]).
 //! The protection before the change applies, including that of all parents before and after it: an environment cannot be less
 //! protected than those it inherits from. A change that only adds protection has no restrictions.
 //! [`crate::change::guard`] decides with the result.
@@ -13,10 +13,10 @@ use meridian_access::reach::Barrier;
 use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
 
-use crate::change::blast::Blast;
-use crate::change::budget::{self, BudgetRestriction, Restriction};
+use crate::change::error_budget::{self, BudgetRestriction, Restriction};
 use crate::change::guard::only_adds_protection;
-use crate::change::{reached, record};
+use crate::change::impact::Impact;
+use crate::change::{affected_environments, record};
 use crate::key::{Key, RowKind};
 use crate::name::Environment;
 use crate::reader::{Draft, RowReader, Rows as _};
@@ -48,22 +48,24 @@ pub struct Freeze {
 /// Finds the required approvals and open freeze windows of a change.
 pub fn restrictions(
     draft: &Draft<'_, '_>,
-    blast: &Blast,
+    impact: &Impact,
     now_ms: u64,
 ) -> Result<Restrictions, Rejection> {
     let mut found = Restrictions::default();
-    if only_adds_protection(&record::changed_rows(draft)?, now_ms) && !changes_people(draft, blast)?
+    if only_adds_protection(&record::changed_rows(draft)?, now_ms)
+        && !changes_people(draft, impact)?
     {
         return Ok(found);
     }
-    for environment in blast.reached.iter().flatten().filter(|name| !blast.copies.contains(name)) {
+    for environment in impact.reached.iter().flatten().filter(|name| !impact.copies.contains(name))
+    {
         let needed = required_approvals(draft, environment)?;
         if needed > 0 {
             found.approvals.push((environment.clone(), needed));
         }
     }
-    found.freezes = open_freezes(draft, &blast.reached, now_ms)?;
-    for (environment, used_up) in budget::of_change(draft, blast)? {
+    found.freezes = open_freezes(draft, &impact.reached, now_ms)?;
+    for (environment, used_up) in error_budget::of_change(draft, impact)? {
         match used_up.restriction {
             Restriction::Freeze => {
                 found.freezes.push(Freeze::of_budget(environment.as_ref(), &used_up, now_ms));
@@ -83,13 +85,13 @@ pub fn restrictions(
 
 /// Whether the first approvals of an environment also change who has access. If it is the parent of a protected environment, its
 /// approvers then approve for that child. If it is a child, the roles of its parents no longer cover it, and programs can lose access.
-fn changes_people(draft: &Draft<'_, '_>, blast: &Blast) -> Result<bool, Rejection> {
+fn changes_people(draft: &Draft<'_, '_>, impact: &Impact) -> Result<bool, Rejection> {
     let roles_cover_children = document::includes_child_environments(draft.stored().view())?;
     let is_edited = |name: &Environment| {
         let key = Key::Environment(name.clone()).encode();
         draft.changed().any(|(changed, _)| *changed == key)
     };
-    for environment in blast.reached.iter().flatten() {
+    for environment in impact.reached.iter().flatten() {
         let lineage = lineage(draft, environment)?;
         for (name, own) in lineage.iter().filter(|(name, _)| is_edited(name)) {
             let leaves_parents =
@@ -135,7 +137,7 @@ fn has_protected_environment(reader: &RowReader<'_>) -> Result<bool, Rejection> 
 /// Whether any change can need approvals, because of an environment or an error budget.
 pub(crate) fn can_demand_approvals(reader: &RowReader<'_>) -> Result<bool, Rejection> {
     Ok(has_protected_environment(reader)?
-        || Space::SERVICE_LEVEL.count(reader.view(), budget::range())? > 0)
+        || Space::SERVICE_LEVEL.count(reader.view(), error_budget::range())? > 0)
 }
 
 /// Whether any environment demands approvals, or any freeze window is open. Most tenants have neither.
@@ -186,7 +188,8 @@ pub fn open_freezes(
             continue;
         }
         // An open window also applies to its own end; otherwise anybody could close it first.
-        let mut frozen_environment = reached::weakened_freeze(draft, &key)?.map(|_| String::new());
+        let mut frozen_environment =
+            affected_environments::weakened_freeze(draft, &key)?.map(|_| String::new());
         for environment in affected {
             let is_inside = match (&window.environment, environment) {
                 (None, _) => true,

@@ -4,7 +4,7 @@ use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::Op;
 
-use crate::change::guard::{Passage, scope, uses};
+use crate::change::guard::{Passage, exception_uses, scope};
 use crate::change::history::{self, ChangedRow, Record};
 use crate::key::Key;
 use crate::reader::{Draft, Rows as _};
@@ -56,7 +56,7 @@ pub(super) fn ops(
 ) -> Result<Vec<Op>, Rejection> {
     let reader = draft.stored();
     let (view, now_ms) = (reader.view(), stamp.at_ms);
-    let used = uses::put(view, record, passage, &stamp);
+    let used = exception_uses::put(view, record, passage, &stamp);
     let key = Key::History { at_ms: now_ms, change: stamp.change.clone() };
     let row = Row { state: record.encode(), stamps: vec![stamp], blame: vec![] };
     let mut ops = vec![Space::CONFIG.put(key.encode(), row.encode())];
@@ -71,7 +71,7 @@ pub(super) fn ops(
     for key in expired {
         ops.push(Space::CONFIG.delete(key.encode()));
         if let Key::History { change, .. } = &key {
-            ops.extend(uses::remove_reviewed(view, change)?);
+            ops.extend(exception_uses::remove_reviewed(view, change)?);
         }
     }
     Ok(ops)

@@ -21,7 +21,7 @@ use meridian_core::revision::Revision;
 use meridian_core::{level, limits};
 
 use crate::change::draft::{conflict, set, set_layer};
-use crate::change::files::reapply_content;
+use crate::change::layer_files::reapply_content;
 use crate::change::reapply::SamePath;
 use crate::change::set::{ChangeSet, Edit, Scope};
 use crate::change::waiting::{content_of, repeat_state};

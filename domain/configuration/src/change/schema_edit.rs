@@ -1,7 +1,7 @@
 //! Drafting edits of schemas: new versions and bindings.
 //!
 //! A new version is compiled, and compared with previous versions if the schema requires compatibility. Stored
-//! documents are validated where every change is validated ([`crate::change::blast`]).
+//! documents are validated where every change is validated ([`crate::change::impact`]).
 
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;

@@ -8,8 +8,8 @@ use meridian_core::rejection::Rejection;
 use meridian_secret_value::detect::inspect;
 
 use crate::binding::SchemaReader;
-use crate::change::blast::Effect;
 use crate::change::diff::Difference;
+use crate::change::impact::Effect;
 use crate::change::rule_words;
 use crate::format::json;
 use crate::key;

@@ -14,8 +14,8 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
 use crate::change::draft::{apply_each, apply_edits, complete, conflict, set, set_layer};
-use crate::change::files::reapply_content;
 use crate::change::history::{self, LaterEdits};
+use crate::change::layer_files::reapply_content;
 use crate::change::reapply::SamePath;
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};

@@ -14,9 +14,11 @@ use meridian_configuration::change::persons::own_approval;
 use meridian_configuration::change::plan::{
     self, author, check_approver, commit_for, end_fault_for, propose_for, read_waiting,
 };
+use meridian_configuration::change::reauthorization::{self, Mandate};
 use meridian_configuration::change::set::ChangeSet;
-use meridian_configuration::change::standing::{self, Mandate};
-use meridian_configuration::change::{ChangeOperation, ConfigIntent, history, outside};
+use meridian_configuration::change::{
+    ChangeOperation, ConfigIntent, history, outbound_permissions,
+};
 use meridian_configuration::name::ChangeId;
 use meridian_configuration::paths::{any_key, path};
 use meridian_configuration::permissions;
@@ -379,10 +381,13 @@ fn steps_permissions(
                 required.extend(permissions::write_by(view, &commit, caller)?);
             }
             Work::Call { endpoint, .. } => {
-                required.push(outside::endpoint_permission(rights, endpoint));
+                required.push(outbound_permissions::endpoint_permission(rights, endpoint));
             }
             Work::Check { conditions, .. } if !conditions.is_empty() => {
-                required.push(outside::endpoint_permission(rights, outside::DEFAULT_ENDPOINT));
+                required.push(outbound_permissions::endpoint_permission(
+                    rights,
+                    outbound_permissions::DEFAULT_ENDPOINT,
+                ));
             }
             Work::Person { .. } | Work::Revert | Work::Check { .. } => {}
         }
@@ -473,7 +478,9 @@ impl ConfirmStep {
                 let mut valid = vec![];
                 for earlier in state.approved_by.drain(..) {
                     let (view, now_ms) = (call.view, call.now_ms);
-                    if standing::of_actor(view, &earlier, since, &required, now_ms)?.is_none() {
+                    if reauthorization::of_actor(view, &earlier, since, &required, now_ms)?
+                        .is_none()
+                    {
                         // Earlier versions stored the names of users without their kind.
                         let has_kind = earlier.contains(':');
                         valid.push(if has_kind {

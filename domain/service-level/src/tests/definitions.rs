@@ -1,6 +1,6 @@
 //! Edits of objectives: what they do to figures, and which of them the guard allows while the budget is used up.
 
-use meridian_configuration::change::budget;
+use meridian_configuration::change::error_budget;
 use meridian_configuration::change::set::{Edit, Scope};
 use meridian_configuration::format::json;
 use meridian_configuration::layer::{Layer, Place};
@@ -224,20 +224,20 @@ fn a_used_budget_restricts_the_descendants_of_its_environment() {
     };
     let limits = |name: &str| set("limits", name, r#"{"fee": 9}"#);
     for (restriction, code) in [
-        (budget::Restriction::Freeze, "FROZEN"),
-        (budget::Restriction::Approval, "APPROVAL_NEEDED"),
+        (error_budget::Restriction::Freeze, "FROZEN"),
+        (error_budget::Restriction::Approval, "APPROVAL_NEEDED"),
     ] {
         let mut store = Cluster::new(QUERIES).store;
         let tree = [("prod", ""), ("eu", "prod"), ("berlin", "eu"), ("dev", "")];
         store.commit(tree.map(|(name, parent)| create(name, parent)).into()).unwrap();
-        let used_up = budget::BudgetRestriction {
+        let used_up = error_budget::BudgetRestriction {
             restriction,
             objective: "shop/pages@prod".into(),
             since_ms: start(),
             until_ms: start() + DAY_MS,
             reason: "used up".into(),
         };
-        let key = budget::key(&shop, Some(&environment("prod")));
+        let key = error_budget::key(&shop, Some(&environment("prod")));
         assert!(
             store.apply(&Txn::guarded(
                 vec![],
@@ -251,7 +251,7 @@ fn a_used_budget_restricts_the_descendants_of_its_environment() {
                 "{name}"
             );
             // As a rollout asks for it.
-            let found = budget::find(&store, &shop, Some(&environment(name))).unwrap();
+            let found = error_budget::find(&store, &shop, Some(&environment(name))).unwrap();
             assert_eq!(found.as_ref(), Some(&used_up), "{name}");
         }
         let new_child = store.commit(vec![create("us", "prod"), limits("us")]);

@@ -19,12 +19,12 @@ use meridian_secret_value::MASK;
 use sha2::{Digest as _, Sha256};
 
 use super::rights::Scope;
-use crate::change::blast::{Blast, Effect, blast, blast_within};
 use crate::change::diff::Difference;
+use crate::change::impact::{Effect, Impact, impact, impact_within};
 use crate::change::protection::{Restrictions, lineage, protected_environments, restrictions};
 use crate::change::reapply::SamePath;
 use crate::change::set::{ChangeSet, Edit};
-use crate::change::{Approval, WaitingChange, standing, waiting};
+use crate::change::{Approval, WaitingChange, reauthorization, waiting};
 use crate::format::json;
 use crate::layer::{Labels, Target};
 use crate::name::{Environment, Region};
@@ -64,9 +64,9 @@ pub(in crate::change) fn seen_by(
     let set = &waiting.set;
     let is_of_edits = hash == set.hash();
     let modified = |found| ConfigRejection::ChangeModified { id: set.id.to_string(), found };
-    let seen = if let Ok((draft, blast)) = present_effect(&reader, waiting, now_ms, None) {
-        let restrictions = restrictions(&draft, &blast, now_ms)?;
-        let of = |visibility| effect_hash(set, &blast, &restrictions, visibility);
+    let seen = if let Ok((draft, impact)) = present_effect(&reader, waiting, now_ms, None) {
+        let restrictions = restrictions(&draft, &impact, now_ms)?;
+        let of = |visibility| effect_hash(set, &impact, &restrictions, visibility);
         let own = of(Visibility::of(principal).in_review());
         // The hash of the author can cover more than the approver sees.
         let is_present = hash == own
@@ -75,7 +75,7 @@ pub(in crate::change) fn seen_by(
         if !is_present {
             return Err(modified(own).into());
         }
-        SeenEffect::of((&draft, &blast), set, principal, approver)?
+        SeenEffect::of((&draft, &impact), set, principal, approver)?
     } else if is_of_edits {
         // The change does not fit the configuration, and has no plan.
         SeenEffect { approver: approver.into(), environments: BTreeMap::new() }
@@ -91,15 +91,15 @@ fn present_effect<'s, 'v>(
     waiting: &WaitingChange,
     now_ms: u64,
     values_max: Option<usize>,
-) -> Result<(Draft<'s, 'v>, Blast), Rejection> {
+) -> Result<(Draft<'s, 'v>, Impact), Rejection> {
     let mut draft = Draft::over(reader);
     let now = WriteStamp { at_ms: now_ms, ..waiting.stamp() };
     waiting::apply(&mut draft, waiting, SamePath::IsReplaced, &now)?;
-    let blast = match values_max {
-        Some(limit) => blast_within(&draft, &|_| false, limit)?,
-        None => blast(&draft, &|_| false)?,
+    let impact = match values_max {
+        Some(limit) => impact_within(&draft, &|_| false, limit)?,
+        None => impact(&draft, &|_| false)?,
     };
-    Ok((draft, blast))
+    Ok((draft, impact))
 }
 
 /// The [`effect_hash`] of a waiting change without its plan. Fails if it affects more than `values_max` values.
@@ -110,20 +110,20 @@ pub(crate) fn present_hash(
     values_max: Option<usize>,
 ) -> Result<String, Rejection> {
     let reader = RowReader::of(call.view);
-    let (draft, blast) = present_effect(&reader, waiting, call.now_ms, values_max)?;
-    Ok(effect_hash(&waiting.set, &blast, &restrictions(&draft, &blast, call.now_ms)?, visibility))
+    let (draft, impact) = present_effect(&reader, waiting, call.now_ms, values_max)?;
+    Ok(effect_hash(&waiting.set, &impact, &restrictions(&draft, &impact, call.now_ms)?, visibility))
 }
 
 /// Whether an approval by the caller can count for an environment.
 pub(in crate::change) fn may_approve(
     draft: &Draft<'_, '_>,
-    blast: &Blast,
+    impact: &Impact,
     principal: &Principal,
     environment: &Environment,
 ) -> Result<bool, Rejection> {
     Ok(match principal {
         Principal::Caller(caller) => {
-            Scope::of(draft, blast, environment)?.is_allowed(&caller.rights, Verb::Approve)
+            Scope::of(draft, impact, environment)?.is_allowed(&caller.rights, Verb::Approve)
         }
         Principal::Anonymous | Principal::System => true,
     })
@@ -131,17 +131,17 @@ pub(in crate::change) fn may_approve(
 
 impl SeenEffect {
     fn of(
-        (draft, blast): (&Draft<'_, '_>, &Blast),
+        (draft, impact): (&Draft<'_, '_>, &Impact),
         set: &ChangeSet,
         principal: &Principal,
         approver: &str,
     ) -> Result<Self, Rejection> {
         let mut names = protected_environments(draft)?;
-        names.extend(blast.reached.iter().flatten().cloned());
+        names.extend(impact.reached.iter().flatten().cloned());
         let mut environments = BTreeMap::new();
         for name in names {
-            let is_permitted = may_approve(draft, blast, principal, &name)?;
-            let seen = is_permitted.then(|| digest(blast, set, &name, &|_| true));
+            let is_permitted = may_approve(draft, impact, principal, &name)?;
+            let seen = is_permitted.then(|| digest(impact, set, &name, &|_| true));
             environments.insert(name, seen);
         }
         Ok(Self { approver: approver.into(), environments })
@@ -161,13 +161,13 @@ pub struct Tally {
 impl Tally {
     pub fn of(
         draft: &Draft<'_, '_>,
-        blast: &Blast,
+        impact: &Impact,
         restrictions: &Restrictions,
         (held, waiting): (&DecodedRow, &WaitingChange),
         now_ms: u64,
     ) -> Result<Self, Rejection> {
         let view = draft.stored().view();
-        let (mut valid, _) = standing::of_approvers(view, held, waiting, now_ms)?;
+        let (mut valid, _) = reauthorization::of_approvers(view, held, waiting, now_ms)?;
         let mut known = BTreeSet::from([waiting.author.clone()]);
         valid.retain(|approval| known.insert(approval.approver.clone()));
         if valid.is_empty() || restrictions.approvals.is_empty() {
@@ -175,8 +175,8 @@ impl Tally {
         }
         let (mut tally, mut counted) = (Self::default(), BTreeSet::new());
         for (environment, _) in &restrictions.approvals {
-            let scope = Scope::of(draft, blast, environment)?;
-            let present = digest(blast, &waiting.set, environment, &|_| true);
+            let scope = Scope::of(draft, impact, environment)?;
+            let present = digest(impact, &waiting.set, environment, &|_| true);
             let parents = lineage(draft, environment)?;
             for Approval { approver, .. } in &valid {
                 // Approvals of earlier versions have no digest. An environment that was created since then has that of its parent.
@@ -186,7 +186,7 @@ impl Tally {
                 });
                 let permits = |rights: &_| scope.is_allowed(rights, Verb::Approve);
                 let why = if seen == Some(None)
-                    || !standing::has_rights(view, held, approver, &permits, now_ms)?
+                    || !reauthorization::has_rights(view, held, approver, &permits, now_ms)?
                 {
                     "may not approve everything that changes there"
                 } else if seen != Some(Some(present)) {
@@ -216,7 +216,7 @@ impl Tally {
 /// has changed since the approver read the plan. It omits the values that the caller may not see, which could be guessed from it.
 pub fn effect_hash(
     set: &ChangeSet,
-    blast: &Blast,
+    impact: &Impact,
     restrictions: &Restrictions,
     visibility: Visibility<'_>,
 ) -> String {
@@ -232,20 +232,20 @@ pub fn effect_hash(
     hash.update(set.hash());
     for (environment, _) in &restrictions.approvals {
         hash.update([environment.as_str().as_bytes(), b"\0"].concat());
-        hash.update(digest(blast, set, environment, &is_shown));
+        hash.update(digest(impact, set, environment, &is_shown));
     }
     hex(hash.finalize())
 }
 
 fn digest(
-    blast: &Blast,
+    impact: &Impact,
     set: &ChangeSet,
     environment: &Environment,
     is_shown: &dyn Fn(&Effect) -> bool,
 ) -> Digest {
     let is_here = |place: &Option<Environment>| place.as_ref() == Some(environment);
     let mut found: BTreeMap<_, Vec<&Target>> = BTreeMap::new();
-    for effect in blast.effects.iter().filter(|it| is_here(&it.target.environment) && is_shown(it))
+    for effect in impact.effects.iter().filter(|it| is_here(&it.target.environment) && is_shown(it))
     {
         for Difference { pointer, after, .. } in effect.differences() {
             if !is_scheduled_value(set, effect, &pointer) {
@@ -258,12 +258,12 @@ fn digest(
     }
     let mut differences: BTreeSet<(String, Option<String>)> = BTreeSet::new();
     for ((name, pointer, after), targets) in found {
-        let variants = blast.documents.get(&name).map_or(&[][..], |all| all.as_slice());
+        let variants = impact.documents.get(&name).map_or(&[][..], |all| all.as_slice());
         let (application, document) = name;
         let at = format!("{application}/{document}{pointer}\0{}", extent(variants, &targets));
         differences.insert((at, after));
     }
-    for secret in blast.secrets.iter().filter(|secret| is_here(&secret.environment)) {
+    for secret in impact.secrets.iter().filter(|secret| is_here(&secret.environment)) {
         let after = secret.after.as_ref().map(|applied| applied.name.to_string());
         differences.insert((format!("secret:{}", secret.name), after));
     }

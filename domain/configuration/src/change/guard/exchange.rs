@@ -22,10 +22,10 @@ use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use super::declared::{readable_by_all_members, setting_row};
-use super::{Claim, Passage, decide, scope, uses};
-use crate::change::blast::Blast;
+use super::declared_reach::{readable_by_all_members, setting_row};
+use super::{Claim, Passage, decide, exception_uses, scope};
 use crate::change::history::{ChangedRow, Record};
+use crate::change::impact::Impact;
 use crate::change::record;
 use crate::exchange;
 use crate::key::{Key, RowKind};
@@ -49,7 +49,7 @@ pub fn check(view: &dyn View, other: &TenantName, now_ms: u64) -> Result<Passage
     let exception = Some(Exception::TenantExchange);
     let claim =
         Claim { mandate: None, principal: &Principal::System, waiting: None, exception, now_ms };
-    let passage = decide(&draft, &Blast::without_documents(&draft)?, &claim)?;
+    let passage = decide(&draft, &Impact::without_documents(&draft)?, &claim)?;
     if passage.exception.is_some() && !is_agreed {
         let (tenant, other) = (view.tenant().name.to_string(), other.to_string());
         return Err(ConfigRejection::ExchangeNotAgreed { tenant, other }.into());
@@ -144,7 +144,7 @@ impl FeatureWrite for RecordExchange {
                 let passage = check(view, &self.other, at_ms)?;
                 let record = Record::of(&self.author, &passage, vec![item(&self.other)]);
                 let record = Record { reason, ..record };
-                uses::put(view, &record, &passage, &stamp).into_iter().collect()
+                exception_uses::put(view, &record, &passage, &stamp).into_iter().collect()
             }
             ExchangeStep::After { rows, bypassed } => {
                 let items = rows.iter().cloned().chain([item(&self.other)]).collect();

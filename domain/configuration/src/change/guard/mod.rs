@@ -2,38 +2,38 @@
 //!
 //! ```text
 //!   change of configuration --plan--.                          .--> takes effect
-//!                                   +--> draft, blast --decide-+--> rejected: approvals, freeze window, objection
+//!                                   +--> draft, impact -decide-+--> rejected: approvals, freeze window, objection
 //!   direct write --[`enforce`]------'                          '--> takes effect as an exception, which is recorded
 //! ```
 //!
 //! | module | content |
 //! |---|---|
 //! | [`approvals`] | which approvals count for an environment |
-//! | `declared` | checks the [`Reach`](meridian_access::reach::Reach) of every write, and passes direct writes to [`decide`] |
+//! | `declared_reach` | checks the [`Reach`](meridian_access::reach::Reach) of every write, and passes direct writes to [`decide`] |
 //! | `effective_rows` | which spaces and kinds of rows have an effect |
 //! | `row_class` | the kinds of rows that exceptions allow; changes that only add protection |
-//! | [`elsewhere`] | reviews that a declared program reports |
-//! | [`prepared`] | a direct write that waits for approvals |
+//! | [`external_review`] | reviews that a declared program reports |
+//! | [`prepared_write`] | a direct write that waits for approvals |
 //! | [`refusals`] | exceptions that an environment refuses |
 //! | [`scope`] | which environments with scope tags a write has reached |
-//! | [`uses`] | the records of used exceptions, and their review |
+//! | [`exception_uses`] | the records of used exceptions, and their review |
 //! | [`exchange`] | the exchange of two tenants |
 //!
 //! Deliberately absent: raw keys, which belong to no environment.
 
 pub mod approvals;
-mod declared;
+mod declared_reach;
 mod effective_rows;
-pub mod elsewhere;
+pub mod exception_uses;
 pub mod exchange;
-pub mod prepared;
+pub mod external_review;
+pub mod prepared_write;
 pub mod refusals;
 mod rights;
 mod row_class;
 pub mod scope;
-pub mod uses;
 
-pub use declared::enforce;
+pub use declared_reach::enforce;
 pub use row_class::only_adds_protection;
 
 use std::collections::BTreeSet;
@@ -44,10 +44,10 @@ use meridian_core::actor;
 use meridian_core::rejection::Rejection;
 
 use self::approvals::Tally;
-use crate::change::blast::Blast;
-use crate::change::budget::disables_flag;
+use crate::change::error_budget::disables_flag;
+use crate::change::impact::Impact;
 use crate::change::protection::{self, Restrictions};
-use crate::change::{Approval, WaitingChange, record, review, standing};
+use crate::change::{Approval, WaitingChange, reauthorization, record, review};
 use crate::name::{Document, Environment};
 use crate::reader::{DecodedRow, Draft};
 use crate::rejection::ConfigRejection;
@@ -57,7 +57,7 @@ use crate::rejection::ConfigRejection;
 pub struct Claim<'a> {
     pub principal: &'a Principal,
     /// The person for whom the cluster writes.
-    pub mandate: Option<standing::Mandate<'a>>,
+    pub mandate: Option<reauthorization::Mandate<'a>>,
     /// The change with its row, if it has waited for approvals.
     pub waiting: Option<(&'a DecodedRow, &'a WaitingChange)>,
     /// The exception that it uses if approvals are missing or a freeze window is open. The caller has its permission.
@@ -77,7 +77,7 @@ pub struct Passage {
     /// The protected or frozen environments for which the exception was needed.
     pub environments: BTreeSet<Environment>,
     /// The review that [`Exception::ReviewedElsewhere`] has accepted.
-    pub review: Option<elsewhere::ExternalReview>,
+    pub review: Option<external_review::ExternalReview>,
 }
 
 /// A reason why a write cannot take effect without an exception.
@@ -91,12 +91,12 @@ struct Obstacle {
 /// Decides approvals, freeze windows, error budgets and objections.
 pub fn decide(
     draft: &Draft<'_, '_>,
-    blast: &Blast,
+    impact: &Impact,
     claim: &Claim<'_>,
 ) -> Result<Passage, Rejection> {
-    let restrictions = protection::restrictions(draft, blast, claim.now_ms)?;
+    let restrictions = protection::restrictions(draft, impact, claim.now_ms)?;
     let tally = match claim.waiting {
-        Some(waiting) => Tally::of(draft, blast, &restrictions, waiting, claim.now_ms)?,
+        Some(waiting) => Tally::of(draft, impact, &restrictions, waiting, claim.now_ms)?,
         None => Tally::default(),
     };
     let mut found = claim.waiting.map(|(_, waiting)| objections(waiting)).unwrap_or_default();
@@ -109,24 +109,24 @@ pub fn decide(
     let mut classes = rows.iter().map(row_class::class_of).collect::<Result<BTreeSet<_>, _>>()?;
     if exception == Exception::EmergencyChange
         && classes == [RowClass::Flags].into()
-        && is_kill_switch(blast)
+        && is_kill_switch(impact)
     {
         exception = Exception::KillSwitch;
     }
     // The permission for this exception alone does not cover a document that refers to the flag.
-    if exception == Exception::KillSwitch && !is_kill_switch(blast) {
+    if exception == Exception::KillSwitch && !is_kill_switch(impact) {
         return Err(first.rejection.clone().into());
     }
     // No file contains a secret, so the review says nothing about these. They need their own exception.
     let mut replaced = BTreeSet::new();
     if exception == Exception::ReviewedElsewhere {
-        elsewhere::check(draft, claim.principal, &found)?;
+        external_review::check(draft, claim.principal, &found)?;
         classes.remove(&RowClass::SecretVersions);
-        replaced = elsewhere::with_replaced_secrets(draft, blast);
+        replaced = external_review::with_replaced_secrets(draft, impact);
     }
     check_allowed(exception, &classes, &found)?;
     let (claimed, mut environments) = (exception, BTreeSet::new());
-    for environment in blast.reached.iter().flatten() {
+    for environment in impact.reached.iter().flatten() {
         let own = restrictions.of(draft, environment, claim.now_ms)?;
         let Some(obstacle) = obstacles(&own, &tally).into_iter().next() else { continue };
         let replacement = replaced.contains(environment).then_some(Exception::SecretReplacement);
@@ -134,7 +134,7 @@ pub fn decide(
             if refusals::is_refused(draft, environment, used)? {
                 return Err(obstacle.rejection.into());
             }
-            check_not_denied(draft, blast, claim, environment, used)?;
+            check_not_denied(draft, impact, claim, environment, used)?;
         }
         // A record has one exception: the one that waits for a review.
         exception = replacement.unwrap_or(exception);
@@ -200,20 +200,20 @@ fn obstacles(restrictions: &Restrictions, tally: &Tally) -> Vec<Obstacle> {
 /// from another layer.
 fn check_not_denied(
     draft: &Draft<'_, '_>,
-    blast: &Blast,
+    impact: &Impact,
     claim: &Claim<'_>,
     environment: &Environment,
     exception: Exception,
 ) -> Result<(), Rejection> {
     let verb = exception.rule().permission;
-    let scope = rights::Scope::of(draft, blast, environment)?;
+    let scope = rights::Scope::of(draft, impact, environment)?;
     let is_permitted = match (claim.principal, claim.waiting) {
         (Principal::Caller(caller), _) => !scope.is_denied(&caller.rights, verb),
         // The leader applies a scheduled change for its author.
         (Principal::System, Some((held, waiting))) if waiting.set.not_before_ms != 0 => {
             let view = draft.stored().view();
             let permits = |rights: &_| !scope.is_denied(rights, verb);
-            standing::has_rights(view, held, &waiting.author, &permits, claim.now_ms)?
+            reauthorization::has_rights(view, held, &waiting.author, &permits, claim.now_ms)?
         }
         (Principal::Anonymous | Principal::System, _) => match claim.mandate {
             Some(mandate) => {
@@ -231,9 +231,9 @@ fn check_not_denied(
 }
 
 /// Whether all that programs notice of a change is that feature flags are off.
-pub fn is_kill_switch(blast: &Blast) -> bool {
-    blast.effects.iter().any(|effect| is_flags(&effect.document))
-        && blast.effects.iter().all(|effect| effect.differences().iter().all(disables_flag))
+pub fn is_kill_switch(impact: &Impact) -> bool {
+    impact.effects.iter().any(|effect| is_flags(&effect.document))
+        && impact.effects.iter().all(|effect| effect.differences().iter().all(disables_flag))
 }
 
 fn is_flags(document: &Document) -> bool {

@@ -1,5 +1,5 @@
 //! Exceptions that an environment refuses, for itself and its descendants. A write that would use one needs the approvals instead.
-//! The same row names the program whose reviews the environment [accepts](super::elsewhere).
+//! The same row names the program whose reviews the environment [accepts](super::external_review).
 
 use meridian_access::reach::Exception;
 use meridian_core::rejection::Rejection;
@@ -22,7 +22,7 @@ pub(in crate::change) fn edit(
     if let Some(exception) = state.exceptions.iter().find(|one| !one.rule().is_refusable) {
         return Err(ConfigRejection::NotRefusable { name: exception.name().into() }.into());
     }
-    super::elsewhere::check_program(&state.accepted_program)?;
+    super::external_review::check_program(&state.accepted_program)?;
     let state = (*state != RefusalState::default()).then(|| state.encode());
     set(draft, &Key::Refusals(environment.clone()), state, now)
 }

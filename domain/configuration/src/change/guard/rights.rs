@@ -8,7 +8,7 @@ use meridian_core::verb::Verb;
 
 use std::collections::BTreeSet;
 
-use crate::change::blast::Blast;
+use crate::change::impact::Impact;
 use crate::change::permissions::has_deny_grant;
 use crate::change::protection::lineage;
 use crate::name::{Application, Document, Environment, SecretName};
@@ -26,12 +26,12 @@ pub(super) struct Scope<'b> {
 impl<'b> Scope<'b> {
     pub(super) fn of(
         draft: &Draft<'_, '_>,
-        blast: &'b Blast,
+        impact: &'b Impact,
         environment: &Environment,
     ) -> Result<Self, Rejection> {
         let is_here = |place: &Option<Environment>| place.as_ref() == Some(environment);
-        let effects = blast.effects.iter().filter(|effect| is_here(&effect.target.environment));
-        let secrets = blast.secrets.iter().filter(|secret| is_here(&secret.environment));
+        let effects = impact.effects.iter().filter(|effect| is_here(&effect.target.environment));
+        let secrets = impact.secrets.iter().filter(|secret| is_here(&secret.environment));
         let parents = lineage(draft, environment)?.into_iter();
         let parents = parents.filter(|(name, approvals)| name != environment && *approvals > 0);
         Ok(Self {

@@ -17,8 +17,8 @@ use meridian_core::rejection::Rejection;
 use meridian_core::txn::Op;
 use meridian_core::view::View;
 
-use crate::change::blast::Blast;
 use crate::change::history::{ChangedRow, Record};
+use crate::change::impact::Impact;
 use crate::change::protection;
 use crate::name::Environment;
 use crate::reader::{Draft, RowReader};
@@ -49,11 +49,11 @@ pub(in crate::change) fn tagged(
 
 /// The value of [`Record::reached`].
 pub(in crate::change) fn reached(
-    (draft, blast): (&Draft<'_, '_>, &Blast),
+    (draft, impact): (&Draft<'_, '_>, &Impact),
 ) -> Result<Option<BTreeSet<Environment>>, Rejection> {
     let Some(tagged) = tagged(draft.stored().view())? else { return Ok(None) };
     let mut found = BTreeSet::new();
-    for name in blast.reached.iter().flatten() {
+    for name in impact.reached.iter().flatten() {
         if protection::lineage(draft, name)?.iter().any(|(one, _)| tagged.contains(one)) {
             found.insert(name.clone());
         }

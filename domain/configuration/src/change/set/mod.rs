@@ -10,10 +10,10 @@ use meridian_core::revision::Revision;
 use meridian_core::{level, limits};
 use sha2::{Digest, Sha256};
 
-use crate::change::guard::elsewhere::ExternalReview;
-use crate::change::guard::prepared::PreparedWrite;
+use crate::change::applied_files::{self, AppliedFile};
+use crate::change::guard::external_review::ExternalReview;
+use crate::change::guard::prepared_write::PreparedWrite;
 use crate::change::history;
-use crate::change::owned::{self, AppliedFile};
 use crate::layer::Layer;
 use crate::name::{Application, ChangeId, Environment, FreezeName, RevisionLabel, SecretName};
 use crate::pointer::Pointer;
@@ -283,7 +283,7 @@ impl ChangeSet {
         if self.edits.is_empty() && self.files.is_empty() {
             return Err(ConfigRejection::Incomplete { what: "edits" });
         }
-        owned::check(self)?;
+        applied_files::check(self)?;
         if self.edits.len() > limits::CHANGE_EDITS_MAX {
             return Err(ConfigRejection::TooMany {
                 what: "edits in one change",

@@ -14,10 +14,10 @@ use meridian_core::view::View;
 use sha2::{Digest as _, Sha256};
 
 use super::effective_rows::has_effect;
-use super::prepared::PreparedWrite;
+use super::prepared_write::PreparedWrite;
 use super::{Claim, decide, scope};
-use crate::change::blast::Blast;
 use crate::change::history::{ChangedRow, Record};
+use crate::change::impact::Impact;
 use crate::change::plan::{self, author};
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::{ChangeOperation, ConfigIntent, protection, record};
@@ -74,9 +74,9 @@ fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection>
     }
     let exception = options.break_glass.then_some(Exception::EmergencyChange).or(write.exception);
     let claim = Claim { mandate: None, principal, waiting: None, exception, now_ms };
-    let blast = Blast::without_documents(&draft)?;
-    let passage = decide(&draft, &blast, &claim)?;
-    let reached = scope::reached((&draft, &blast))?;
+    let impact = Impact::without_documents(&draft)?;
+    let passage = decide(&draft, &impact, &claim)?;
+    let reached = scope::reached((&draft, &impact))?;
     if passage.exception.is_none() && reached.iter().flatten().next().is_none() {
         return with_more(txn, &reader, vec![]);
     }

@@ -22,11 +22,11 @@ use meridian_core::revision::Revision;
 use meridian_core::view::View;
 use meridian_secret_value::{Label, Versions};
 
-use crate::change::blast::Blast;
-use crate::change::guard::uses;
+use crate::change::guard::exception_uses;
 use crate::change::history::{self, ChangedRow, HistoryEntry, Record};
+use crate::change::impact::Impact;
 use crate::change::review::Verdict;
-use crate::change::{WaitingChange, applied, guard, plan, summary};
+use crate::change::{WaitingChange, guard, past_impact, plan, summary};
 use crate::key::{Key, RowKind};
 use crate::name::{ChangeId, Environment};
 use crate::reader::{DecodedRow, RowReader, Rows as _};
@@ -89,7 +89,7 @@ pub fn after(
         let waited =
             versions(view, &Key::Waiting(past.change.clone()), (revision, past.revision - 1));
         found.extend(waited.iter().filter_map(|row| of_waiting(row)));
-        past.exception = uses::find(&reader, &past.change, past.at_ms)?;
+        past.exception = exception_uses::find(&reader, &past.change, past.at_ms)?;
         found.push(News::of_record(past, Subject::Applied));
     }
     found.retain(|news| news.revision <= until);
@@ -186,7 +186,7 @@ impl News {
     /// What the change does. The effect is empty if it cannot be computed, because a message without it is better than none.
     pub fn effect(&self, view: &dyn View, now_ms: u64) -> NewsEffect {
         let of_record = |past: &HistoryEntry| {
-            NewsEffect::of(&past.record.items, applied::blast(view, past).unwrap_or_default())
+            NewsEffect::of(&past.record.items, past_impact::impact(view, past).unwrap_or_default())
         };
         let waiting = match &self.subject {
             Subject::Applied(past) | Subject::Secret(past) => return of_record(past),
@@ -201,7 +201,7 @@ impl News {
         let dry = plan::dry_run(Call::new(view, &Principal::System, now_ms), &waiting.set);
         let planned = dry.map(|dry| NewsEffect {
             uncounted: dry.tally.problems,
-            ..NewsEffect::of(&dry.items, dry.blast)
+            ..NewsEffect::of(&dry.items, dry.impact)
         });
         let rows = waiting.bases.iter().filter_map(|(key, _)| Key::decode(key)).collect();
         NewsEffect { rows, ..planned.unwrap_or_default() }
@@ -212,7 +212,7 @@ impl News {
 #[derive(Debug, Default)]
 pub struct NewsEffect {
     pub rows: Vec<Key>,
-    pub blast: Blast,
+    pub impact: Impact,
     /// Whether a row refers to a document before or after it. The present rows do not show that.
     pub has_references: bool,
     /// Which approvals of a change that still waits do not count, as sentences.
@@ -222,11 +222,11 @@ pub struct NewsEffect {
 }
 
 impl NewsEffect {
-    fn of(items: &[ChangedRow], blast: Blast) -> Self {
+    fn of(items: &[ChangedRow], impact: Impact) -> Self {
         let mut states = items.iter().flat_map(|item| item.before.iter().chain(&item.after));
         Self {
             rows: items.iter().filter_map(|item| Key::decode(&item.key)).collect(),
-            blast,
+            impact,
             has_references: states.any(|state| summary::has_reference(state)),
             uncounted: vec![],
             approvals: items.iter().filter_map(changed_approvals).collect(),

@@ -1,7 +1,7 @@
 //! The order and the file of a layer in changes: their differences, and how an edit of them is repeated.
 
 use crate::change::diff::{Difference, diff};
-use crate::change::lines::{self, Line};
+use crate::change::diff_lines::{self, Line};
 use crate::change::reapply::{Edited, SamePath, reapply};
 use crate::order::{self, Reordered};
 use crate::pointer::Pointer;
@@ -34,12 +34,12 @@ pub fn file_lines(before: Option<&Content>, after: Option<&Content>) -> Option<V
         return None;
     }
     let [old, new] = sources.map(|source| source.map(|it| it.text()).unwrap_or_default());
-    let mut found = lines::of_texts(&old, &new);
+    let mut found = diff_lines::of_texts(&old, &new);
     if let [Some(old), Some(new)] = sources
         && old.extension() != new.extension()
     {
         let text = format!("extension .{} -> .{}", old.extension(), new.extension());
-        found.insert(0, Line { mark: lines::Mark::Changed, text });
+        found.insert(0, Line { mark: diff_lines::Mark::Changed, text });
     }
     Some(found)
 }

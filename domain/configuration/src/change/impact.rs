@@ -13,12 +13,12 @@ use meridian_core::rejection::Rejection;
 
 use crate::binding::BoundSchema;
 use crate::binding::narrowing::ComparisonCache;
-use crate::change::affected::{DocumentVariants, Variants};
 use crate::change::affected_documents::{AffectedDocuments, too_many_documents};
+use crate::change::affected_environments::{self, SecretEffect, Sides};
+use crate::change::affected_instances::{DocumentVariants, Variants};
 use crate::change::diff::Difference;
-use crate::change::files::diff_with_order;
-use crate::change::notes::{Collector, Notes};
-use crate::change::reached::{self, SecretEffect, Sides};
+use crate::change::layer_files::diff_with_order;
+use crate::change::plan_notes::{Collector, Notes};
 use crate::layer::Target;
 use crate::name::{Application, Document, Environment};
 use crate::reader::{Draft, Rows};
@@ -66,7 +66,7 @@ impl Effect {
 
 /// The effects of a change, and the violations that it would cause.
 #[derive(Clone, Debug, Default)]
-pub struct Blast {
+pub struct Impact {
     /// The effective documents whose value would change.
     pub effects: Vec<Effect>,
     /// The number of effective documents that were checked.
@@ -81,7 +81,7 @@ pub struct Blast {
     pub reached: BTreeSet<Option<Environment>>,
     /// The new environments among them that get nothing but what their parent gets.
     pub copies: BTreeSet<Environment>,
-    /// Only from [`blast_with_notes`].
+    /// Only from [`impact_with_notes`].
     pub notes: Notes,
     /// The affected raw keys.
     pub raw: raw_keys::AffectedKeys,
@@ -100,22 +100,22 @@ pub enum ViolationSource<'s> {
 pub type MaySee<'m> = &'m dyn Fn(ViolationSource<'_>) -> bool;
 
 /// Computes the effects of a draft and validates the affected documents.
-pub fn blast(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Blast, Rejection> {
-    blast_within(draft, may_see, AFFECTED_VALUES_MAX)
+pub fn impact(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Impact, Rejection> {
+    impact_within(draft, may_see, AFFECTED_VALUES_MAX)
 }
 
-/// As [`blast`], for a plan that people read.
-pub fn blast_with_notes(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Blast, Rejection> {
+/// As [`impact`], for a plan that people read.
+pub fn impact_with_notes(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Impact, Rejection> {
     compare(draft, may_see, AFFECTED_VALUES_MAX, Some(Collector::new(draft)?))
 }
 
-/// As [`blast`], with another limit for the values in the affected documents. If the change adds none, they may have twice as many:
+/// As [`impact`], with another limit for the values in the affected documents. If the change adds none, they may have twice as many:
 /// a document for all applications reaches the limit with each new application, and must remain editable.
-pub fn blast_within(
+pub fn impact_within(
     draft: &Draft<'_, '_>,
     may_see: MaySee<'_>,
     values_max: usize,
-) -> Result<Blast, Rejection> {
+) -> Result<Impact, Rejection> {
     compare(draft, may_see, values_max, None)
 }
 
@@ -124,10 +124,10 @@ fn compare(
     may_see: MaySee<'_>,
     values_max: usize,
     notes: Option<Collector>,
-) -> Result<Blast, Rejection> {
+) -> Result<Impact, Rejection> {
     let before = Resolver::new(draft.stored()).with_values_max(values_max.saturating_mul(2));
     let after = Resolver::new(draft).with_values_max(values_max.saturating_mul(2));
-    let mut found = Blast::of_rows(draft, (&before, &after))?;
+    let mut found = Impact::of_rows(draft, (&before, &after))?;
     let affected = AffectedDocuments::find(draft, &before, &after, &found.secrets)?;
     found.raw = raw_keys::affected_keys(draft)?;
     let stored = raw_keys::check_stored(draft.stored().view(), &after, &found.raw, &|key| {
@@ -164,10 +164,10 @@ fn compare(
         return Err(too_many_values(values_max));
     }
     let notes = comparison.notes.map(|collector| collector.notes).unwrap_or_default();
-    Ok(Blast { notes, ..comparison.found })
+    Ok(Impact { notes, ..comparison.found })
 }
 
-impl Blast {
+impl Impact {
     /// The effect of a draft that only changes secrets and settings, without the documents that refer to the secrets. These reach no
     /// further environments, and the replacement of a leaked secret must not depend on their number.
     pub fn without_documents(draft: &Draft<'_, '_>) -> Result<Self, Rejection> {
@@ -175,10 +175,10 @@ impl Blast {
     }
 
     fn of_rows(draft: &Draft<'_, '_>, sides: Sides<'_, '_>) -> Result<Self, Rejection> {
-        let secrets = reached::secret_effects(draft, sides)?;
-        let mut reached = reached::by_rows(draft, sides)?;
+        let secrets = affected_environments::secret_effects(draft, sides)?;
+        let mut reached = affected_environments::by_rows(draft, sides)?;
         reached.extend(secrets.iter().map(|secret| secret.environment.clone()));
-        let copies = reached::without_own_rows(draft, &secrets)?;
+        let copies = affected_environments::without_own_rows(draft, &secrets)?;
         Ok(Self { secrets, reached, copies, ..Self::default() })
     }
 
@@ -201,7 +201,7 @@ struct Comparison<'c, 'r> {
     narrowing: ComparisonCache,
     flags: FlagCheck,
     notes: Option<Collector>,
-    found: Blast,
+    found: Impact,
 }
 
 impl Comparison<'_, '_> {

@@ -6,15 +6,15 @@ use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
 
-use crate::change::blast::{Blast, blast_with_notes};
 use crate::change::history::{self, HistoryEntry};
+use crate::change::impact::{Impact, impact_with_notes};
 use crate::key::Key;
 use crate::reader::{Draft, RowReader};
 use crate::rejection::ConfigRejection;
 use crate::row::{Row, WriteStamp};
 
 /// Computes the effect of a record of the history.
-pub(crate) fn blast(view: &dyn View, past: &HistoryEntry) -> Result<Blast, Rejection> {
+pub(crate) fn impact(view: &dyn View, past: &HistoryEntry) -> Result<Impact, Rejection> {
     let (author, change) = (past.record.author.clone(), past.change.clone());
     let stamp = WriteStamp { revision: past.revision, author, at_ms: past.at_ms, change };
     let row = |state: Bytes| Row { state, stamps: vec![stamp.clone()], blame: vec![] };
@@ -42,5 +42,5 @@ pub(crate) fn blast(view: &dyn View, past: &HistoryEntry) -> Result<Blast, Rejec
         }
     }
     // It was valid then. Raw keys and stored keys of segments are those of today.
-    Ok(Blast { violations: vec![], ..blast_with_notes(&draft, &|_| false)? })
+    Ok(Impact { violations: vec![], ..impact_with_notes(&draft, &|_| false)? })
 }

@@ -11,7 +11,7 @@ use meridian_core::actor::Actor;
 use meridian_core::rejection::Rejection;
 
 use super::Obstacle;
-use crate::change::blast::Blast;
+use crate::change::impact::Impact;
 use crate::change::protection::lineage;
 use crate::key::Key;
 use crate::name::Environment;
@@ -113,10 +113,10 @@ pub(super) fn check(
 /// The environments that get a version of a secret that the change itself writes.
 pub(super) fn with_replaced_secrets<'b>(
     draft: &Draft<'_, '_>,
-    blast: &'b Blast,
+    impact: &'b Impact,
 ) -> BTreeSet<&'b Environment> {
     let written: BTreeSet<Key> = draft.changed().filter_map(|(key, _)| Key::decode(key)).collect();
-    let replaced = blast.secrets.iter().filter(|secret| {
+    let replaced = impact.secrets.iter().filter(|secret| {
         secret.after.as_ref().is_some_and(|new| written.contains(&Key::Secret(new.name.clone())))
     });
     replaced.filter_map(|secret| secret.environment.as_ref()).collect()

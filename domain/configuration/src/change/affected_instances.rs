@@ -15,7 +15,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::change::blast::Effect;
+use crate::change::impact::Effect;
 use crate::layer::{Labels, Target};
 use crate::name::{Application, Document, Region};
 

@@ -24,8 +24,8 @@ use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
 use serde_json::Value as Json;
 
-use crate::change::blast::{Blast, Effect};
 use crate::change::diff::Difference;
+use crate::change::impact::{Effect, Impact};
 use crate::change::protection::lineage;
 use crate::change::undo::undoes_last_edits;
 use crate::key::Key;
@@ -118,14 +118,14 @@ fn find_in(
 /// The restrictions of a change with the environments that they affect.
 pub(super) fn of_change(
     draft: &Draft<'_, '_>,
-    blast: &Blast,
+    impact: &Impact,
 ) -> Result<Vec<(Option<Environment>, BudgetRestriction)>, Rejection> {
     let view = draft.stored().view();
     if Space::SERVICE_LEVEL.count(view, range())? == 0 {
         return Ok(vec![]);
     }
     let (mut found, mut known) = (vec![], BTreeSet::new());
-    for effect in blast.effects.iter().filter(|_| !draft.is_revert) {
+    for effect in impact.effects.iter().filter(|_| !draft.is_revert) {
         let place = (&effect.application, effect.target.environment.as_ref());
         if !known.contains(&place)
             && let Some(restriction) = find_in(draft, place.0, place.1)?
@@ -140,7 +140,7 @@ pub(super) fn of_change(
     if !found.is_empty() && undoes_last_edits(draft, is_remedy)? {
         found.clear();
     }
-    found.extend(loosened(draft, blast)?);
+    found.extend(loosened(draft, impact)?);
     Ok(found)
 }
 
@@ -175,13 +175,13 @@ fn adds_replicas(difference: &Difference) -> bool {
 /// The restrictions that a change can end, because it edits the documents from which they follow.
 fn loosened(
     draft: &Draft<'_, '_>,
-    blast: &Blast,
+    impact: &Impact,
 ) -> Result<Vec<(Option<Environment>, BudgetRestriction)>, Rejection> {
     let document = Document::new(Purpose::ServiceLevels.schema())?;
     // A layer decides for which environments objectives exist, even if it changes no value.
     let is_layer =
         |key| matches!(Key::decode(key), Some(Key::Content(it)) if it.document == document);
-    if !blast.effects.iter().any(|effect| effect.document == document)
+    if !impact.effects.iter().any(|effect| effect.document == document)
         && !draft.changed().any(|(key, _)| is_layer(key))
     {
         return Ok(vec![]);
@@ -210,7 +210,7 @@ fn loosened(
         restriction.reason = format!("{reason}, and this change could end the restriction").into();
         let mut affected = BTreeSet::from([environment.clone()]);
         if environment.is_none() {
-            affected.extend(blast.reached.iter().cloned());
+            affected.extend(impact.reached.iter().cloned());
         }
         found.extend(affected.into_iter().map(|name| (name, restriction.clone())));
     }
