@@ -10,7 +10,7 @@ use meridian_core::kv::{Delete, LeaseId, Put};
 use meridian_core::revision::Revision;
 use meridian_core::txn::Txn;
 
-pub use meridian_access::description::{Describe, Description};
+pub use meridian_access::description::Description;
 pub use meridian_access::request::{AnsweredWrite, FeatureWrite};
 
 /// A requested write.

@@ -1,13 +1,15 @@
 //! The write with which an operator records that this cluster replaces a lost one; see [`meridian_core::epoch`].
 
-use meridian_access::description::{Describe, Description};
-use meridian_access::request::Call;
-use meridian_access::setting::SettingWrite;
+use meridian_access::description::Description;
+use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
+use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_core::rejection::Rejection;
 use meridian_core::rejections;
-use meridian_core::requirement::Target;
+use meridian_core::requirement::on_cluster;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
+use meridian_core::view::View;
 
 /// Activates this cluster, and records that it replaces another one, whose members then stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,18 +42,20 @@ rejections! {
     }
 }
 
-impl Describe for ReplaceCluster {
+impl FeatureWrite for ReplaceCluster {
     fn describe(&self) -> Description {
         Description::new(format!("replace the lost cluster {:x}", self.lost))
     }
-}
 
-impl SettingWrite for ReplaceCluster {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::ClusterMaintain, Target::Cluster)
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_cluster(Verb::ClusterMaintain))
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         if self.lost == self.own {
             return Err(ReplacementRejection::OwnCluster { id: self.own }.into());
         }
@@ -63,5 +67,9 @@ impl SettingWrite for ReplaceCluster {
             return Err(ReplacementRejection::NoSecret.into());
         }
         Ok(epoch.replacement(self.lost))
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
     }
 }

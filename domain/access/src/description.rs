@@ -1,7 +1,7 @@
 //! Writes in words, for the audit trail.
 //!
-//! Every write of a feature must implement [`Describe`]. Auditors may not read data, so a description names operations, objects and
-//! the reasons of people, and never a value, a credential or a data subject.
+//! Auditors may not read data, so a description names operations, objects and the reasons of
+//! people, and never a value, a credential or a data subject.
 
 use std::fmt::Display;
 
@@ -17,12 +17,6 @@ pub struct Description {
     pub operation: String,
     /// The reason that is part of the request; empty if there is none.
     pub reason: String,
-}
-
-/// A write that can say what it does.
-pub trait Describe {
-    /// Must be cheap, and also work for requests that are invalid.
-    fn describe(&self) -> Description;
 }
 
 impl Description {
@@ -71,8 +65,8 @@ fn assignment(Assignment { role, scope, window }: &Assignment) -> String {
     format!("{role}{scope}{window}")
 }
 
-impl Describe for AccessChange {
-    fn describe(&self) -> Description {
+impl AccessChange {
+    pub fn describe(&self) -> Description {
         Description::new(match self {
             Self::RoleAdd { name } => format!("create the role {name}"),
             Self::RoleDelete { name } => format!("delete the role {name}"),

@@ -5,19 +5,16 @@
 use meridian_core::actor::Actor;
 use meridian_core::key::KeyRange;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirement, Requirements, Target};
 use meridian_core::txn::{Compare, Operand, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_core::{level, limits};
 
-use crate::description::{Describe, Description};
+use crate::description::Description;
 use crate::document::{self, Location};
 use crate::known_identity::KnownIdentity;
 use crate::people;
-use crate::principal::Caller;
-use crate::reach::Reach;
-use crate::request::{Call, FeatureWrite, Required};
+use crate::request::{Call, LeaderWrite};
 
 /// A caller who is not in the table yet, or has another name there.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,23 +45,11 @@ impl Newcomer {
     }
 }
 
-impl Describe for Newcomer {
+impl LeaderWrite for Newcomer {
+    const VERB: Verb = Verb::AuthWrite;
+
     fn describe(&self) -> Description {
         Description::new(format!("add {} to the table of people", self.identity))
-    }
-}
-
-impl FeatureWrite for Newcomer {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(Requirements::from_iter([Requirement::new(Verb::AuthWrite, Target::SystemOnly)]))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
     }
 
     fn is_automation(&self, _: &dyn View) -> bool {

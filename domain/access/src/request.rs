@@ -3,6 +3,7 @@
 //! ```text
 //!   Read           required permissions --> answer, in the type that belongs to the read
 //!   FeatureWrite   required permissions --> plan: a transaction --> guard
+//!   LeaderWrite    a FeatureWrite that only the cluster itself may send
 //!   AnsweredWrite  a FeatureWrite       --> answer, after it was applied
 //! ```
 //!
@@ -15,13 +16,13 @@ use std::fmt::Debug;
 
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirements, Target};
+use meridian_core::requirement::{Requirements, Target, system_only};
 use meridian_core::revision::Revision;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use crate::description::Describe;
+use crate::description::Description;
 use crate::principal::{Caller, Principal};
 use crate::reach::{GuardOptions, Reach};
 
@@ -157,7 +158,10 @@ impl<R: Read> ReadRequest for R {
 /// A write of a feature. It compiles to a transaction, so that log, storage and replication do not know the feature.
 ///
 /// Its caller learns no values of keys from it, so the audit journal has no read to record.
-pub trait FeatureWrite: Describe + Debug + Send + Sync {
+pub trait FeatureWrite: Debug + Send + Sync {
+    /// The write in words, for the audit trail. Must be cheap, and also work for invalid requests.
+    fn describe(&self) -> Description;
+
     /// Returns the permissions that the write needs. Some of them may depend on the state in `view`.
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required;
 
@@ -202,6 +206,68 @@ pub trait FeatureWrite: Describe + Debug + Send + Sync {
     /// Whether planning may take long. Then it runs on its own thread with a low priority.
     fn is_heavy(&self) -> bool {
         true
+    }
+}
+
+/// A write that only the cluster itself may send, usually from a task of the leader. No role
+/// permits it. It implements [`FeatureWrite`], which explains the methods.
+pub trait LeaderWrite: Debug + Send + Sync {
+    /// The verb in the denial that every other caller gets.
+    const VERB: Verb = Verb::Write;
+
+    fn describe(&self) -> Description;
+
+    /// The default is safe: the guard rejects a transaction with an undeclared effect.
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
+    fn is_automation(&self, _: &dyn View) -> bool {
+        true
+    }
+
+    fn is_stop(&self) -> bool {
+        false
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection>;
+
+    fn is_heavy(&self) -> bool {
+        true
+    }
+}
+
+impl<W: LeaderWrite> FeatureWrite for W {
+    fn describe(&self) -> Description {
+        LeaderWrite::describe(self)
+    }
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(system_only(W::VERB))
+    }
+
+    fn reach(&self, view: &dyn View) -> Reach {
+        LeaderWrite::reach(self, view)
+    }
+
+    fn is_allowed_for_system(&self) -> bool {
+        true
+    }
+
+    fn is_automation(&self, view: &dyn View) -> bool {
+        LeaderWrite::is_automation(self, view)
+    }
+
+    fn is_stop(&self) -> bool {
+        LeaderWrite::is_stop(self)
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+        LeaderWrite::plan(self, call)
+    }
+
+    fn is_heavy(&self) -> bool {
+        LeaderWrite::is_heavy(self)
     }
 }
 

@@ -32,8 +32,6 @@ pub mod rejection;
 pub mod request;
 pub mod step;
 
-mod description;
-
 pub use meridian_alert_rules::{label, matcher};
 
 pub use alert::Alert;

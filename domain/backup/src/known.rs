@@ -3,15 +3,14 @@
 //! After a restart of all members, nobody remembers how far the archive was. If the file system of the backups is not mounted, its
 //! mount point is an empty folder, in which a new archive would begin. With this row, members notice that theirs is missing.
 
-use meridian_access::request::Call;
-use meridian_access::setting::SettingWrite;
+use meridian_access::description::Description;
+use meridian_access::request::{Call, LeaderWrite};
 use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
 use meridian_core::level::OPERATING_RECORDS;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::Target;
 use meridian_core::txn::Txn;
-use meridian_core::verb::Verb;
+use meridian_core::view::View;
 
 use crate::rows::{self, ARCHIVE_KEY, SETTING_KEY};
 use crate::setting::Setting;
@@ -46,12 +45,12 @@ impl KnownArchive {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remember(pub KnownArchive);
 
-impl SettingWrite for Remember {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::Write, Target::SystemOnly)
+impl LeaderWrite for Remember {
+    fn describe(&self) -> Description {
+        Description::new("record the position of the archive of backups")
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         view.cluster().require_level(OPERATING_RECORDS)?;
         let (setting, _) = rows::read(view, SETTING_KEY, Setting::decode)?;
@@ -60,6 +59,14 @@ impl SettingWrite for Remember {
         }
         let (_, version) = rows::read(view, ARCHIVE_KEY, KnownArchive::decode)?;
         Ok(rows::write(ARCHIVE_KEY, version, self.0.encode()))
+    }
+
+    fn is_automation(&self, _: &dyn View) -> bool {
+        false
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
     }
 }
 

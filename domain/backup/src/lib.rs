@@ -20,8 +20,6 @@ pub mod setting;
 
 mod rejection;
 
-mod description;
-
 pub use known::{KnownArchive, Remember};
 pub use rejection::BackupRejection;
 pub use request::{Appoint, BackupState, Change, Forget, ReadState, Request};

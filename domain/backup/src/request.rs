@@ -1,10 +1,13 @@
 //! The read and the writes of the rows, with their permissions.
 
-use meridian_access::request::Call;
-use meridian_access::setting::{SettingRead, SettingWrite};
+use meridian_access::description::Description;
+use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
+use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Required};
+use meridian_access::setting::SettingRead;
 use meridian_core::codec::StoredRow as _;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::Target;
+use meridian_core::requirement::{Target, on_cluster};
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -110,12 +113,31 @@ impl Change {
     }
 }
 
-impl SettingWrite for Change {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::BackupCreate, Target::Cluster)
+impl FeatureWrite for Change {
+    fn describe(&self) -> Description {
+        let pause = if self.is_paused == Some(true) { "pause" } else { "resume" };
+        Description::listing(
+            "change automatic backups",
+            [
+                self.location.is_some().then_some("location"),
+                self.recipients.is_some().then_some("recipients"),
+                self.has_cluster_key.map(|_| "key of the cluster"),
+                self.full_at_minute.map(|_| "time of full backups"),
+                self.retention.is_some().then_some("retention"),
+                self.is_paused.map(|_| pause),
+            ],
+        )
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_cluster(Verb::BackupCreate))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (before, version) =
             rows::read(call.view, SETTING_KEY, |row| Setting::decode(row).map(Some))?;
         // Members can verify the first backups, unless the operator decides otherwise.
@@ -132,19 +154,34 @@ impl SettingWrite for Change {
         }
         Ok(txn)
     }
+
+    fn is_heavy(&self) -> bool {
+        false
+    }
 }
 
-impl SettingWrite for Request {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::BackupCreate, Target::Cluster)
+impl FeatureWrite for Request {
+    fn describe(&self) -> Description {
+        Description::new(match self {
+            Self::Full { .. } => "request a full backup",
+            Self::Verification { .. } => "request a verification of the backups",
+        })
+    }
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_cluster(Verb::BackupCreate))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
     }
 
     /// A member that leaves out entries requests the full backup that must follow.
-    fn is_allowed_for_cluster(&self) -> bool {
+    fn is_allowed_for_system(&self) -> bool {
         true
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (setting, _) = rows::read(call.view, SETTING_KEY, Setting::decode)?;
         if setting.location.is_empty() {
             return Err(BackupRejection::NotConfigured.into());
@@ -158,6 +195,14 @@ impl SettingWrite for Request {
         }
         Ok(rows::write(REQUEST_KEY, version, requested.encode()))
     }
+
+    fn is_automation(&self, _: &dyn View) -> bool {
+        false
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
+    }
 }
 
 impl Forget {
@@ -169,29 +214,46 @@ impl Forget {
     }
 }
 
-impl SettingWrite for Forget {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::BackupCreate, Target::Cluster)
+impl FeatureWrite for Forget {
+    fn describe(&self) -> Description {
+        Description::new("mark requests for backups as done")
     }
 
-    fn is_allowed_for_cluster(&self) -> bool {
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_cluster(Verb::BackupCreate))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
+    fn is_allowed_for_system(&self) -> bool {
         true
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (requested, version) = rows::read(call.view, REQUEST_KEY, Requested::decode)?;
         let remaining = self.remaining(requested);
         let write = remaining.map(|row| rows::write(REQUEST_KEY, version, row.encode()));
         Ok(write.unwrap_or_default())
     }
-}
 
-impl SettingWrite for Appoint {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::Write, Target::SystemOnly)
+    fn is_automation(&self, _: &dyn View) -> bool {
+        false
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn is_heavy(&self) -> bool {
+        false
+    }
+}
+
+impl LeaderWrite for Appoint {
+    fn describe(&self) -> Description {
+        let Self { member, .. } = self;
+        Description::new(format!("let member {member:x} write the backups"))
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (before, version) = rows::read(call.view, WRITER_KEY, Appointment::decode)?;
         if before.number != self.replaces {
             // Another leader was faster.
@@ -199,6 +261,14 @@ impl SettingWrite for Appoint {
         }
         let next = Appointment { member: self.member, number: before.number.saturating_add(1) };
         Ok(rows::write(WRITER_KEY, version, next.encode()))
+    }
+
+    fn is_automation(&self, _: &dyn View) -> bool {
+        false
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
     }
 }
 

@@ -2,18 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use meridian_access::principal::Caller;
-use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Required};
+use meridian_access::description::Description;
+use meridian_access::request::{Call, LeaderWrite};
 use meridian_core::codec::{Encoding, Reader, StoredRow, Writer};
 use meridian_core::encoding;
 use meridian_core::key::KeyRange;
 use meridian_core::kv::Delete;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::system_only;
 use meridian_core::txn::{Op, Txn};
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::check::Status;
@@ -145,17 +142,10 @@ impl StoreRun {
     }
 }
 
-impl FeatureWrite for StoreRun {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for StoreRun {
+    fn describe(&self) -> Description {
+        let Self { day, .. } = self;
+        Description::new(format!("store the results of the compliance controls of {day}"))
     }
 
     /// It only records what was found.

@@ -42,8 +42,6 @@ pub mod evaluation;
 pub mod guard;
 pub mod request;
 
-mod description;
-
 pub use day::{Day, Period};
 pub use rejection::ComplianceRejection;
 pub use standard::Standard;

@@ -8,6 +8,7 @@
 
 use meridian_access::builtin::ATTESTATION_PATH;
 use meridian_access::decide::is_allowed;
+use meridian_access::description::Description;
 use meridian_access::person::check_human;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
@@ -278,6 +279,39 @@ impl ChangeRecord {
 }
 
 impl FeatureWrite for ChangeRecord {
+    fn describe(&self) -> Description {
+        let names =
+            |tags: &[Tag]| tags.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let (what, reason) = match &self.change {
+            RecordChange::Attest { control, item, owner, statement, .. } => {
+                let item = if item.is_empty() { String::new() } else { format!(" for {item}") };
+                (format!("attest the control {}{item}, owned by {owner}", control.id), &**statement)
+            }
+            RecordChange::Except { control, owner, reason, expires } => (
+                format!("except the control {} until {expires}, owned by {owner}", control.id),
+                &**reason,
+            ),
+            RecordChange::RemoveAttestation { control, item } => {
+                (format!("remove the attestation of the control {} {item}", control.id), "")
+            }
+            RecordChange::RemoveException { control } => {
+                (format!("remove the exception of the control {}", control.id), "")
+            }
+            RecordChange::Protect { control, is_on: true } => {
+                (format!("protect the control {}", control.id), "")
+            }
+            RecordChange::Protect { control, is_on: false } => {
+                (format!("end the protection of the control {}", control.id), "")
+            }
+            RecordChange::Tag { add, remove } => (
+                format!("add the compliance tags [{}] and remove [{}]", names(add), names(remove)),
+                "",
+            ),
+        };
+        let environment = Some(&self.environment).filter(|name| !name.is_empty());
+        Description::new(what.trim_end()).within(environment).because(reason)
+    }
+
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         let (RecordChange::Attest { control, .. }
         | RecordChange::RemoveAttestation { control, .. }) = &self.change

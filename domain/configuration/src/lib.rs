@@ -73,7 +73,5 @@ pub mod query;
 pub mod answer;
 mod intent;
 
-mod description;
-
 #[cfg(test)]
 mod oracle;

@@ -43,6 +43,11 @@ impl Requirement {
     }
 }
 
+/// The requirements of a request that needs one permission on the cluster.
+pub fn on_cluster(verb: Verb) -> Requirements {
+    Requirements::from_iter([Requirement::new(verb, Target::Cluster)])
+}
+
 /// The requirements of a request that only the cluster itself may send.
 pub fn system_only(verb: Verb) -> Requirements {
     Requirements::from_iter([Requirement::new(verb, Target::SystemOnly)])

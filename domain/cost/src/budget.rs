@@ -3,14 +3,12 @@
 //! The leader compares the costs of the present month with the budgets after it has added new usage, and stores the result. Alerts and
 //! the rate limits of all members follow the stored state, so they do not change with the leader.
 
-use meridian_access::request::Call;
-use meridian_access::setting::SettingWrite;
+use meridian_access::description::Description;
+use meridian_access::request::{Call, LeaderWrite};
 use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::Target;
 use meridian_core::txn::Txn;
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::bill::Bill;
@@ -82,18 +80,26 @@ impl BudgetState {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreBudgets(pub BudgetState);
 
-impl SettingWrite for StoreBudgets {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::Write, Target::SystemOnly)
+impl LeaderWrite for StoreBudgets {
+    fn describe(&self) -> Description {
+        Description::new("store how much of the cost budgets is used")
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let Versioned { row, version } = read::<BudgetState>(call.view, budgets_key())?;
         let mut writes = Writes::default();
         if row != self.0 {
             writes.put(budgets_key(), version, &self.0);
         }
         Ok(writes.into_txn())
+    }
+
+    fn is_automation(&self, _: &dyn View) -> bool {
+        false
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
     }
 }
 

@@ -40,8 +40,6 @@ pub mod closed;
 pub mod budget;
 pub mod request;
 
-mod description;
-
 pub use batch::{Batch, BatchId};
 pub use bill::Bill;
 pub use budget::{BudgetState, StoreBudgets};

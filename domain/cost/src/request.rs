@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
-use meridian_access::request::{Call, KeyRanges, Read, Required};
-use meridian_access::setting::{SettingRead, SettingWrite};
+use meridian_access::reach::Reach;
+use meridian_access::request::{Call, FeatureWrite, KeyRanges, LeaderWrite, Read, Required};
+use meridian_access::setting::SettingRead;
 use meridian_configuration::binding::plain_json;
 use meridian_configuration::layer;
 use meridian_configuration::name::{Application, Document};
@@ -16,7 +18,7 @@ use meridian_core::key::{KeyRange, Space};
 use meridian_core::level::STORED_BILLS;
 use meridian_core::limits::TENANT_NAME_BYTES_MAX;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirement, Requirements, Target};
+use meridian_core::requirement::{Requirement, Requirements, Target, on_cluster};
 use meridian_core::txn::{Compare, Operand, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -312,12 +314,12 @@ impl SettingRead for ReportOwnCosts {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PinPrices;
 
-impl SettingWrite for PinPrices {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::Write, Target::SystemOnly)
+impl LeaderWrite for PinPrices {
+    fn describe(&self) -> Description {
+        Description::new("keep the price list of this month")
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         let month = Month::at(call.now_ms);
         let Some(current) = current_prices(view)? else {
@@ -336,6 +338,14 @@ impl SettingWrite for PinPrices {
         }
         Ok(writes.into_txn())
     }
+
+    fn is_automation(&self, _: &dyn View) -> bool {
+        false
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
+    }
 }
 
 /// Adds a correction to the costs of a month.
@@ -347,12 +357,22 @@ pub struct Correct {
     pub reason: Box<str>,
 }
 
-impl SettingWrite for Correct {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::TenantChange, Target::Cluster)
+impl FeatureWrite for Correct {
+    fn describe(&self) -> Description {
+        let Self { tenant, month, amount, reason, .. } = self;
+        Description::new(format!("correct the bill of {tenant} for {month} by {amount}"))
+            .because(reason)
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_cluster(Verb::TenantChange))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         let invalid = |what: String| CostRejection::InvalidCorrection { what };
         if self.reason.trim().is_empty() || self.reason.len() > REASON_BYTES_MAX {
@@ -392,5 +412,9 @@ impl SettingWrite for Correct {
         let range = KeyRange::single(key.clone());
         let is_new = Compare::equal(Space::CLUSTER, range, Operand::Version(0));
         Ok(Txn::guarded(vec![is_new], vec![Space::CLUSTER.put(key, row.encode())]))
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
     }
 }

@@ -16,8 +16,6 @@ mod rejection;
 mod request;
 mod rows;
 
-mod description;
-
 pub use rejection::EncryptionRejection;
 pub use request::{GiveUpSlots, ReadSharedKeyring, ReplaceSlots, RotateStorageKeys, SetSlotUsers};
 pub use rows::{SharedKeyring, SlotUser, root_key};

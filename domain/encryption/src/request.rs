@@ -1,6 +1,7 @@
 //! The read and the writes of the rows, with their permissions.
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
@@ -76,6 +77,10 @@ impl Read for ReadSharedKeyring {
 }
 
 impl FeatureWrite for ReplaceSlots {
+    fn describe(&self) -> Description {
+        Description::new("replace the slots of the keyring")
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(only(Verb::KeysSlot))
     }
@@ -124,6 +129,10 @@ impl FeatureWrite for ReplaceSlots {
 }
 
 impl FeatureWrite for SetSlotUsers {
+    fn describe(&self) -> Description {
+        Description::new("record which members use the keyring")
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(only(Verb::KeysSlot))
     }
@@ -152,6 +161,11 @@ impl FeatureWrite for SetSlotUsers {
 }
 
 impl FeatureWrite for GiveUpSlots {
+    fn describe(&self) -> Description {
+        let Self { version, .. } = self;
+        Description::new(format!("give up version {version} of the slots of the keyring"))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(Requirements::from_iter(
             [Verb::KeysSlot, Verb::KeysShred].map(|verb| Requirement::new(verb, Target::Cluster)),
@@ -184,6 +198,10 @@ impl FeatureWrite for GiveUpSlots {
 }
 
 impl FeatureWrite for RotateStorageKeys {
+    fn describe(&self) -> Description {
+        Description::new("rotate the storage keys")
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(only(Verb::KeysRotate))
     }

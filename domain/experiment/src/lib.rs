@@ -40,8 +40,6 @@ mod flag_rule;
 pub mod requests;
 pub mod rows;
 
-mod description;
-
 pub use definition::{Correction, Definition, ExperimentName, Goal, Metric, MetricKind};
 pub use rejection::ExperimentRejection;
 pub use requests::{

@@ -18,8 +18,6 @@ mod counts;
 mod request;
 mod usage;
 
-mod description;
-
 pub use batch::{Batch, FlagSetName};
 pub use counts::{Counts, FlagCounts, VariantCounts};
 pub use request::{CheckUsageReport, MergeUsage, ReadUsage};

@@ -7,16 +7,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
-use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
+use meridian_access::request::{Call, KeyRanges, LeaderWrite, Read, Required};
 use meridian_configuration::paths::read_or_evaluate;
 use meridian_core::key::Space;
 use meridian_core::kv::Put;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::system_only;
 use meridian_core::txn::{Op, Txn};
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::batch::{Batch, FlagSetName};
@@ -96,17 +94,9 @@ pub struct MergeUsage {
     pub batches: Vec<Batch>,
 }
 
-impl FeatureWrite for MergeUsage {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for MergeUsage {
+    fn describe(&self) -> Description {
+        Description::new("store the usage of feature flags")
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -30,8 +30,6 @@ pub mod decision;
 
 pub mod request;
 
-mod description;
-
 pub use accuracy::Accuracy;
 pub use chrono_tz::Tz as ScalingZone;
 pub use decision::KnownForecast;

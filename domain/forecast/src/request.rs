@@ -8,9 +8,10 @@
 
 use std::sync::Arc;
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{DirectWrite, Reach, Setting};
-use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
+use meridian_access::request::{Call, FeatureWrite, KeyRanges, LeaderWrite, Read, Required};
 use meridian_configuration::change::plan::{
     author, commit_for, propose_for, read_waiting, scale_for,
 };
@@ -317,6 +318,19 @@ impl ChangeGrant {
 }
 
 impl FeatureWrite for ChangeGrant {
+    fn describe(&self) -> Description {
+        let name = &self.name;
+        Description::new(match self.bounds {
+            Some((min, max, false)) => {
+                format!("let the forecast {name} set values from {min} to {max}")
+            }
+            Some((min, max, true)) => {
+                format!("let the forecast {name} propose values from {min} to {max}")
+            }
+            None => format!("end the changes by the forecast {name}"),
+        })
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         let all = KnownForecasts::read(view)?;
         // Others must not learn which forecasts exist.
@@ -385,17 +399,10 @@ impl FeatureWrite for ChangeGrant {
     }
 }
 
-impl FeatureWrite for StoreState {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for StoreState {
+    fn describe(&self) -> Description {
+        let Self { name, .. } = self;
+        Description::new(format!("store the state of the forecast {name}"))
     }
 
     /// Forecasts are shown while automation is halted.
@@ -418,17 +425,14 @@ impl FeatureWrite for StoreState {
     }
 }
 
-impl FeatureWrite for FollowForecast {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
+impl LeaderWrite for FollowForecast {
+    fn describe(&self) -> Description {
+        let Self { name, change, .. } = self;
+        Description::new(format!("follow the forecast {name} with the change {change}"))
     }
 
     fn reach(&self, _: &dyn View) -> Reach {
         Reach::Change
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -3,6 +3,7 @@
 //! It is an ordinary freeze window ([`FreezeState`]), with the same effect: changes in it need `break glass`, and so does its
 //! early end. Only its start is shorter: one request without a name and times, which everybody on call may send.
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
@@ -59,6 +60,12 @@ impl EmergencyFreeze {
 }
 
 impl FeatureWrite for EmergencyFreeze {
+    fn describe(&self) -> Description {
+        Description::new("freeze changes now")
+            .within(self.environment.as_ref())
+            .because(&self.reason)
+    }
+
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(on_call(caller, "freeze/emergency"))
     }

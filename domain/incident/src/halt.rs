@@ -16,9 +16,10 @@
 //! person: nobody expects them hours later, all at once.
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Read, Required};
 use meridian_configuration::change::WaitingChange;
 use meridian_configuration::change::plan::author;
 use meridian_configuration::change::set::ChangeSet;
@@ -32,7 +33,7 @@ use meridian_core::kv::KeyValue;
 use meridian_core::level;
 use meridian_core::limits::REASON_BYTES_MAX;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirement, Requirements, Target, system_only};
+use meridian_core::requirement::{Requirement, Requirements, Target};
 use meridian_core::revision::Revision;
 use meridian_core::txn::{Compare, Op, Operand, Txn};
 use meridian_core::verb::Verb;
@@ -261,6 +262,11 @@ fn finish(view: &dyn View, past: &PastHalt) -> Result<Vec<Op>, Rejection> {
 }
 
 impl FeatureWrite for SetHalt {
+    fn describe(&self) -> Description {
+        Description::new(format!("halt the automation of the {}", self.scope.name()))
+            .because(&self.reason)
+    }
+
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(self.scope.permission(caller))
     }
@@ -292,6 +298,11 @@ impl FeatureWrite for SetHalt {
 }
 
 impl FeatureWrite for Resume {
+    fn describe(&self) -> Description {
+        Description::new(format!("resume the automation of the {}", self.scope.name()))
+            .because(&self.reason)
+    }
+
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(self.scope.permission(caller))
     }
@@ -328,17 +339,14 @@ impl FeatureWrite for Resume {
     }
 }
 
-impl FeatureWrite for CopyHalt {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::ClusterAlarm))
-    }
+impl LeaderWrite for CopyHalt {
+    const VERB: Verb = Verb::ClusterAlarm;
 
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+    fn describe(&self) -> Description {
+        match &self.halt {
+            Some(halt) => Description::new("follow the halt of the cluster").because(&halt.reason),
+            None => Description::new("follow the end of the halt of the cluster"),
+        }
     }
 
     /// It completes the request of a user, who has the permission in the tenant `default`.

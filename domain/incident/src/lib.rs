@@ -26,7 +26,5 @@ pub mod timeline;
 
 pub mod run;
 
-mod description;
-
 pub use document::Source;
 pub use rejection::IncidentRejection;

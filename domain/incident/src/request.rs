@@ -7,6 +7,7 @@
 //!
 //! A tenant keeps a limited number of incidents: a new one replaces the oldest resolved one.
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Read, Required};
@@ -202,6 +203,12 @@ impl OpenIncident {
 }
 
 impl FeatureWrite for OpenIncident {
+    fn describe(&self) -> Description {
+        Description::new(format!("open an incident of severity {}", self.severity))
+            .within(self.environment.as_ref())
+            .because(&self.title)
+    }
+
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let mut required = on_call(caller, PATH);
         if let Some(policy) = &self.policy {
@@ -335,6 +342,23 @@ impl UpdateIncident {
 }
 
 impl FeatureWrite for UpdateIncident {
+    fn describe(&self) -> Description {
+        let changes = &self.changes;
+        let part = |is_changed: bool, name: &str| is_changed.then(|| name.to_owned());
+        Description::listing(
+            &format!("update the incident {}", self.number),
+            [
+                part(!changes.title.is_empty(), "title"),
+                changes.severity.map(|severity| format!("severity {severity}")),
+                changes.status.map(|status| format!("status {}", status.name())),
+                part(!changes.roles.is_empty(), "roles"),
+                part(!changes.note.is_empty(), "note"),
+                part(!changes.new_actions.is_empty(), "new actions"),
+                part(!changes.finished_actions.is_empty(), "finished actions"),
+            ],
+        )
+    }
+
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let mut required = on_call(caller, PATH);
         if let Some(policy) = &self.changes.policy {

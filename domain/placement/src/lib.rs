@@ -22,8 +22,6 @@ mod preview;
 mod requests;
 mod setting;
 
-mod description;
-
 pub use controller::{Decision, Limits, Reason, Situation, Step, StepHistory, next_step, spares};
 pub use fit::{Shortfall, VotingRole};
 pub use members::{Contacts, Member};

@@ -1,10 +1,13 @@
 //! Reads and writes of the placement policy. They are sent to the tenant `default`, which has the settings of the cluster.
 
-use meridian_access::request::Call;
-use meridian_access::setting::{SettingRead, SettingWrite};
+use meridian_access::description::Description;
+use meridian_access::principal::Caller;
+use meridian_access::reach::Reach;
+use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Required};
+use meridian_access::setting::SettingRead;
 use meridian_core::command::MemberRecord;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::Target;
+use meridian_core::requirement::{Target, on_cluster};
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -60,12 +63,20 @@ impl SettingRead for PlacementSteps {
     }
 }
 
-impl SettingWrite for SetPolicy {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::ClusterMember, Target::Cluster)
+impl FeatureWrite for SetPolicy {
+    fn describe(&self) -> Description {
+        Description::new(format!("set the placement of members: {}", self.0))
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_cluster(Verb::ClusterMember))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         let members: Vec<Member> = view.cluster().members().iter().map(member).collect();
         let policy = Policy::for_members(self.0.clone(), &members);
@@ -75,27 +86,55 @@ impl SettingWrite for SetPolicy {
         };
         placement.write(view)
     }
+
+    fn is_heavy(&self) -> bool {
+        false
+    }
 }
 
-impl SettingWrite for PauseController {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::ClusterMember, Target::Cluster)
+impl FeatureWrite for PauseController {
+    fn describe(&self) -> Description {
+        let verb = if self.paused { "pause" } else { "resume" };
+        Description::new(format!("{verb} the placement of members"))
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_cluster(Verb::ClusterMember))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let before = Placement::read(call.view)?.ok_or(PlacementRejection::NotSet)?;
         let placement = Placement { paused: self.paused, ..before };
         placement.write(call.view)
     }
+
+    fn is_heavy(&self) -> bool {
+        false
+    }
 }
 
-impl SettingWrite for RecordStep {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::ClusterMember, Target::SystemOnly)
+impl LeaderWrite for RecordStep {
+    const VERB: Verb = Verb::ClusterMember;
+
+    fn describe(&self) -> Description {
+        Description::new(format!("record a step of the placement: {}", self.0.step))
+            .because(&self.0.reason)
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         self.0.append(call.view)
+    }
+
+    fn is_automation(&self, _: &dyn View) -> bool {
+        false
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
     }
 }
 

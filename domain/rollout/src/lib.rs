@@ -35,8 +35,6 @@ pub mod observation;
 pub mod counters;
 pub mod request;
 
-mod description;
-
 pub use audience::Audience;
 pub use condition::Condition;
 pub use evidence::{

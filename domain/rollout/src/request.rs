@@ -13,9 +13,10 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Read, Required};
 use meridian_configuration::change::diff::{Difference, diff, state_as_value};
 use meridian_configuration::change::history::ChangedRow;
 use meridian_configuration::change::impact::Effect;
@@ -297,6 +298,11 @@ impl StartRollout {
 }
 
 impl FeatureWrite for StartRollout {
+    fn describe(&self) -> Description {
+        let Self { change, .. } = self;
+        Description::new(format!("start the rollout of {change}"))
+    }
+
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let mut required = ApplyPermissions::of(view, &self.change)?.required_from(caller);
         for analysis in &self.plan.analyses {
@@ -423,6 +429,17 @@ impl ChangeRollout {
 }
 
 impl FeatureWrite for ChangeRollout {
+    fn describe(&self) -> Description {
+        let verb = match self.operation {
+            Operation::Pause => "pause",
+            Operation::Resume => "resume",
+            Operation::Approve => "approve the next step of",
+            Operation::Abort => "abort",
+            Operation::Finish => "finish",
+        };
+        Description::new(format!("{verb} the rollout of {}", self.change))
+    }
+
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let permissions = match self.operation {
             Operation::Approve => return on_documents(view, &self.change, Verb::Approve),
@@ -475,17 +492,25 @@ impl FeatureWrite for ChangeRollout {
     }
 }
 
-impl FeatureWrite for AdvanceRollout {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Apply))
+impl LeaderWrite for AdvanceRollout {
+    const VERB: Verb = Verb::Apply;
+
+    fn describe(&self) -> Description {
+        let change = &self.change;
+        match &self.next.status {
+            Status::Paused(reason) => {
+                Description::new(format!("keep the rollout of {change} paused"))
+                    .because(reason.name())
+            }
+            Status::Aborted(reason) => {
+                Description::new(format!("abort the rollout of {change}")).because(reason.name())
+            }
+            _ => Description::new(format!("advance the rollout of {change}")),
+        }
     }
 
     fn reach(&self, _: &dyn View) -> Reach {
         Reach::Change
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
     }
 
     /// While automation is halted, a rollout can still be stopped, but not continue.
@@ -528,21 +553,16 @@ impl FeatureWrite for AdvanceRollout {
     }
 
     fn is_heavy(&self) -> bool {
-        !self.is_stop()
+        !LeaderWrite::is_stop(self)
     }
 }
 
-impl FeatureWrite for ExcludeInstance {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Apply))
-    }
+impl LeaderWrite for ExcludeInstance {
+    const VERB: Verb = Verb::Apply;
 
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+    fn describe(&self) -> Description {
+        let Self { instance, change, .. } = self;
+        Description::new(format!("exclude the instance {instance} from the rollout of {change}"))
     }
 
     /// The instance would continue to crash while automation is halted.

@@ -10,16 +10,17 @@
 
 use bytes::Bytes;
 use meridian_access::decide::decide;
+use meridian_access::description::Description;
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Read, Required};
 use meridian_configuration::paths::{any_key, path};
 use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirement, Requirements, system_only};
+use meridian_core::requirement::{Requirement, Requirements};
 use meridian_core::revision::Revision;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
@@ -121,6 +122,11 @@ pub(crate) fn on_target(verb: Verb, target: &str) -> Requirement {
 }
 
 impl FeatureWrite for CreateAccount {
+    fn describe(&self) -> Description {
+        let Self { name, target, ttl_seconds, .. } = self;
+        Description::new(format!("create the account {name} at {target} for {ttl_seconds} seconds"))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(Requirements::from_iter([on_target(Verb::Reveal, &self.target)]))
     }
@@ -165,6 +171,11 @@ fn replace(account: &Account, revision: Revision) -> Txn {
 }
 
 impl FeatureWrite for RevokeAccount {
+    fn describe(&self) -> Description {
+        let Self { name, .. } = self;
+        Description::new(format!("revoke the account {name}"))
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         // Callers without any permission must not find out which accounts exist.
         let required = match existing(view, &self.name) {
@@ -199,17 +210,12 @@ impl FeatureWrite for RevokeAccount {
     }
 }
 
-impl FeatureWrite for SettleAccount {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::RotationRun))
-    }
+impl LeaderWrite for SettleAccount {
+    const VERB: Verb = Verb::RotationRun;
 
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+    fn describe(&self) -> Description {
+        let what = if self.is_removed { "the removal" } else { "a failed removal" };
+        Description::new(format!("record {what} of the account {}", self.name))
     }
 
     /// Accounts end at their time, like leases.

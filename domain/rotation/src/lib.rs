@@ -40,8 +40,6 @@ pub mod rows;
 
 mod orphans;
 
-mod description;
-
 pub use cause::Cause;
 pub use orphans::orphans;
 pub use policy::{Alphabet, Policy, Rotator};

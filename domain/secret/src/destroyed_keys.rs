@@ -10,9 +10,10 @@
 //! subjects stay until the tenant gets new keys: then their values are lost for good, because new subjects have other ids.
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{DirectWrite, Exception, Reach, Setting};
-use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Read, Required};
 use meridian_configuration::key::SecretRowKind;
 use meridian_configuration::secret::{SecretRejection, rows};
 use meridian_core::codec::{Reader, Writer};
@@ -20,7 +21,7 @@ use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::Range;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirement, Requirements, Target, system_only};
+use meridian_core::requirement::{Requirement, Requirements, Target};
 use meridian_core::revision::Revision;
 use meridian_core::txn::{Compare, Op, Operand, Txn};
 use meridian_core::verb::Verb;
@@ -115,6 +116,11 @@ pub fn keys_reach(summary: &str, state: &str) -> Reach {
 }
 
 impl FeatureWrite for DestroyKeys {
+    fn describe(&self) -> Description {
+        let how = if self.permanently { " permanently" } else { "" };
+        Description::new(format!("destroy the keys of the tenant{how}"))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(custodians())
     }
@@ -160,6 +166,10 @@ pub struct RestoreKeys {
 }
 
 impl FeatureWrite for RestoreKeys {
+    fn describe(&self) -> Description {
+        Description::new("restore the destroyed keys of the tenant")
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(custodians())
     }
@@ -200,17 +210,11 @@ pub struct PurgeKeys {
     pub before_ms: u64,
 }
 
-impl FeatureWrite for PurgeKeys {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::KeysShred))
-    }
+impl LeaderWrite for PurgeKeys {
+    const VERB: Verb = Verb::KeysShred;
 
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+    fn describe(&self) -> Description {
+        Description::new("purge the destroyed keys of the tenant")
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -1,5 +1,6 @@
 //! Rewriting a record of the history of changes, to remove a secret from it.
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
@@ -37,6 +38,11 @@ pub fn required_to_rewrite(secret: &SecretName) -> Requirements {
 }
 
 impl FeatureWrite for RewriteHistory {
+    fn describe(&self) -> Description {
+        let Self { secret, .. } = self;
+        Description::new(format!("remove the value of the secret {secret} from the history"))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(required_to_rewrite(&self.secret))
     }

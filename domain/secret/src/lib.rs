@@ -19,6 +19,4 @@ pub mod object;
 pub mod restore;
 pub mod tokens;
 
-mod description;
-
 pub use meridian_configuration::secret::*;

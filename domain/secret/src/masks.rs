@@ -7,6 +7,7 @@
 //! Values without a row are masked completely. A mask discloses something, so changing one needs `reclassify` and not `write`.
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
@@ -128,6 +129,14 @@ pub struct SetMask {
 }
 
 impl FeatureWrite for SetMask {
+    fn describe(&self) -> Description {
+        let of = match self.of {
+            MaskedValues::Secret => "the secret",
+            MaskedValues::Tokens => "the tokens of",
+        };
+        Description::new(format!("set the mask of {of} {} to {}", self.name, self.mask))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let at = self.of.path(&self.name);
         Ok(Requirements::from_iter([path(Verb::Reclassify, at)]))

@@ -3,6 +3,7 @@
 //! The keys have an id of their own and not that of the tenant, so a cluster with the same root key can open them in another
 //! tenant. Whoever can restore a whole backup can read everything in it, so this needs the same permission.
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{Exception, Reach};
 use meridian_access::request::{Call, FeatureWrite, Required};
@@ -42,6 +43,10 @@ pub struct RestoreSecrets {
 }
 
 impl FeatureWrite for RestoreSecrets {
+    fn describe(&self) -> Description {
+        Description::new("restore secrets from a backup")
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let needed = Requirement::new(Verb::BackupRestore, Target::Cluster);
         Ok(Requirements::from_iter([needed]))

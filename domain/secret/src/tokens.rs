@@ -7,6 +7,7 @@
 //! Tokens of another name are other tokens. Texts that were encrypted in their format have no row.
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
@@ -88,6 +89,10 @@ pub struct StoreTokens {
 }
 
 impl FeatureWrite for StoreTokens {
+    fn describe(&self) -> Description {
+        Description::new(format!("create tokens of {}: {}", self.name, self.tokens.len()))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(required_to_store(&self.name))
     }
@@ -208,6 +213,10 @@ pub struct ResealToken {
 }
 
 impl FeatureWrite for ResealToken {
+    fn describe(&self) -> Description {
+        Description::new(format!("change the encryption of a token of {}", self.stored.name))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(required(Verb::KeysRewrap, &self.stored.name))
     }

@@ -10,6 +10,7 @@
 //! rejected with [`SecretRejection::OtherKeys`], and the member seals it again.
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{Exception, Reach};
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Required};
@@ -313,6 +314,23 @@ pub fn required_to_set(name: &SecretName) -> Requirements {
 }
 
 impl FeatureWrite for SecretWrite {
+    fn describe(&self) -> Description {
+        let what = match &self.operation {
+            SecretOperation::Put { .. } => "set".into(),
+            SecretOperation::Stage { .. } => "stage a new version of".into(),
+            SecretOperation::Promote { number } => format!("promote version {number} of"),
+            SecretOperation::Discard { number } => format!("discard version {number} of"),
+            SecretOperation::Rollback { number } => format!("roll back to version {number} of"),
+            SecretOperation::ExpirePrevious => "expire the previous version of".into(),
+            SecretOperation::Reseal { .. } => "change the encryption of".into(),
+            SecretOperation::Delete => "delete".into(),
+            SecretOperation::Restore => "restore".into(),
+            SecretOperation::Destroy => "destroy".into(),
+            SecretOperation::Purge { .. } => "purge".into(),
+        };
+        Description::new(format!("{what} the secret {}", self.name))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let verbs: &[Verb] = match &self.operation {
             SecretOperation::Purge { .. } => return Ok(system_only(Verb::Destroy)),
@@ -501,6 +519,16 @@ pub struct TenantKeysWrite {
 }
 
 impl FeatureWrite for TenantKeysWrite {
+    fn describe(&self) -> Description {
+        let verb = match self.change {
+            KeysChange::Create => "create",
+            KeysChange::Rotate => "rotate",
+            KeysChange::Slots => "change the slots of",
+            KeysChange::Destroy => "destroy",
+        };
+        Description::new(format!("{verb} the keys of the tenant"))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(self.change.required_permissions())
     }
@@ -552,6 +580,12 @@ pub struct SetDetection {
 }
 
 impl FeatureWrite for SetDetection {
+    fn describe(&self) -> Description {
+        let mode = self.mode.map_or("the inherited mode", DetectionMode::name);
+        Description::new(format!("set the detection of credentials to {mode}"))
+            .within(self.environment.as_ref())
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let key = Key::Detection(self.environment.clone());
         let at = row_path(&key).unwrap_or_default();

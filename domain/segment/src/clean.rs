@@ -12,19 +12,16 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 
-use meridian_access::principal::Caller;
-use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Required};
+use meridian_access::description::Description;
+use meridian_access::request::{Call, LeaderWrite};
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::reader::{RowReader, Rows as _};
 use meridian_configuration::segment::{CHUNKS, LastUse, REMOVALS, SETS, USES, put, row, row_key};
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{KeyValue, Range};
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::system_only;
 use meridian_core::revision::Revision;
 use meridian_core::txn::{Compare, Operand, Relation, Txn};
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_flags::DOCUMENT;
 use meridian_flags::hashed_keys::{Sum, chunk_sums, references};
@@ -53,17 +50,9 @@ struct StoredSet {
     used_at: Revision,
 }
 
-impl FeatureWrite for CleanKeys {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for CleanKeys {
+    fn describe(&self) -> Description {
+        Description::new("remove unused keys of segments")
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -20,8 +20,6 @@ mod read;
 mod rejection;
 mod request;
 
-mod description;
-
 pub use clean::CleanKeys;
 pub use read::{is_used, read, source};
 pub use rejection::SegmentRejection;

@@ -5,6 +5,7 @@
 //! ```
 
 use meridian_access::decide::decide;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
@@ -86,6 +87,11 @@ impl std::fmt::Debug for StoreChunks {
 }
 
 impl FeatureWrite for StoreChunks {
+    fn describe(&self) -> Description {
+        let Self { layer, .. } = self;
+        Description::new(format!("upload keys of a segment for {layer}"))
+    }
+
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(author(&self.layer, caller))
     }
@@ -127,6 +133,11 @@ pub struct StoreKeys {
 }
 
 impl FeatureWrite for StoreKeys {
+    fn describe(&self) -> Description {
+        let Self { layer, .. } = self;
+        Description::new(format!("store the keys of a segment for {layer}"))
+    }
+
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(author(&self.layer, caller))
     }

@@ -10,9 +10,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
-use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_access::request::{Call, LeaderWrite, Read, Required};
 use meridian_core::level::{MEASURED_DEFINITIONS, OPERATING_RECORDS};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
@@ -469,17 +469,9 @@ impl AdvanceServiceLevels {
     }
 }
 
-impl FeatureWrite for AdvanceServiceLevels {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for AdvanceServiceLevels {
+    fn describe(&self) -> Description {
+        Description::new("update service levels and error budgets")
     }
 
     /// People need to know the state of their services most while automation is halted.

@@ -44,8 +44,6 @@ pub mod advance;
 pub mod preview;
 pub mod request;
 
-mod description;
-
 pub use advance::{AdvanceServiceLevels, Batch, IsDue, QueryAnswer};
 pub use calendar::Month;
 pub use documents::{KnownLevels, Objective, Source};

@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
-use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
+use meridian_access::request::{Call, KeyRanges, LeaderWrite, Read, Required};
 use meridian_configuration::change::error_budget::{self as restrictions, BudgetRestriction};
 use meridian_configuration::name::{Application, Environment};
 use meridian_configuration::paths::any_key;
@@ -492,17 +492,9 @@ impl RestrictChanges {
     }
 }
 
-impl FeatureWrite for RestrictChanges {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for RestrictChanges {
+    fn describe(&self) -> Description {
+        Description::new("update the restrictions of changes by error budgets")
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -522,17 +514,9 @@ impl Read for AreRestrictionsDue {
     }
 }
 
-impl FeatureWrite for ArchiveResults {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for ArchiveResults {
+    fn describe(&self) -> Description {
+        Description::new("archive monthly results of service levels")
     }
 
     fn is_automation(&self, _: &dyn View) -> bool {

@@ -27,8 +27,6 @@ pub mod scheduled;
 mod request;
 pub mod shred;
 
-mod description;
-
 pub use certificate::{Certificate, RemainingCopy, Until};
 pub use record::{Deleted, Erased, Erasure, ErasureEnd};
 pub use rejection::{NAME_BYTES_MAX, SubjectRejection};

@@ -8,6 +8,7 @@
 //! remove it first. Shredding removes it, because two people have agreed.
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
@@ -43,6 +44,14 @@ pub struct ProtectTenant {
 }
 
 impl FeatureWrite for ProtectTenant {
+    fn describe(&self) -> Description {
+        Description::new(if self.is_protected {
+            "protect the tenant"
+        } else {
+            "end the protection of the tenant"
+        })
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let needed = Requirement::new(Verb::PolicyWrite, Target::Tenant);
         Ok(Requirements::from_iter([needed]))

@@ -7,9 +7,10 @@
 //! ```
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Read, Required};
 use meridian_configuration::key::Key;
 use meridian_configuration::name::SecretName;
 use meridian_configuration::paths::path;
@@ -17,7 +18,7 @@ use meridian_configuration::reader::{RowReader, Rows as _, state};
 use meridian_configuration::secret::{SecretRejection, SubjectId, Versions, rows, usage};
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirement, Requirements, Target, system_only};
+use meridian_core::requirement::{Requirement, Requirements, Target};
 use meridian_core::revision::Revision;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
@@ -105,17 +106,9 @@ pub struct StoreSubject {
     pub keys: Revision,
 }
 
-impl FeatureWrite for StoreSubject {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for StoreSubject {
+    fn describe(&self) -> Description {
+        Description::new("store the key of a data subject")
     }
 
     /// It completes the request of a user.
@@ -158,6 +151,11 @@ pub fn required_to_erase() -> Requirements {
 }
 
 impl FeatureWrite for EraseSubject {
+    /// The audit trail outlasts an erasure, so no description names a data subject.
+    fn describe(&self) -> Description {
+        Description::new("erase a data subject")
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(required_to_erase())
     }
@@ -223,17 +221,10 @@ pub struct FinishErasure {
     pub end: ErasureEnd,
 }
 
-impl FeatureWrite for FinishErasure {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for FinishErasure {
+    fn describe(&self) -> Description {
+        let Self { number, .. } = self;
+        Description::new(format!("finish the erasure {number}"))
     }
 
     /// It completes the request of a user.

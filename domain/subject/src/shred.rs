@@ -14,9 +14,10 @@
 use std::slice::from_ref;
 
 use meridian_access::decide::decide;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Read, Required};
 use meridian_configuration::change::plan::{author, check_approver};
 use meridian_configuration::secret::rows;
 use meridian_core::actor;
@@ -25,7 +26,7 @@ use meridian_core::kv::{Range, RevisionBounds};
 use meridian_core::level;
 use meridian_core::name::TenantName;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirement, Requirements, Target, system_only};
+use meridian_core::requirement::{Requirement, Requirements, Target};
 use meridian_core::revision::Revision;
 use meridian_core::txn::{Compare, Op, Operand, Relation, Txn};
 use meridian_core::verb::Verb;
@@ -106,6 +107,10 @@ pub struct RequestShred {
 }
 
 impl FeatureWrite for RequestShred {
+    fn describe(&self) -> Description {
+        Description::new("request the erasure of the tenant")
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(shred())
     }
@@ -152,6 +157,10 @@ pub struct ConfirmShred {
 }
 
 impl FeatureWrite for ConfirmShred {
+    fn describe(&self) -> Description {
+        Description::new("confirm the erasure of the tenant")
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(shred())
     }
@@ -185,6 +194,10 @@ impl FeatureWrite for ConfirmShred {
 pub struct CancelShred;
 
 impl FeatureWrite for CancelShred {
+    fn describe(&self) -> Description {
+        Description::new("cancel the erasure of the tenant")
+    }
+
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(shred_or(Verb::PolicyWrite, caller))
     }
@@ -209,17 +222,13 @@ impl FeatureWrite for CancelShred {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShredTenant;
 
-impl FeatureWrite for ShredTenant {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
+impl LeaderWrite for ShredTenant {
+    fn describe(&self) -> Description {
+        Description::new("erase the tenant")
     }
 
     fn reach(&self, _: &dyn View) -> Reach {
         Reach::Shred
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -270,17 +279,14 @@ pub struct DeleteKeys {
     pub until: Revision,
 }
 
-impl FeatureWrite for DeleteKeys {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
+impl LeaderWrite for DeleteKeys {
+    fn describe(&self) -> Description {
+        let Self { space, .. } = self;
+        Description::new(format!("delete the rows of the erased tenant in the space {space}"))
     }
 
     fn reach(&self, _: &dyn View) -> Reach {
         Reach::Shred
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
     }
 
     /// It completes what has begun.

@@ -5,7 +5,7 @@ use meridian_domain::access::required::Requirements;
 use meridian_domain::access::{Caller, Principal};
 use meridian_domain::config::key::Key;
 use meridian_domain::config::name::Environment;
-use meridian_domain::intent::{Describe, Description, FeatureWrite, Intent};
+use meridian_domain::intent::{Description, FeatureWrite, Intent};
 use meridian_domain::key::{KeyRange, RangeEnd, Space};
 use meridian_domain::plan::plan;
 use meridian_domain::query::Call;
@@ -19,13 +19,11 @@ use crate::test_tenant::TestTenant;
 #[derive(Debug)]
 struct Careless(Reach, Op);
 
-impl Describe for Careless {
+impl FeatureWrite for Careless {
     fn describe(&self) -> Description {
         Description::new("write a row")
     }
-}
 
-impl FeatureWrite for Careless {
     fn required_permissions(
         &self,
         _: &dyn View,

@@ -18,8 +18,8 @@ use meridian_domain::incident::run::request::{
 use meridian_domain::incident::run::{Answer, Kind, Next, Phase, Transition, judge, next};
 use meridian_domain::incident::state::{Severity, Status};
 use meridian_domain::incident::timeline::{EventSource, ReadTimeline};
+use meridian_domain::intent::Description;
 use meridian_domain::intent::FeatureWrite;
-use meridian_domain::intent::{Describe, Description};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::kv::{Put, Range, compare};
 use meridian_domain::level;
@@ -34,13 +34,11 @@ use super::*;
 #[derive(Debug)]
 struct Automatic;
 
-impl Describe for Automatic {
+impl FeatureWrite for Automatic {
     fn describe(&self) -> Description {
         Description::new("do something")
     }
-}
 
-impl FeatureWrite for Automatic {
     fn required_permissions(
         &self,
         _: &dyn View,

@@ -1,5 +1,6 @@
 //! The writes of users: acknowledgements, silences, and sending a notification again.
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Required};
@@ -103,6 +104,11 @@ fn on_row<R: Stored + PartialEq>(
 }
 
 impl FeatureWrite for AcknowledgeAlert {
+    fn describe(&self) -> Description {
+        let Self { id, .. } = self;
+        Description::new(format!("acknowledge the alert {id}"))
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         on_row(view, &self.id, |alert: &Alert| &alert.scope.application)
     }
@@ -137,6 +143,12 @@ impl CreateSilence {
 }
 
 impl FeatureWrite for CreateSilence {
+    fn describe(&self) -> Description {
+        let Self { application, matchers, comment, .. } = self;
+        let which = if matchers.is_empty() { "all".into() } else { matchers.join(", ") };
+        Description::new(format!("silence alerts of {application}: {which}")).because(comment)
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let required = on_alerts(Verb::Write, &self.application);
         Ok(Requirements::from_iter([required]))
@@ -209,6 +221,11 @@ impl AnsweredWrite for CreateSilence {
 }
 
 impl FeatureWrite for EndSilence {
+    fn describe(&self) -> Description {
+        let Self { id, .. } = self;
+        Description::new(format!("end the silence {id}"))
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         on_row(view, &self.id, |silence: &Silence| &silence.application)
     }
@@ -242,6 +259,11 @@ fn outdated(event: Event, group: Option<&Group>) -> Option<&'static str> {
 }
 
 impl FeatureWrite for ResendNotification {
+    fn describe(&self) -> Description {
+        let Self { id, .. } = self;
+        Description::new(format!("send the notification {id} again"))
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         on_row(view, &self.id, |notification: &Notification| &notification.scope.application)
     }
@@ -338,6 +360,11 @@ impl TestReceiver {
 }
 
 impl FeatureWrite for TestReceiver {
+    fn describe(&self) -> Description {
+        let receiver = self.receiver.as_deref().unwrap_or("of the default route");
+        Description::new(format!("test the receiver {receiver} of {}", self.scope))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let required = on_alerts(Verb::Write, &self.scope.application);
         Ok(Requirements::from_iter([required]))

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
-use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_access::request::{Call, LeaderWrite, Read, Required};
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::Range;
 use meridian_core::level;
@@ -134,17 +134,9 @@ impl Read for FiringAlerts {
     }
 }
 
-impl FeatureWrite for AdvanceAlerts {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for AdvanceAlerts {
+    fn describe(&self) -> Description {
+        Description::new("update alerts and notifications")
     }
 
     /// People need alerts most while automation is halted.

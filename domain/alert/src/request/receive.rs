@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::DateTime;
 use meridian_access::decide::decide;
+use meridian_access::description::Description;
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
@@ -371,6 +372,10 @@ impl Read for ExamineAlerts {
 }
 
 impl FeatureWrite for ReceiveAlerts {
+    fn describe(&self) -> Description {
+        Description::new(format!("receive alerts: {}", self.alerts.len()))
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         let applications = applications(view, &self.alerts)?;
         let applications = applications.iter();

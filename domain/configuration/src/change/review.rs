@@ -9,6 +9,7 @@
 //! although it was declined; its record says so.
 
 use meridian_access::decide::is_allowed;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
@@ -67,6 +68,11 @@ pub struct AddRemark {
 }
 
 impl FeatureWrite for AddRemark {
+    fn describe(&self) -> Description {
+        let verb = if self.declined.is_some() { "decline" } else { "comment on" };
+        Description::new(format!("{verb} the change {}", self.change)).because(&self.text)
+    }
+
     /// Those who could approve a change may decline it. They and those who could propose it may comment on it.
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let on_change = |verb| {

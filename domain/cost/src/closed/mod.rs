@@ -11,16 +11,14 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use meridian_access::request::Call;
-use meridian_access::setting::SettingWrite;
+use meridian_access::description::Description;
+use meridian_access::request::{Call, LeaderWrite};
 use meridian_core::codec::{Encoding, Reader, StoredRow, Writer};
 use meridian_core::encoding;
 use meridian_core::key::KeyRange;
 use meridian_core::level::STORED_BILLS;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::Target;
 use meridian_core::txn::Txn;
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::bill::{Bill, Item, Line, Quantity, TenantBill};
@@ -212,12 +210,12 @@ impl StoreBill {
     }
 }
 
-impl SettingWrite for StoreBill {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::Write, Target::SystemOnly)
+impl LeaderWrite for StoreBill {
+    fn describe(&self) -> Description {
+        Description::new(format!("store the bill for {}", self.month))
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (view, head) = (call.view, head_key(self.month));
         view.cluster().require_level(STORED_BILLS)?;
         let mut writes = Writes::default();
@@ -235,6 +233,14 @@ impl SettingWrite for StoreBill {
         }
         Ok(writes.into_txn())
     }
+
+    fn is_automation(&self, _: &dyn View) -> bool {
+        false
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
+    }
 }
 
 /// Removes the oldest bills beyond [`MONTHS_MAX`], and those that a wrong clock has stored before the end of their month. Only the
@@ -242,12 +248,12 @@ impl SettingWrite for StoreBill {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RemoveBills;
 
-impl SettingWrite for RemoveBills {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::Write, Target::SystemOnly)
+impl LeaderWrite for RemoveBills {
+    fn describe(&self) -> Description {
+        Description::new("remove old bills")
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (view, mut writes) = (call.view, Writes::default());
         let months = stored_months(view)?;
         let surplus = months.len().saturating_sub(MONTHS_MAX);
@@ -265,6 +271,14 @@ impl SettingWrite for RemoveBills {
             }
         }
         Ok(writes.into_txn())
+    }
+
+    fn is_automation(&self, _: &dyn View) -> bool {
+        false
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
     }
 }
 

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
 use meridian_access::principal::Principal;
+use meridian_access::request::FeatureWrite as _;
 use meridian_access::request::Read as _;
 use meridian_core::level::VERSION_0_1_1;
 
@@ -99,7 +100,7 @@ fn a_bill_outlives_its_usage_and_its_tenant_and_can_still_be_corrected() {
     let days = |month| ReportDays { month, tenants: [3].into() }.answer(call).unwrap().len();
     assert_eq!((days(month("2026-10")), days(month("2026-11"))), (0, 30));
     let (tenant, reason) = ("a".into(), "outage".into());
-    let txn = Correct { month: june(), tenant, amount: Money(-5 * EUR), reason }.write(call);
+    let txn = Correct { month: june(), tenant, amount: Money(-5 * EUR), reason }.plan(call);
     cluster.rows.apply(&txn.unwrap());
     let tenants = cluster.report(june()).unwrap().bill.tenants;
     let totals: Vec<_> = tenants.iter().map(|it| (it.id, &*it.name, it.total.0 / EUR)).collect();

@@ -4,12 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use meridian_access::request::Call;
-use meridian_access::setting::SettingWrite;
+use meridian_access::description::Description;
+use meridian_access::request::{Call, LeaderWrite};
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::Target;
 use meridian_core::txn::Txn;
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::batch::Batch;
@@ -205,12 +203,12 @@ impl MergeUsage {
     }
 }
 
-impl SettingWrite for MergeUsage {
-    fn permission(&self) -> (Verb, Target) {
-        (Verb::Write, Target::SystemOnly)
+impl LeaderWrite for MergeUsage {
+    fn describe(&self) -> Description {
+        Description::new("store the usage of tenants")
     }
 
-    fn write(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         let pack = self.pack;
         let Versioned { row: mut cursor, version } = read::<Cursor>(view, cursor_key(pack))?;
@@ -242,6 +240,14 @@ impl SettingWrite for MergeUsage {
         }
         rows.write(&mut writes);
         Ok(writes.into_txn())
+    }
+
+    fn is_automation(&self, _: &dyn View) -> bool {
+        false
+    }
+
+    fn is_heavy(&self) -> bool {
+        false
     }
 }
 

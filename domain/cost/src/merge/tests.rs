@@ -38,8 +38,8 @@ impl Rows {
     }
 
     /// Plans and applies a write. Returns whether it changes something.
-    pub fn write(&mut self, write: &impl SettingWrite, now_ms: u64) -> bool {
-        let txn = write.write(Call::new(self, &Principal::System, now_ms)).unwrap();
+    pub fn write(&mut self, write: &impl LeaderWrite, now_ms: u64) -> bool {
+        let txn = write.plan(Call::new(self, &Principal::System, now_ms)).unwrap();
         assert!(txn.writes_rules_only(), "it would create a revision");
         self.apply(&txn)
     }

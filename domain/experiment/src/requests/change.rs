@@ -1,13 +1,14 @@
 //! Changes of experiments by users, and by the leader if a guardrail is violated.
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Required};
+use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Required};
 use meridian_configuration::change::ownership::{Orphan, Work};
 use meridian_configuration::name::ChangeId;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirements, system_only};
+use meridian_core::requirement::Requirements;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -214,6 +215,19 @@ impl ChangeExperiment {
 }
 
 impl FeatureWrite for ChangeExperiment {
+    fn describe(&self) -> Description {
+        let name = &self.name;
+        Description::new(match &self.operation {
+            Operation::Create(_) => format!("create the experiment {name}"),
+            Operation::Start => format!("start the experiment {name}"),
+            Operation::Stop { .. } => format!("stop the experiment {name}"),
+            Operation::Decide { variant, .. } => {
+                format!("decide the experiment {name} for {variant}")
+            }
+            Operation::Remove => format!("remove the experiment {name}"),
+        })
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         let stored = rows::read(view, &self.name).ok().flatten().map(|stored| stored.experiment);
         let definition = match (&self.operation, &stored) {
@@ -253,17 +267,15 @@ impl FeatureWrite for ChangeExperiment {
     }
 }
 
-impl FeatureWrite for HaltExperiment {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
+impl LeaderWrite for HaltExperiment {
+    fn describe(&self) -> Description {
+        let Self { name, metric, variant, .. } = self;
+        Description::new(format!("stop the experiment {name}"))
+            .because(&format!("{variant} violates the guardrail {metric}"))
     }
 
     fn reach(&self, _: &dyn View) -> Reach {
         Reach::Change
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
-use meridian_access::principal::Caller;
-use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, Required};
+use meridian_access::description::Description;
+use meridian_access::request::{Call, LeaderWrite};
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::system_only;
 use meridian_core::txn::Txn;
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use super::existing;
@@ -26,17 +23,10 @@ pub struct CountEvents {
     pub batches: Arc<[Batch]>,
 }
 
-impl FeatureWrite for CountEvents {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for CountEvents {
+    fn describe(&self) -> Description {
+        let Self { name, .. } = self;
+        Description::new(format!("count events of the experiment {name}"))
     }
 
     /// It completes the requests of clients, and changes nothing that others use.

@@ -7,9 +7,10 @@
 //!   AdvanceRun     a transition of the leader, in one transaction with its change of configuration
 //! ```
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
-use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Read, Required};
+use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, LeaderWrite, Read, Required};
 use meridian_configuration::change::persons::own_approval;
 use meridian_configuration::change::plan::{
     self, author, check_approver, commit_for, end_fault_for, propose_for, read_waiting,
@@ -396,6 +397,14 @@ fn steps_permissions(
 }
 
 impl FeatureWrite for StartRun {
+    fn describe(&self) -> Description {
+        let kind = match self.kind {
+            Kind::Runbook => "procedure",
+            Kind::Chaos => "chaos experiment",
+        };
+        Description::new(format!("start the {kind} {} of {}", self.name, self.source))
+    }
+
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let mut required = on_call(caller, &path_of(self.kind, &self.name));
         required.extend(self.source.required_permissions(view)?);
@@ -523,6 +532,16 @@ impl ConfirmStep {
 }
 
 impl FeatureWrite for ConfirmStep {
+    fn describe(&self) -> Description {
+        let Self { run, step, confirmation, note } = self;
+        Description::new(match confirmation {
+            Confirmation::Approve => format!("approve the step {step} of the run {run}"),
+            Confirmation::Done => format!("mark the step {step} of the run {run} as done"),
+            Confirmation::Failed => format!("mark the step {step} of the run {run} as failed"),
+        })
+        .because(note)
+    }
+
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         if self.confirmation != Confirmation::Approve {
             return Ok(run_permission(view, caller, self.run));
@@ -548,6 +567,11 @@ impl FeatureWrite for ConfirmStep {
 }
 
 impl FeatureWrite for StopRun {
+    fn describe(&self) -> Description {
+        let Self { run, reason, .. } = self;
+        Description::new(format!("stop the run {run}")).because(reason)
+    }
+
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(run_permission(view, caller, self.run))
     }
@@ -621,17 +645,33 @@ impl AdvanceRun {
     }
 }
 
-impl FeatureWrite for AdvanceRun {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Apply))
+impl LeaderWrite for AdvanceRun {
+    const VERB: Verb = Verb::Apply;
+
+    fn describe(&self) -> Description {
+        let (what, step, why) = match &self.transition {
+            Transition::Begin { step } => ("begin", step, ""),
+            Transition::Skip { step } => ("skip", step, ""),
+            Transition::Propose { step } => ("propose the change of", step, ""),
+            Transition::Apply { step } => ("apply the change of", step, ""),
+            Transition::Revert { step } => ("revert changes in", step, ""),
+            Transition::Done { step } => ("finish", step, ""),
+            Transition::Failed { step, why } => ("record the failure of", step, &**why),
+            Transition::Troubled { step, why } => ("record a problem of", step, &**why),
+            Transition::Violated { step, why, .. } => {
+                ("record a violated condition of", step, &**why)
+            }
+            Transition::Calm { step } => ("record that the conditions hold again in", step, ""),
+            Transition::Stop { why } => {
+                return Description::new(format!("stop the run {}", self.run)).because(why);
+            }
+        };
+        Description::new(format!("{what} step {} of the run {}", step.saturating_add(1), self.run))
+            .because(why)
     }
 
     fn reach(&self, _: &dyn View) -> Reach {
         Reach::Change
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
     }
 
     /// Effects are ended during a halt, too: a fault must not stay in a system that nobody changes.

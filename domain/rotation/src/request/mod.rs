@@ -12,9 +12,10 @@ mod reach;
 
 use std::cell::Cell;
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{Exception, Reach};
-use meridian_access::request::{Call, FeatureWrite, Read, Required};
+use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Read, Required};
 use meridian_configuration::change::ownership::Work;
 use meridian_configuration::key::Key;
 use meridian_configuration::name::SecretName;
@@ -349,6 +350,20 @@ fn claim_target(
 }
 
 impl FeatureWrite for ChangeRotation {
+    fn describe(&self) -> Description {
+        let verb = match self.operation {
+            Operation::Set(_) => "set",
+            Operation::Remove => "remove",
+            Operation::Run { .. } => "run",
+            Operation::Pause => "pause",
+            Operation::Resume => "resume",
+            Operation::Resolve(Resolution::Retry) => "retry",
+            Operation::Resolve(Resolution::KeepCurrent) => "keep the current value in",
+            Operation::Resolve(Resolution::UseNew) => "use the new value in",
+        };
+        Description::new(format!("{verb} the rotation of {}", self.secret))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(match self.operation {
             Operation::Set(ref policy) => required_to_set(&self.secret, policy.rotator.target()),
@@ -388,18 +403,28 @@ impl AdvanceRotation {
     }
 }
 
-impl FeatureWrite for AdvanceRotation {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::RotationRun))
+impl LeaderWrite for AdvanceRotation {
+    const VERB: Verb = Verb::RotationRun;
+
+    fn describe(&self) -> Description {
+        let (what, why) = match &self.transition {
+            Transition::Stage { .. } => ("stage a new value in", ""),
+            Transition::Promote => ("make the new value current in", ""),
+            Transition::BeginGrace => ("begin the grace period of", ""),
+            Transition::GiveUp => ("give up the new value in", ""),
+            Transition::TryNew => ("try the new value in", ""),
+            Transition::Restore { .. } => ("restore an earlier value in", ""),
+            Transition::Restored => ("record the restored value in", ""),
+            Transition::Checked => ("record a check in", ""),
+            Transition::Finish => ("finish", ""),
+            Transition::Failed(cause) => ("record a failure of", cause.name()),
+        };
+        Description::new(format!("{what} the rotation of {}", self.secret)).because(why)
     }
 
     fn reach(&self, _: &dyn View) -> Reach {
         let summary = format!("rotate the secret {}", self.secret);
         Reach::direct(summary, Some(Exception::ScheduledRotation))
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
     }
 
     /// A new credential that the target may accept already is finished in any case: otherwise applications would keep one that

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use meridian_access::description::{Describe, Description};
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{DirectWrite, Reach, Setting};
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Required};
@@ -298,7 +298,7 @@ impl MetadataEdit {
     }
 }
 
-impl Describe for ObjectWrite {
+impl FeatureWrite for ObjectWrite {
     fn describe(&self) -> Description {
         let what = match self.operation {
             ObjectOperation::Put { .. } => "replace",
@@ -309,9 +309,7 @@ impl Describe for ObjectWrite {
         Description::new(format!("{what} the secrets at {}", self.path))
             .within(self.environment.as_ref())
     }
-}
 
-impl FeatureWrite for ObjectWrite {
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let mut required = self.required_for_object();
         let reader = RowReader::of(view);

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{Exception, Reach};
 use meridian_access::request::{Call, FeatureWrite, Required};
@@ -158,6 +159,11 @@ pub struct ReviewException {
 }
 
 impl FeatureWrite for ReviewException {
+    fn describe(&self) -> Description {
+        Description::new(format!("review the exception of the change {}", self.change))
+            .because(&self.text)
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         let mut required = Requirements::from_iter([any_key(Verb::Approve)]);
         for (_, held) in RowReader::of(view).scan(&key::exceptions(false, &self.change))? {

@@ -11,15 +11,14 @@
 
 use std::collections::BTreeMap;
 
-use meridian_access::principal::{Caller, Principal};
+use meridian_access::description::Description;
+use meridian_access::principal::Principal;
 use meridian_access::reach::{Exception, Reach, Setting};
-use meridian_access::request::{Call, FeatureWrite, Required};
+use meridian_access::request::{Call, LeaderWrite};
 use meridian_core::key::Space;
 use meridian_core::name::TenantName;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::system_only;
 use meridian_core::txn::Txn;
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use super::declared_reach::{readable_by_all_members, setting_row};
@@ -112,14 +111,15 @@ pub enum ExchangeStep {
     After { rows: Vec<ChangedRow>, bypassed: Vec<Box<str>> },
 }
 
-impl FeatureWrite for RecordExchange {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    /// The permission is one of the cluster. The member checks it in the tenant `default`.
-    fn is_allowed_for_system(&self) -> bool {
-        true
+/// The permission is one of the cluster. The member checks it in the tenant `default`.
+impl LeaderWrite for RecordExchange {
+    fn describe(&self) -> Description {
+        let verb = match self.step {
+            ExchangeStep::Before => "prepare",
+            ExchangeStep::After { .. } => "record",
+        };
+        Description::new(format!("{verb} the exchange with the tenant {}", self.other))
+            .because(&self.reason)
     }
 
     fn is_automation(&self, _: &dyn View) -> bool {
