@@ -2,14 +2,11 @@
 
 use bytes::Bytes;
 use meridian_core::key::{KeyRange, Space};
-use meridian_core::kv::{LeaseId, Range, RangeReply};
 use meridian_core::name::TenantId;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, Target};
-use meridian_core::revision::Revision;
-use meridian_core::tenant::{TenantRecord, Usage};
 use meridian_core::verb::Verb;
-use meridian_core::view::{ClusterView, LeaseView, View};
+use meridian_core::view::{EmptyView, View};
 
 use crate::compile::GrantId;
 use crate::decide::{Decision, DenialReason, decide, is_allowed};
@@ -109,7 +106,7 @@ fn denial(
     let sees = [Verb::List, Verb::ReadMeta, Verb::ReadMasked, Verb::Read, Verb::PolicyRead];
     // What the request requires in a tenant without data follows from the request alone.
     let is_named = || {
-        let alone = request.required_permissions(&WithoutData(view), Some(caller));
+        let alone = request.required_permissions(&EmptyView::like(view), Some(caller));
         alone.is_ok_and(|alone| alone.iter().any(|one| one.target == required.target))
     };
     // Endpoints are settings of the members and no data of the tenant. Without the name, nobody would know what to grant.
@@ -128,49 +125,4 @@ fn denial(
         _ => Target::AnyKey { space },
     };
     forbidden(Requirement::new(required.verb, target))
-}
-
-/// A tenant without its keys.
-struct WithoutData<'v>(&'v dyn View);
-
-impl View for WithoutData<'_> {
-    fn tenant(&self) -> &TenantRecord {
-        self.0.tenant()
-    }
-
-    fn revision(&self) -> Revision {
-        self.0.revision()
-    }
-
-    fn compacted(&self) -> Revision {
-        self.0.compacted()
-    }
-
-    fn rules_revision(&self) -> u64 {
-        self.0.rules_revision()
-    }
-
-    fn usage(&self) -> Usage {
-        Usage::default()
-    }
-
-    fn range(&self, _: &Range) -> Result<RangeReply, Rejection> {
-        Ok(RangeReply::default())
-    }
-
-    fn lease(&self, _: LeaseId) -> Option<LeaseView> {
-        None
-    }
-
-    fn leases(&self) -> Vec<LeaseId> {
-        vec![]
-    }
-
-    fn lease_keys(&self, _: LeaseId) -> Vec<Bytes> {
-        vec![]
-    }
-
-    fn cluster(&self) -> &dyn ClusterView {
-        self.0.cluster()
-    }
 }

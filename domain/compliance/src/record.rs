@@ -262,49 +262,11 @@ impl Records {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use meridian_core::kv::{LeaseId, Range, RangeReply};
-    use meridian_core::tenant::{TenantRecord, Usage};
-    use meridian_core::view::{ClusterView, LeaseView};
+    use meridian_core::view::EmptyView;
     use proptest::prelude::*;
 
     use super::*;
     use meridian_core::after::After;
-
-    /// A tenant without rows.
-    struct Empty;
-
-    impl View for Empty {
-        fn tenant(&self) -> &TenantRecord {
-            unreachable!()
-        }
-        fn revision(&self) -> Revision {
-            1
-        }
-        fn compacted(&self) -> Revision {
-            0
-        }
-        fn rules_revision(&self) -> u64 {
-            0
-        }
-        fn usage(&self) -> Usage {
-            Usage::default()
-        }
-        fn range(&self, _: &Range) -> Result<RangeReply, Rejection> {
-            Ok(RangeReply::default())
-        }
-        fn lease(&self, _: LeaseId) -> Option<LeaseView> {
-            None
-        }
-        fn leases(&self) -> Vec<LeaseId> {
-            vec![]
-        }
-        fn lease_keys(&self, _: LeaseId) -> Vec<Bytes> {
-            vec![]
-        }
-        fn cluster(&self) -> &dyn ClusterView {
-            unreachable!()
-        }
-    }
 
     /// An evaluation ends exceptions of protections, and alerts.
     #[test]
@@ -318,7 +280,8 @@ mod tests {
             (Some(ROWS.put(protection_key(16), vec![1].into())), true),
         ] {
             let ops: Vec<_> = rule.into_iter().chain([result.clone()]).collect();
-            let view = After::new(&Empty, &ops);
+            let empty = EmptyView::new().unwrap();
+            let view = After::new(&empty, &ops);
             assert_eq!(is_used(&view).unwrap(), is_evaluated);
             let expected = if is_evaluated { failed.clone() } else { FailedControls::default() };
             assert_eq!(failed_controls(&view).unwrap(), expected, "the alerts of old results end");

@@ -5,12 +5,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use crate::key::{KeyRange, Space};
-use crate::kv::{KeyValue, LeaseId, Range, RangeReply};
+use crate::kv::{KeyValue, Range, RangeReply};
 use crate::rejection::Rejection;
 use crate::revision::Revision;
-use crate::tenant::{TenantRecord, Usage};
 use crate::txn::Op;
-use crate::view::{ClusterView, LeaseView, View};
+use crate::view::{Overlay, View};
 
 /// A view with planned operations. It answers reads of the present state in key order.
 pub struct After<'v> {
@@ -61,28 +60,16 @@ impl<'v> After<'v> {
     }
 }
 
-impl View for After<'_> {
-    fn tenant(&self) -> &TenantRecord {
-        self.view.tenant()
+impl Overlay for After<'_> {
+    fn base(&self) -> &dyn View {
+        self.view
     }
 
-    fn revision(&self) -> Revision {
+    fn current_revision(&self) -> Revision {
         self.view.revision() + 1
     }
 
-    fn compacted(&self) -> Revision {
-        self.view.compacted()
-    }
-
-    fn rules_revision(&self) -> u64 {
-        self.view.rules_revision()
-    }
-
-    fn usage(&self) -> Usage {
-        self.view.usage()
-    }
-
-    fn range(&self, range: &Range) -> Result<RangeReply, Rejection> {
+    fn read(&self, range: &Range) -> Result<RangeReply, Rejection> {
         let space = range.space;
         if self.written(space).next().is_none() && !self.deletes(space) {
             return self.view.range(range);
@@ -121,25 +108,5 @@ impl View for After<'_> {
             more: !range.count_only && count > limit,
             count: count as i64,
         })
-    }
-
-    fn lease(&self, id: LeaseId) -> Option<LeaseView> {
-        self.view.lease(id)
-    }
-
-    fn leases(&self) -> Vec<LeaseId> {
-        self.view.leases()
-    }
-
-    fn lease_keys(&self, id: LeaseId) -> Vec<Bytes> {
-        self.view.lease_keys(id)
-    }
-
-    fn cluster(&self) -> &dyn ClusterView {
-        self.view.cluster()
-    }
-
-    fn spend(&self, bytes: usize) -> Result<(), Rejection> {
-        self.view.spend(bytes)
     }
 }

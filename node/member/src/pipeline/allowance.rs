@@ -11,13 +11,10 @@
 
 use std::sync::{Arc, OnceLock};
 
-use bytes::Bytes;
-use meridian_domain::kv::{LeaseId, Range, RangeReply};
+use meridian_domain::kv::{Range, RangeReply};
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::Revision;
-use meridian_domain::tenant::{TenantRecord, Usage};
-use meridian_domain::view::{ClusterView, LeaseView, RowCache, View};
+use meridian_domain::view::{Overlay, RowCache, View};
 use meridian_http::Caller;
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -155,61 +152,21 @@ pub(super) struct MeteredView<'v> {
     allowance: &'v Allowance,
 }
 
-impl View for MeteredView<'_> {
-    fn spend(&self, bytes: usize) -> Result<(), Rejection> {
+impl Overlay for MeteredView<'_> {
+    fn base(&self) -> &dyn View {
+        self.view
+    }
+
+    fn charge(&self, bytes: usize) -> Result<(), Rejection> {
         self.allowance.spend(bytes)
     }
 
-    fn range(&self, range: &Range) -> Result<RangeReply, Rejection> {
+    fn read(&self, range: &Range) -> Result<RangeReply, Rejection> {
         self.spend(0)?;
         self.view.range(range)
     }
 
-    fn tenant(&self) -> &TenantRecord {
-        self.view.tenant()
-    }
-
-    fn revision(&self) -> Revision {
-        self.view.revision()
-    }
-
-    fn compacted(&self) -> Revision {
-        self.view.compacted()
-    }
-
-    fn rules_revision(&self) -> u64 {
-        self.view.rules_revision()
-    }
-
-    fn usage(&self) -> Usage {
-        self.view.usage()
-    }
-
-    fn lease(&self, id: LeaseId) -> Option<LeaseView> {
-        self.view.lease(id)
-    }
-
-    fn leases(&self) -> Vec<LeaseId> {
-        self.view.leases()
-    }
-
-    fn lease_keys(&self, id: LeaseId) -> Vec<Bytes> {
-        self.view.lease_keys(id)
-    }
-
-    fn cluster(&self) -> &dyn ClusterView {
-        self.view.cluster()
-    }
-
-    fn is_audited(&self) -> bool {
-        self.view.is_audited()
-    }
-
-    fn audit_size(&self) -> u64 {
-        self.view.audit_size()
-    }
-
-    fn row_cache(&self) -> Option<&dyn RowCache> {
+    fn cache(&self) -> Option<&dyn RowCache> {
         self.view.row_cache()
     }
 }

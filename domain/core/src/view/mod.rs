@@ -1,5 +1,11 @@
 //! Views: the interface through which planning and answering read the state.
 
+mod empty;
+mod overlay;
+
+pub use self::empty::EmptyView;
+pub use self::overlay::Overlay;
+
 use std::any::Any;
 use std::sync::{Arc, OnceLock};
 
