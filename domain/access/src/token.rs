@@ -1,5 +1,6 @@
 //! API tokens as they are stored, which is without their secret.
 
+use meridian_core::time::DAY_MS;
 use meridian_core::verb::{Verb, Verbs};
 
 use crate::grant::Network;
@@ -9,7 +10,7 @@ use crate::role::Assignment;
 /// The file in a member's data directory that holds the token of the first administrator.
 pub const BOOTSTRAP_FILE: &str = "bootstrap-token";
 /// The lifetime of that token, in milliseconds.
-pub const BOOTSTRAP_TTL_MS: u64 = 24 * 60 * 60 * 1000;
+pub const BOOTSTRAP_TTL_MS: u64 = DAY_MS;
 
 /// A token as it is stored.
 #[derive(Clone, PartialEq, Eq)]

@@ -2,6 +2,7 @@
 
 use chrono::{DateTime, Datelike as _, Month, NaiveDateTime, Timelike as _, Utc, Weekday};
 use chrono_tz::Tz;
+use meridian_core::text::excerpt;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -27,7 +28,7 @@ pub(crate) fn unix_ms(zone: Tz, local: NaiveDateTime) -> u64 {
 
 pub(crate) fn zone(name: Option<&str>) -> Result<Tz, String> {
     let name = name.unwrap_or("UTC");
-    let shown: String = name.chars().take(80).collect();
+    let shown = excerpt(name);
     name.parse().map_err(|_| format!("{shown:?} is not a time zone such as Europe/Berlin"))
 }
 

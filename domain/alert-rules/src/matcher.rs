@@ -10,6 +10,7 @@
 //! Silences are stored in the notation of the first release, which has no escapes in regular expressions. Each stored matcher
 //! therefore keeps its meaning, and members of that release read new ones correctly.
 
+use meridian_core::text::excerpt;
 use regex::{Regex, RegexBuilder};
 
 use crate::label::LabelSet;
@@ -18,8 +19,6 @@ use crate::label::LabelSet;
 const BYTES_MAX: usize = 1_024;
 /// The largest compiled expression, in bytes. Matching takes linear time.
 const REGEX_BYTES_MAX: usize = 128 << 10;
-/// The longest part of a matcher in a message, in characters.
-const SHOWN_CHARS_MAX: usize = 80;
 /// The operators. Longer ones are first, because `=` is a part of them.
 const OPERATORS: [Operator; 4] = [
     Operator { text: "=~", is_positive: true, is_expression: true },
@@ -55,10 +54,6 @@ impl PartialEq for Matcher {
 }
 
 impl Eq for Matcher {}
-
-fn shorten(text: &str) -> String {
-    text.chars().take(SHOWN_CHARS_MAX).collect()
-}
 
 /// Whether a character ends a label name without quotation marks.
 fn is_reserved(c: char) -> bool {
@@ -131,7 +126,7 @@ impl Matcher {
 
     fn parse_one(text: &str) -> Result<Self, String> {
         let invalid = |why: &str| {
-            format!("{} is not a matcher such as severity=\"critical\": {why}", shorten(text))
+            format!("{} is not a matcher such as severity=\"critical\": {why}", excerpt(text))
         };
         let text = text.trim();
         let (label, rest) = match quoted(text) {
@@ -178,7 +173,7 @@ impl Matcher {
             let expression =
                 RegexBuilder::new(&format!("^(?s:{value})$")).size_limit(REGEX_BYTES_MAX).build();
             let wrong = |_| {
-                format!("the regular expression of {} is not valid or too large", shorten(&text))
+                format!("the regular expression of {} is not valid or too large", excerpt(&text))
             };
             Some(expression.map_err(wrong)?)
         } else {
@@ -187,7 +182,7 @@ impl Matcher {
         let (label, value) = (label.into(), value.into());
         let matcher = Self { text: text.into(), label, operator, value, expression };
         if matcher.stored().len() > BYTES_MAX {
-            return Err(format!("{} has more than {BYTES_MAX} bytes", shorten(&matcher.text)));
+            return Err(format!("{} has more than {BYTES_MAX} bytes", excerpt(&matcher.text)));
         }
         Ok(matcher)
     }

@@ -12,6 +12,7 @@
 //! chapter 5). With few requests, a single error would be a large share. Therefore the first window also needs a least number of
 //! requests. The result is a PromQL expression, so that it is evaluated like every other rule.
 
+use meridian_core::time::{DAY_MS, HOUR_MS};
 use serde::Deserialize;
 
 use crate::data::RECENT;
@@ -19,8 +20,6 @@ use crate::document::Milliseconds;
 use crate::events::{WINDOW, counting};
 use crate::label::CRITICAL;
 
-const DAY_MS: u64 = 24 * 3_600_000;
-const HOUR_MS: u64 = 3_600_000;
 /// The least number of requests, if the document has none.
 const REQUESTS_DEFAULT: u64 = 100;
 

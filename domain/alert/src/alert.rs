@@ -11,11 +11,13 @@
 //! Only these changes are stored, so a new leader does not start to count again. Silences and acknowledgements do not change
 //! the state: they only affect notifications.
 
+use meridian_core::time::HOUR_MS;
+
 use crate::documents::Scope;
 use crate::label::{ALERT_NAME, CRITICAL, Id, LabelSet, SEVERITY};
 
 /// How long a resolved alert is shown, in milliseconds.
-pub const RESOLVED_KEPT_MS: u64 = 3_600_000;
+pub const RESOLVED_KEPT_MS: u64 = HOUR_MS;
 
 /// The largest labels and annotations of an alert, in bytes.
 pub const TEXT_BYTES_MAX: usize = 16 << 10;

@@ -12,18 +12,20 @@
 //! A notification is stored before it is sent and has the same id in each attempt. A leader that dies after an attempt may
 //! leave another one to the next leader; receivers recognise it by the id.
 
+use meridian_core::time::{DAY_MS, HOUR_MS};
+
 use crate::documents::Scope;
 use crate::label::{ALERT_NAME, Id, LabelSet, SEVERITY};
 use crate::message::ChangeMessage;
 
 /// How long a notification is tried, in milliseconds.
-const TRIED_MS: u64 = 24 * 3_600_000;
+const TRIED_MS: u64 = DAY_MS;
 /// How long an undelivered notification is kept after that, in milliseconds.
-pub const KEPT_MS: u64 = 14 * 24 * 3_600_000;
+pub const KEPT_MS: u64 = 14 * DAY_MS;
 /// The pauses between attempts, in milliseconds. The last one is repeated.
 const PAUSES_MS: [u64; 4] = [5_000, 30_000, 120_000, 600_000];
 /// The longest pause that a receiver can demand, in milliseconds.
-const PAUSE_MS_MAX: u64 = 3_600_000;
+const PAUSE_MS_MAX: u64 = HOUR_MS;
 /// The longest text of a problem, in characters.
 const PROBLEM_CHARS_MAX: usize = 300;
 

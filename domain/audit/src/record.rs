@@ -9,6 +9,7 @@ use meridian_core::key::Space;
 use meridian_core::name::TenantId;
 use meridian_core::revision::{LogId, Revision};
 use meridian_core::stamp::Stamp;
+use meridian_core::text::first_bytes;
 use meridian_core::verb::Verb;
 
 use crate::fact::Fact;
@@ -209,7 +210,6 @@ pub struct Record {
 /// Truncates text to a maximum number of bytes, at a character boundary.
 pub fn truncate(text: &mut Box<str>, bytes_max: usize) {
     if text.len() > bytes_max {
-        let end = text.floor_char_boundary(bytes_max);
-        *text = text.get(..end).unwrap_or_default().into();
+        *text = first_bytes(text, bytes_max).into();
     }
 }

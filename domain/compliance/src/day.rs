@@ -4,9 +4,7 @@ use std::fmt;
 
 use chrono::{DateTime, NaiveDate};
 use meridian_core::codec::{Encoding, Reader, Writer};
-
-/// The milliseconds of a day.
-pub const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+use meridian_core::time::DAY_MS;
 
 /// The number of days since 1970-01-01.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -41,12 +39,6 @@ impl Day {
     pub fn plus(self, days: u32) -> Self {
         Self(self.0.saturating_add(days))
     }
-}
-
-/// A time in milliseconds since 1970-01-01T00:00:00Z, in RFC 3339.
-pub fn time(unix_ms: u64) -> String {
-    let time = i64::try_from(unix_ms).ok().and_then(DateTime::from_timestamp_millis);
-    time.unwrap_or_default().format("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
 /// The days that a report is about, with the first and the last one.

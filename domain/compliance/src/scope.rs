@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_core::limits::ENVIRONMENT_DEPTH_MAX;
 use meridian_core::revision::Revision;
+use meridian_core::time::rfc3339;
 
-use crate::day::{Day, Period, time};
+use crate::day::{Day, Period};
 use crate::record::{Records, TagChange};
 use crate::tag::Tag;
 
@@ -254,11 +255,11 @@ impl Scope {
         });
         let each = within.filter_map(|span| match span {
             (None, Some(end)) if self.begin_ms.is_some() && Day::of(end) == period.from => None,
-            (None, Some(end)) => Some(format!("{lacked} before {}", time(end))),
+            (None, Some(end)) => Some(format!("{lacked} before {}", rfc3339(end))),
             (Some(begin), Some(end)) => {
-                Some(format!("{lacked} from {} to {}", time(begin), time(end)))
+                Some(format!("{lacked} from {} to {}", rfc3339(begin), rfc3339(end)))
             }
-            (Some(begin), None) => Some(format!("{lacked} after {}", time(begin))),
+            (Some(begin), None) => Some(format!("{lacked} after {}", rfc3339(begin))),
             (None, None) => Some(lacked.clone()),
         });
         each.collect()
@@ -267,8 +268,9 @@ impl Scope {
 
 #[cfg(test)]
 mod tests {
+    use meridian_core::time::DAY_MS;
+
     use super::*;
-    use crate::day::DAY_MS;
     use crate::record::{DailyRun, ScopeTags, TagChanges};
     use crate::report::Selection;
     use crate::standard::Standard;

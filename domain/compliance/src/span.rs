@@ -10,10 +10,11 @@ use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
 use meridian_core::key::KeyRange;
 use meridian_core::rejection::Rejection;
+use meridian_core::time::rfc3339;
 use meridian_core::view::View;
 
 use crate::ComplianceRejection;
-use crate::day::{Day, time};
+use crate::day::Day;
 use crate::record::{FailedControls, ROWS, is_used};
 
 /// The number that no control has.
@@ -106,10 +107,10 @@ impl Span {
     /// Its times, for people.
     pub fn times(&self) -> String {
         match (self.from_ms, self.until_ms) {
-            (0, Some(until)) => format!("before {}", time(until)),
+            (0, Some(until)) => format!("before {}", rfc3339(until)),
             (0, None) => "at any time".into(),
-            (from, Some(until)) => format!("from {} to {}", time(from), time(until)),
-            (from, None) => format!("since {}", time(from)),
+            (from, Some(until)) => format!("from {} to {}", rfc3339(from), rfc3339(until)),
+            (from, None) => format!("since {}", rfc3339(from)),
         }
     }
 }

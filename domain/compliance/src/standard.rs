@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use meridian_core::text::excerpt;
+
 use crate::ComplianceRejection;
 use crate::control::Control;
 use crate::tag::Tag;
@@ -194,7 +196,7 @@ impl Standard {
         }
         let found = Self::ALL.into_iter().find(|standard| standard.name() == name);
         found.map(Some).ok_or_else(|| {
-            let name = name.chars().take(80).collect();
+            let name = excerpt(name).into();
             ComplianceRejection::NoSuchStandard { name }
         })
     }

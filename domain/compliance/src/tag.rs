@@ -3,6 +3,7 @@
 use std::fmt;
 
 use meridian_core::encoding;
+use meridian_core::text::excerpt;
 
 use crate::ComplianceRejection;
 
@@ -59,7 +60,7 @@ impl Tag {
     pub fn named(name: &str) -> Result<Self, ComplianceRejection> {
         let found = Self::SETTABLE.into_iter().find(|tag| tag.name() == name);
         found.ok_or_else(|| {
-            let name = name.chars().take(80).collect();
+            let name = excerpt(name).into();
             ComplianceRejection::NoSuchTag { name }
         })
     }

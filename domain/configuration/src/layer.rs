@@ -21,6 +21,7 @@
 
 use std::collections::BTreeMap;
 
+use meridian_core::text::excerpt;
 use meridian_core::{limits, text_encoding};
 
 use crate::name::{Application, Document, Environment, LabelName, LabelValue, Profile, Region};
@@ -137,7 +138,7 @@ impl Place {
             _ => {
                 return Err(ConfigRejection::InvalidName {
                     what: "layer (defaults, profile/NAME, environment/NAME, region/NAME, labels/NAME=VALUE)",
-                    name: text.chars().take(80).collect(),
+                    name: excerpt(text).into(),
                 });
             }
         })

@@ -15,6 +15,7 @@
 use std::str::FromStr;
 use std::sync::Arc;
 
+use meridian_core::text::excerpt;
 use meridian_core::{level, limits, text_encoding};
 
 use crate::rejection::ConfigRejection;
@@ -44,7 +45,7 @@ macro_rules! names {
                 if is_name(name) {
                     Ok(Self(name.into()))
                 } else {
-                    Err(ConfigRejection::InvalidName { what: $what, name: name.chars().take(80).collect() })
+                    Err(ConfigRejection::InvalidName { what: $what, name: excerpt(name).into() })
                 }
             }
 
@@ -97,7 +98,7 @@ impl RevisionLabel {
         if name.len() <= limits::CONFIG_NAME_BYTES_MAX && name.split('/').all(is_name) {
             return Ok(Self(name.into()));
         }
-        Err(ConfigRejection::InvalidName { what: "label", name: name.chars().take(80).collect() })
+        Err(ConfigRejection::InvalidName { what: "label", name: excerpt(name).into() })
     }
 
     pub fn as_str(&self) -> &str {
@@ -204,7 +205,7 @@ impl std::fmt::Display for SecretName {
 fn invalid_secret(name: &str) -> ConfigRejection {
     ConfigRejection::InvalidName {
         what: "name of a secret like app/name",
-        name: name.chars().take(80).collect(),
+        name: excerpt(name).into(),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Ids and names of tenants. A value of type [`TenantName`] is always valid.
 
 use crate::limits;
+use crate::text::excerpt;
 
 /// The number under which a tenant is stored. It is never reused. Zero is the system keyspace of the cluster, which no
 /// tenant's request can address.
@@ -47,7 +48,7 @@ impl TenantName {
         });
         if !has_valid_start || !has_valid_characters || bytes.len() > limits::TENANT_NAME_BYTES_MAX
         {
-            return Err(InvalidTenantName { name: name.chars().take(80).collect() });
+            return Err(InvalidTenantName { name: excerpt(name).into() });
         }
         Ok(Self(name.into()))
     }

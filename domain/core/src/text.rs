@@ -5,6 +5,10 @@ const EXCERPT_CHARS_MAX: usize = 80;
 
 /// The first `chars_max` characters.
 pub fn first_chars(text: &str, chars_max: usize) -> &str {
+    // Most texts are short, and a character has at least one byte.
+    if text.len() <= chars_max {
+        return text;
+    }
     text.char_indices().nth(chars_max).and_then(|(end, _)| text.get(..end)).unwrap_or(text)
 }
 

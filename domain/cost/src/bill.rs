@@ -10,9 +10,11 @@
 
 use std::collections::BTreeMap;
 
+use meridian_core::time::DAY_MS;
+
 use crate::batch::TenantUsage;
 use crate::money::{Money, Price, distribute, minor_digits, round};
-use crate::month::{DAY_MS, Month};
+use crate::month::Month;
 use crate::prices::{Allocation, Period, Prices, Shared, Split, Weight};
 use crate::rows::{Correction, add};
 use crate::usage::{CLUSTER, Usage};

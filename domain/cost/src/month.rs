@@ -1,11 +1,7 @@
 //! Months of the calendar in UTC.
 
 use chrono::{Datelike as _, NaiveDate};
-
-/// The milliseconds of a day.
-pub const DAY_MS: u64 = 24 * HOUR_MS;
-/// The milliseconds of an hour.
-pub const HOUR_MS: u64 = 60 * 60 * 1_000;
+use meridian_core::time::DAY_MS;
 
 /// A month of the calendar in UTC. Ordered by time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

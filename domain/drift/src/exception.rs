@@ -17,7 +17,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use chrono::{DateTime, NaiveDate};
+use chrono::NaiveDate;
 use meridian_configuration::change::diff::Difference;
 use meridian_configuration::layer::Target;
 use meridian_configuration::name::{Application, Document, Environment};
@@ -25,6 +25,7 @@ use meridian_configuration::outcome::Outcome;
 use meridian_configuration::pointer::Pointer;
 use meridian_configuration::value::Value;
 use meridian_core::rejection::Rejection;
+use meridian_core::time::utc;
 use meridian_core::view::View;
 
 use crate::report::InstanceName;
@@ -72,8 +73,7 @@ impl Exceptions {
             found.problems.push(problem.into());
             return found;
         };
-        let now_ms = i64::try_from(now_ms).unwrap_or(i64::MAX);
-        let today = DateTime::from_timestamp_millis(now_ms).unwrap_or_default().date_naive();
+        let today = utc(now_ms).date_naive();
         for (name, value) in members {
             let problem = match Exception::parse(name, value) {
                 Ok(exception) if exception.expires < today => {

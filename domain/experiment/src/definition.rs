@@ -3,6 +3,7 @@
 use std::str::FromStr;
 
 use meridian_configuration::name::{Application, Document, Environment};
+use meridian_core::text::excerpt;
 
 use crate::rejection::ExperimentRejection;
 
@@ -39,9 +40,8 @@ impl FromStr for ExperimentName {
             let name = Document::new(name).ok()?;
             Some((Application::new(application).ok()?, name))
         });
-        let (application, name) = parts.ok_or_else(|| ExperimentRejection::InvalidName {
-            name: text.chars().take(80).collect(),
-        })?;
+        let (application, name) =
+            parts.ok_or_else(|| ExperimentRejection::InvalidName { name: excerpt(text).into() })?;
         Ok(Self { application, name: name.as_str().into() })
     }
 }

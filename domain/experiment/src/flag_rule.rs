@@ -17,6 +17,7 @@ use meridian_configuration::pointer::Pointer;
 use meridian_configuration::rejection::ConfigRejection;
 use meridian_configuration::value::Value;
 use meridian_core::rejection::Rejection;
+use meridian_core::text::excerpt;
 use meridian_core::txn::Txn;
 use meridian_core::view::View;
 use meridian_flags::context::TARGETING_KEY;
@@ -222,8 +223,11 @@ impl<'a> FlagRule<'a> {
 }
 
 fn rejected(definition: &Definition, what: &'static str) -> ExperimentRejection {
-    let cut = |text: &str| text.chars().take(80).collect();
-    ExperimentRejection::Rule { flag: cut(&definition.flag), rule: cut(&definition.rule), what }
+    ExperimentRejection::Rule {
+        flag: excerpt(&definition.flag).into(),
+        rule: excerpt(&definition.rule).into(),
+        what,
+    }
 }
 
 /// Whether the document or the rule does not exist.

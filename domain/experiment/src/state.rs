@@ -1,5 +1,7 @@
 //! The state of an experiment, and its transitions.
 
+use meridian_core::text::excerpt;
+
 use crate::definition::{Definition, ExperimentName};
 use crate::rejection::ExperimentRejection;
 
@@ -133,7 +135,7 @@ impl Experiment {
         if self.arm(variant).is_none() {
             return Err(ExperimentRejection::NoSuchVariant {
                 name: name.to_string(),
-                variant: variant.chars().take(80).collect(),
+                variant: excerpt(variant).into(),
             });
         }
         if self.phase == Phase::Running {

@@ -11,6 +11,7 @@ use meridian_core::codec::{Reader, Writer};
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{KeyValue, Range};
 use meridian_core::rejection::Rejection;
+use meridian_core::time::DAY_MS;
 use meridian_core::txn::{Compare, Op, Operand};
 use meridian_core::view::View;
 
@@ -20,9 +21,9 @@ use crate::counts::{Counts, VariantCounts, add, read_variants, write_variants};
 /// The format of a row.
 const VERSION: u8 = 1;
 /// How long counts are added up.
-const PERIOD_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
+const PERIOD_MS: u64 = 7 * DAY_MS;
 /// How long a flag is kept that is not evaluated any more.
-const FORGOTTEN_MS: u64 = 366 * 24 * 60 * 60 * 1_000;
+const FORGOTTEN_MS: u64 = 366 * DAY_MS;
 /// The maximum number of members whose last batch is remembered.
 const MEMBERS_MAX: usize = 64;
 /// The largest row, in bytes. The flags that were not used for the longest time are left out.

@@ -11,8 +11,8 @@
 
 use std::fmt;
 
-use chrono::DateTime;
 use meridian_core::revision::Revision;
+use meridian_core::time::{HOUR_MS, rfc3339};
 
 use crate::capacity::{outlook, plan, wanted};
 use crate::documents::Scaling;
@@ -21,7 +21,6 @@ use crate::method::Pattern;
 use crate::present::{Present, Writer};
 use crate::state::{ForecastState, Grant, Status};
 
-const HOUR_MS: u64 = 3_600_000;
 /// How long an edit suspends a forecast.
 pub const SUSPENSION_MS: u64 = 2 * HOUR_MS;
 
@@ -63,8 +62,7 @@ impl fmt::Display for Suspension {
                 );
             }
         };
-        let until = i64::try_from(until_ms).ok().and_then(DateTime::from_timestamp_millis);
-        let until = until.unwrap_or_default().format("%Y-%m-%dT%H:%M:%SZ");
+        let until = rfc3339(until_ms);
         write!(f, "{why}; the forecast continues at {until}, or after `meridian forecast grant`")
     }
 }

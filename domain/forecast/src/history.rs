@@ -3,11 +3,12 @@
 //! Load follows the clocks of people. So a slot is the same time of the day before and after clocks change: a day with 23 hours has a
 //! gap, and the repeated hour of a day with 25 hours has the higher of its values. A gap is not zero.
 
-use chrono::{DateTime, NaiveDate, TimeDelta, Timelike as _, Utc};
+use chrono::{NaiveDate, TimeDelta, Timelike as _};
 use chrono_tz::Tz;
+use meridian_core::time::{MINUTE_MS, utc};
 
 /// The length of a slot, in milliseconds.
-pub const SLOT_MS: u64 = 30 * 60 * 1_000;
+pub const SLOT_MS: u64 = 30 * MINUTE_MS;
 /// The slots of a day.
 pub const DAY: usize = 48;
 
@@ -19,9 +20,7 @@ pub struct History {
 }
 
 fn local(zone: Tz, unix_ms: u64) -> (NaiveDate, usize) {
-    let unix_ms = i64::try_from(unix_ms).unwrap_or(i64::MAX);
-    let time = DateTime::<Utc>::from_timestamp_millis(unix_ms).unwrap_or_default();
-    let local = time.with_timezone(&zone).naive_local();
+    let local = utc(unix_ms).with_timezone(&zone).naive_local();
     (local.date(), local.time().num_seconds_from_midnight() as usize / 1_800)
 }
 

@@ -15,6 +15,7 @@ use std::ops::Range;
 use chrono::{DateTime, Datelike as _, Timelike as _};
 use meridian_configuration::name::Document;
 use meridian_configuration::pointer::Pointer;
+use meridian_core::time::MINUTE_MS;
 use meridian_forecast::decision::{SUSPENSION_MS, Suspension};
 use meridian_forecast::history::SLOT_MS;
 use meridian_forecast::present::{Present, Writer};
@@ -22,7 +23,6 @@ use meridian_forecast::{
     ForecastState, Grant, History, KnownForecast, Scaling, ScalingZone, Status,
 };
 
-const MINUTE_MS: u64 = 60_000;
 const HOUR: u64 = 60;
 const DAY: u64 = 24 * HOUR;
 const WEEK: u64 = 7 * DAY;

@@ -41,6 +41,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use meridian_core::limits;
+use meridian_core::text::excerpt;
 
 use crate::value::{Number, Object, Value};
 
@@ -250,7 +251,7 @@ fn invisible_character(name: &str) -> String {
 
 /// The error for a duplicate name.
 fn duplicate_name(name: &str) -> String {
-    let shown: String = name.chars().take(80).collect();
+    let shown = excerpt(name);
     format!("the name {shown:?} is given twice in one object")
 }
 

@@ -12,6 +12,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use meridian_core::text::excerpt;
+
 use crate::value::{OWN_VALUE, Object, Value};
 
 /// A step of a name: a member, or an element of a list.
@@ -69,7 +71,7 @@ impl fmt::Display for NameTreeError {
                 Step::Element(index) => name = format!("{name}[{index}]"),
             }
         }
-        let name: String = name.chars().take(80).collect();
+        let name = excerpt(&name);
         write!(f, "{name:?} {}", self.why)
     }
 }

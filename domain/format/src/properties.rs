@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use meridian_core::limits;
+use meridian_core::text::excerpt;
 
 use super::{Assignment, Bounds, Format, NameTree, NameTreeError, ParseError, Step};
 use crate::value::{Number, OWN_VALUE, Object, Value};
@@ -72,7 +73,7 @@ fn read_with(bytes: &[u8], value_of: impl Fn(&str) -> Value) -> Result<Value, Pa
         names.remove(&path);
         names
             .insert(&path, value_of(&line.value))
-            .map_err(|why| format!("{:?} {why}", shown(&line.name)))?;
+            .map_err(|why| format!("{:?} {why}", excerpt(&line.name)))?;
         Ok(path.len())
     })?;
     names.value().map_err(|error| locate(bytes, &error))
@@ -107,10 +108,6 @@ fn for_each(
         bounds.count_value(depth + 1).map_err(fault)?;
     }
     Ok(())
-}
-
-fn shown(name: &str) -> String {
-    name.chars().take(80).collect()
 }
 
 /// A pair of name and value without escapes, except those of dots, brackets and backslashes in the name.
@@ -322,7 +319,7 @@ pub fn write(value: &Value) -> Result<String, Box<str>> {
             return Err(format!(
                 "{:?} has two values, one with a dot in its name and one nested; remove one of them, see `meridian config \
                  explain`",
-                shown(&read_name)
+                excerpt(&read_name)
             )
             .into());
         }

@@ -34,6 +34,7 @@ use meridian_core::key::{KeyRange, RangeEnd, Space};
 use meridian_core::kv::Range;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
+use meridian_core::time::HOUR_MS;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
@@ -42,7 +43,7 @@ use crate::request::{ReadIncident, StoredIncident};
 use crate::run::request::all_at;
 
 /// How long before the start of the incident the timeline begins: the cause is often a change.
-pub const BEFORE_MS: u64 = 60 * 60 * 1_000;
+pub const BEFORE_MS: u64 = HOUR_MS;
 /// The maximum number of events. Later ones are only counted.
 pub const EVENTS_MAX: usize = 5_000;
 /// Similar writes of one caller within this time are one event.

@@ -1,5 +1,7 @@
 //! The names of instances.
 
+use meridian_core::text::excerpt;
+
 use crate::rejection::DriftRejection;
 
 /// The longest name of an instance, in bytes: that of a pod in Kubernetes.
@@ -20,7 +22,7 @@ impl InstanceName {
         if is_valid {
             return Ok(Self(name.into()));
         }
-        let shown: String = name.chars().take(80).collect();
+        let shown = excerpt(name);
         Err(DriftRejection::Invalid {
             what: format!(
                 "{shown:?} is not the name of an instance (1 to {NAME_BYTES_MAX} of a-z A-Z 0-9 - _ . beginning with a \

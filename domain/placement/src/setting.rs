@@ -15,6 +15,7 @@ use meridian_core::codec::{Reader, Writer};
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{KeyValue, Range};
 use meridian_core::rejection::Rejection;
+use meridian_core::text::first_bytes;
 use meridian_core::txn::{Compare, Op, Operand, Txn};
 use meridian_core::view::View;
 
@@ -142,11 +143,11 @@ impl StepRecord {
         row.list(steps, |row, step| {
             row.number(step.unix_ms);
             row.number(step.leader);
-            row.text(shortened(&step.step));
-            row.text(shortened(&step.reason));
+            row.text(first_bytes(&step.step, TEXT_BYTES_MAX));
+            row.text(first_bytes(&step.reason, TEXT_BYTES_MAX));
             row.flag(step.is_transfer);
             row.option(step.error.as_deref(), |row, error| {
-                row.text(shortened(error));
+                row.text(first_bytes(error, TEXT_BYTES_MAX));
             });
         });
         row.finish()
@@ -166,10 +167,6 @@ impl StepRecord {
         })?;
         row.is_at_end().then_some(steps)
     }
-}
-
-fn shortened(text: &str) -> &str {
-    text.get(..text.floor_char_boundary(TEXT_BYTES_MAX)).unwrap_or_default()
 }
 
 fn range(key: &'static [u8]) -> KeyRange {

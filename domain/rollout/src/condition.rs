@@ -6,6 +6,7 @@
 //!   result[0] < 0.01 after 5m  it applies from five minutes after the start of the rollout
 //! ```
 
+use meridian_core::text::excerpt;
 use meridian_core::text_encoding;
 use meridian_schema::format::duration;
 
@@ -55,7 +56,7 @@ impl Condition {
         (text.len() <= BYTES_MAX).then(parse).flatten().ok_or_else(|| RolloutRejection::Invalid {
             what: format!(
                 "{:?} is not a condition; it must have the form `result[0] < 0.01`",
-                text.chars().take(80).collect::<String>()
+                excerpt(text)
             ),
         })
     }

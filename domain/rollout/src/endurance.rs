@@ -12,6 +12,7 @@
 use std::collections::BTreeMap;
 
 use meridian_core::revision::Revision;
+use meridian_core::time::MINUTE_MS;
 use meridian_drift::report::{ContentDigest, InstanceReport, ReportedDocument, ReportedStatus};
 
 use crate::evidence::PROOF_MS_MAX;
@@ -19,7 +20,7 @@ use crate::rows::StoredRollout;
 
 /// How long the leader must have looked before an instance that appears is a new one, in milliseconds. Supervisors such as Kubernetes
 /// wait for up to five minutes before they start a crashed program again.
-const KNOWN_AFTER_MS: u64 = 6 * 60 * 1_000;
+const KNOWN_AFTER_MS: u64 = 6 * MINUTE_MS;
 /// Times that differ less belong to the same start: several processes can have the name of one instance, and messages need some time.
 const SAME_START_MS: u64 = 2_000;
 
@@ -277,7 +278,6 @@ mod tests {
 
     #[test]
     fn an_instance_that_restarts_has_to_run_for_twice_as_long() {
-        const MINUTE_MS: u64 = 60_000;
         for (hold_ms, late_ms, required) in [
             (10_000, 0, 10_000),
             // It has received the values later than others.

@@ -13,9 +13,11 @@
 //!
 //! The probability that E ever reaches this value for a harmless change is at most that of a false alarm.
 
+use meridian_core::time::HOUR_MS;
+
 /// The longest time that an instance has to use the new values after a restart if its step is shorter, in milliseconds. Restarts
 /// after a longer time can have any reason.
-pub const PROOF_MS_MAX: u64 = 60 * 60 * 1_000;
+pub const PROOF_MS_MAX: u64 = HOUR_MS;
 
 /// Requests and errors of a group of instances since the last observation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

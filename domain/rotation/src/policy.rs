@@ -1,11 +1,9 @@
 //! The rotation policy of a secret: the target that gets new credentials, the schedule, and the grace period of the old
 //! credential.
 
-use crate::rejection::RotationRejection;
+use meridian_core::time::{DAY_MS, MINUTE_MS};
 
-/// A day in milliseconds.
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-const MINUTE_MS: u64 = 60 * 1_000;
+use crate::rejection::RotationRejection;
 
 /// The shortest interval of a schedule, in seconds.
 pub const INTERVAL_SECONDS_MIN: u32 = 5;

@@ -167,10 +167,10 @@ impl Rotation {
 
 #[cfg(test)]
 mod tests {
+    use meridian_core::time::DAY_MS;
+
     use super::*;
     use crate::policy::{Alphabet, Rotator};
-
-    const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
     fn rotation(interval_seconds: Option<u32>) -> Rotation {
         let rotator = Rotator::Random { length: 40, alphabet: Alphabet::default() };

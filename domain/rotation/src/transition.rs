@@ -1,5 +1,7 @@
 //! Changes of the state. Each is one transaction with the matching change of the secret.
 
+use meridian_core::time::MINUTE_MS;
+
 use crate::cause::Cause;
 use crate::policy::Policy;
 use crate::rejection::RotationRejection;
@@ -7,7 +9,7 @@ use crate::state::{NEVER, Phase, Problem, Rotation, Run};
 
 /// The first and the longest pause after a failure.
 const PAUSE_MS_MIN: u64 = 1_000;
-const PAUSE_MS_MAX: u64 = 5 * 60 * 1_000;
+const PAUSE_MS_MAX: u64 = 5 * MINUTE_MS;
 
 /// The pause after a number of failures in a row, in milliseconds.
 pub(crate) fn pause_ms(failures: u32) -> u64 {
@@ -318,10 +320,10 @@ impl Rotation {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use meridian_core::time::DAY_MS;
+
     use super::*;
     use crate::policy::{Alphabet, Rotator};
-
-    const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
     fn rotation(interval_seconds: Option<u32>) -> Rotation {
         let rotator = Rotator::Random { length: 40, alphabet: Alphabet::default() };

@@ -30,6 +30,7 @@ use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, Target, system_only};
 use meridian_core::revision::Revision;
+use meridian_core::time::DAY_MS;
 use meridian_core::txn::{Compare, Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -43,7 +44,7 @@ pub const SECRETS_OF_SUBJECT_MAX: usize = 1_000;
 /// How long deleted secrets can be restored, in days.
 pub const DELETED_DAYS: u64 = 7;
 /// The same time in milliseconds.
-pub const DELETED_MS: u64 = DELETED_DAYS * 24 * 60 * 60 * 1_000;
+pub const DELETED_MS: u64 = DELETED_DAYS * DAY_MS;
 
 /// A limit for the bytes that a deletion adds to the row of a secret.
 const DELETION_BYTES: u64 = 1_024;

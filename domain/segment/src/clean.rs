@@ -21,6 +21,7 @@ use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{KeyValue, Range};
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
+use meridian_core::time::{DAY_MS, HOUR_MS};
 use meridian_core::txn::{Compare, Operand, Relation, Txn};
 use meridian_core::view::View;
 use meridian_flags::DOCUMENT;
@@ -28,8 +29,6 @@ use meridian_flags::hashed_keys::{Sum, chunk_sums, references};
 
 use crate::read::written_ms;
 
-const HOUR_MS: u64 = 60 * 60 * 1_000;
-const DAY_MS: u64 = 24 * HOUR_MS;
 /// How long replaced keys are kept.
 const REPLACED_MS: u64 = 7 * DAY_MS;
 /// The maximum number of replaced sets that are kept.

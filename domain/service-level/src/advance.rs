@@ -16,13 +16,14 @@ use meridian_access::request::{Call, LeaderWrite, Read, Required};
 use meridian_core::level::{MEASURED_DEFINITIONS, OPERATING_RECORDS};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
+use meridian_core::time::{DAY_MS, HOUR_MS, MINUTE_MS};
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::budget;
 use crate::burn::{self, Ratio};
-use crate::calendar::{DAY_MS, HOUR_MS, Month};
+use crate::calendar::Month;
 use crate::documents::{Definition, KnownLevels, Objective, Source};
 use crate::level::{Level, MINUTES_KEPT_HOURS, hour_buckets, hours};
 use crate::measured::{BEHIND_MS, Measured};
@@ -34,7 +35,7 @@ use crate::rows::{
     states,
 };
 use crate::state::{Fit, ObjectiveState, RECENT_MS};
-use crate::tally::{Counts, MINUTE_MS, MINUTES_MAX, Signal, Tally};
+use crate::tally::{Counts, MINUTES_MAX, Signal, Tally};
 
 /// Results of months are kept as long.
 const MONTHS_KEPT: u32 = 14;

@@ -8,9 +8,10 @@
 //! would use up everything.
 
 use meridian_configuration::change::error_budget::Restriction;
+use meridian_core::time::HOUR_MS;
 
 use crate::burn::{FAILURES_MIN, Ratio};
-use crate::calendar::{HOUR_MS, Period};
+use crate::calendar::Period;
 
 /// How much of the budget must come back before an action ends, so that it does not begin and end all the time.
 const RETURNED_PERCENT: f64 = 1.0;
@@ -139,8 +140,9 @@ pub fn recovery_ms(
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use meridian_core::time::DAY_MS;
+
     use super::*;
-    use crate::calendar::DAY_MS;
 
     const PERIOD: Period = Period { length_ms: 30 * DAY_MS, is_rolling: true };
     const POLICY: [PolicyStep; 2] = [

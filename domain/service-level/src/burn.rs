@@ -10,7 +10,7 @@
 //!                  10 %      3 d               6 h                  1              0.933   ticket
 //! ```
 
-use crate::calendar::HOUR_MS;
+use meridian_core::time::{HOUR_MS, MINUTE_MS};
 
 /// An alert needs as many failures in its long window: nobody is called for a single error at night.
 pub const FAILURES_MIN: u64 = 10;
@@ -97,7 +97,6 @@ pub struct MeasuredAlert {
 
 /// The usual alerts for a period.
 pub fn usual_alerts(period_ms: u64) -> Vec<BurnAlert> {
-    const MINUTE_MS: u64 = HOUR_MS / 60;
     let alerts = [
         (0.02, HOUR_MS, 5 * MINUTE_MS, Severity::Page),
         (0.05, 6 * HOUR_MS, 30 * MINUTE_MS, Severity::Page),
@@ -141,8 +140,9 @@ pub fn severity(measured: &[MeasuredAlert]) -> Option<Severity> {
 
 #[cfg(test)]
 mod tests {
+    use meridian_core::time::DAY_MS;
+
     use super::*;
-    use crate::calendar::DAY_MS;
 
     fn ratio(good: u64, bad: u64) -> Ratio {
         Ratio { good, bad, events: good + bad, failures: bad }

@@ -16,8 +16,7 @@ use meridian_configuration::change::history::HistoryEntry;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::{Layer, Place};
 use meridian_configuration::name::{Application, Environment};
-
-use crate::calendar::{DAY_MS, HOUR_MS};
+use meridian_core::time::{DAY_MS, HOUR_MS};
 
 /// The days that these figures cover.
 pub const DAYS: u64 = 28;

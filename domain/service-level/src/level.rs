@@ -12,15 +12,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use meridian_core::rejection::Rejection;
+use meridian_core::time::{DAY_MS, HOUR_MS, MINUTE_MS};
 
 use crate::budget::{self, Hours};
 use crate::burn::{self, MeasuredAlert, Ratio, Severity};
-use crate::calendar::{DAY_MS, HOUR_MS};
 use crate::documents::{Maintenance, Objective, Source};
 use crate::measured::Measured;
 use crate::rows::{Buckets, Edits, Series, number_of};
 use crate::state::{BEFORE_MS, Fit, ObjectiveState, RECENT_MS, Traffic};
-use crate::tally::{MINUTE_MS, Tally};
+use crate::tally::Tally;
 
 /// Longer windows are computed from hours.
 pub(crate) const MINUTES_KEPT_HOURS: u64 = 8;

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::calendar::HOUR_MS;
+use meridian_core::time::{HOUR_MS, MINUTE_MS};
+
 use crate::documents::{Objective, Source};
 use crate::state::ObjectiveState;
-use crate::tally::{MINUTE_MS, Tally};
+use crate::tally::Tally;
 
 /// Counting is behind the clock by up to this time although nothing is wrong.
 pub(crate) const BEHIND_MS: u64 = 15 * MINUTE_MS;

@@ -13,11 +13,12 @@ use meridian_configuration::scoped::ScopedDocument;
 use meridian_configuration::validation::purpose::Purpose;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
+use meridian_core::time::HOUR_MS;
 use meridian_core::view::View;
 
 use crate::budget::{self, Hours};
 use crate::burn::{Ratio, percent};
-use crate::calendar::{HOUR_MS, length_in_words};
+use crate::calendar::length_in_words;
 use crate::documents::{Objective, Source, parse};
 use crate::measured::Measured;
 use crate::reading::{Interval, STEP_MS};

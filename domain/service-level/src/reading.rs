@@ -13,14 +13,15 @@
 
 use std::collections::BTreeMap;
 
+use meridian_core::time::{DAY_MS, HOUR_MS, MINUTE_MS};
+
 use crate::burn::Ratio;
-use crate::calendar::{DAY_MS, HOUR_MS, Month};
+use crate::calendar::Month;
 use crate::documents::{Definition, Objective, Queries};
 use crate::state::{Announcement, BEFORE_MS, RECENT_MS};
-use crate::tally::MINUTE_MS;
 
 /// The shortest interval, and the unit of measured time.
-pub const STEP_MS: u64 = 300_000;
+pub const STEP_MS: u64 = 5 * MINUTE_MS;
 /// The usual length of the range before an interval.
 pub const LOOKBACK_MS: u64 = 6 * HOUR_MS;
 /// Its length after a gap.

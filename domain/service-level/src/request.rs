@@ -21,13 +21,14 @@ use meridian_configuration::visibility::Visibility;
 use meridian_core::codec::StoredRow;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, Target, system_only};
+use meridian_core::time::{DAY_MS, HOUR_MS};
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::budget::{Action, recovery_ms};
 use crate::burn::{Severity, percent};
-use crate::calendar::{DAY_MS, Month};
+use crate::calendar::Month;
 use crate::documents::{KnownLevels, Source};
 use crate::level::{Level, days_without_events};
 use crate::month::MonthResult;
@@ -39,7 +40,7 @@ use crate::rows::{
 use crate::state::{ObjectiveState, Traffic};
 
 /// The end of a restriction may move as much before it is written again, in milliseconds.
-const MOVED_MS: u64 = 6 * 3_600_000;
+const MOVED_MS: u64 = 6 * HOUR_MS;
 
 /// Lists the objectives that the caller may see.
 #[derive(Clone, Debug, PartialEq, Eq)]

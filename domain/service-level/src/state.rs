@@ -1,13 +1,15 @@
 //! The state of an objective.
 
+use meridian_core::time::{HOUR_MS, MINUTE_MS};
+
 use crate::budget::Action;
 use crate::burn::{Ratio, Severity};
 use crate::documents::Maintenance;
 
 /// Without events in this time, there is no traffic, in milliseconds.
-pub const RECENT_MS: u64 = 300_000;
+pub const RECENT_MS: u64 = 5 * MINUTE_MS;
 /// The time before, in milliseconds.
-pub const BEFORE_MS: u64 = 3_600_000;
+pub const BEFORE_MS: u64 = HOUR_MS;
 /// Traffic that ends suddenly had at least this number of events within [`BEFORE_MS`].
 const EVENTS_MIN: u64 = 100;
 /// The maximum number of announcements that are kept.

@@ -12,8 +12,6 @@ use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
 pub use meridian_instance::latency::{CLASSES_MS, MINUTES_MAX, class_of};
 
-pub const MINUTE_MS: u64 = 60_000;
-
 /// What is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Signal {

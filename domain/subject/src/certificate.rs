@@ -16,11 +16,11 @@
 //! Copies of secrets are ciphertext. They can be read by those who also have the copy of the key that is stored with them, and the
 //! keys of the cluster. Other data is encrypted only if the members encrypt their files.
 
-use chrono::{DateTime, SecondsFormat};
 use meridian_audit::signed::erasure::subject_line;
 use meridian_audit::tree::Hash;
 use meridian_core::hex::hex;
 use meridian_core::name::TenantName;
+use meridian_core::time::rfc3339;
 
 use crate::record::{Erased, Erasure};
 
@@ -67,7 +67,7 @@ impl Certificate {
                 Erased::Subject { salt, hash } => subject_line(salt, hash),
                 Erased::Tenant => "subject: all data of the tenant".into(),
             },
-            format!("erased: {} by {}", time(*erased_ms), line(author)),
+            format!("erased: {} by {}", rfc3339(*erased_ms), line(author)),
         ];
         lines.extend(deleted.iter().map(|deleted| {
             let unit = if deleted.count == 1 { "value" } else { "values" };
@@ -85,13 +85,13 @@ impl Certificate {
         lines.push(format!(
             "not checked: deleted data that is not overwritten yet, {protection}; copies outside the cluster"
         ));
-        lines.push(format!("as of: {}", time(self.issued_ms)));
+        lines.push(format!("as of: {}", rfc3339(self.issued_ms)));
         if end.is_none() {
             lines.push("copy: history of keys, until the deletion is finished".into());
         }
         lines.extend(self.copies.iter().map(|copy| {
             let until = match &copy.until {
-                Until::Time(at_ms) => time(*at_ms),
+                Until::Time(at_ms) => rfc3339(*at_ms),
                 Until::Event(event) => line(event),
             };
             format!("copy: {}, until {until}", line(&copy.place))
@@ -107,12 +107,6 @@ impl Certificate {
 fn line(text: &str) -> String {
     let printable = |c: char| if c.is_control() { ' ' } else { c };
     text.chars().map(printable).collect()
-}
-
-fn time(unix_ms: u64) -> String {
-    let time = i64::try_from(unix_ms).ok();
-    let time = time.and_then(DateTime::from_timestamp_millis);
-    time.unwrap_or_default().to_rfc3339_opts(SecondsFormat::Secs, true)
 }
 
 #[cfg(test)]

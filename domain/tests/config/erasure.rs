@@ -11,11 +11,10 @@ use meridian_domain::subject::shred::{
     CancelShred, ConfirmShred, DeleteKeys, ReadScheduledShred, RequestShred, ShredTenant,
 };
 use meridian_domain::subject::{Erased, ListErasures, ScheduledShred};
+use meridian_domain::time::HOUR_MS;
 use meridian_domain::view::View as _;
 
 use super::*;
-
-const HOUR_MS: u64 = 3_600_000;
 
 struct ShredFixture {
     tenant: TestTenant,

@@ -14,6 +14,7 @@ use meridian_domain::rollout::request::{
 use meridian_domain::rollout::{
     AbortReason, Audience, Gate, Obstacle, Plan, Rollout, Stage, Status, Step,
 };
+use meridian_domain::time::MINUTE_MS;
 
 use super::changes::remark;
 use super::drift::{digest_of, report};
@@ -233,7 +234,6 @@ fn an_instance_that_cannot_use_the_new_values_has_rejected_them() {
 
 #[test]
 fn only_instances_that_take_part_are_waited_for() {
-    const MINUTE_MS: u64 = 60_000;
     let fixture = started();
     let text = fixture.get("shop/limits", "prod").unwrap();
     let new = digest_of(&text.replace("100", "200"));

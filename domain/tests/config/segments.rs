@@ -7,11 +7,10 @@ use meridian_domain::key::Space;
 use meridian_domain::level;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::segment::{CleanKeys, ReadKeys, StoreChunks, StoreKeys, read};
+use meridian_domain::time::{DAY_MS, HOUR_MS};
 
 use super::{ConfigFixture, When, code, content, layer, path};
 
-const HOUR_MS: u64 = 60 * 60 * 1_000;
-const DAY_MS: u64 = 24 * HOUR_MS;
 const FLAGS: &str = "shop/flags@defaults";
 
 fn keys(users: impl IntoIterator<Item = usize>) -> HashedKeys {

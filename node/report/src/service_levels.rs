@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 
 use meridian_domain::service_level::Month;
-use meridian_domain::service_level::calendar::{DAY_MS, HOUR_MS, length_in_words};
+use meridian_domain::service_level::calendar::length_in_words;
 use meridian_domain::service_level::request::{Gaps, NamedResult};
+use meridian_domain::time::{DAY_MS, HOUR_MS};
 use serde_json::{Value, json};
 
 use crate::csv::{line, text as written};

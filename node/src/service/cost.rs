@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use meridian_data_plane::service::Answer;
-use meridian_domain::cost::month::HOUR_MS;
 use meridian_domain::cost::rows::HOURS_MAX;
 use meridian_domain::cost::{
     CostRejection, Month, ReadCountedUntil, Report, ReportCosts, ReportDays, ReportOwnCosts,
@@ -17,6 +16,7 @@ use meridian_domain::cost::{
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::time::HOUR_MS;
 use meridian_proto::api::cost::{self as wire, Selection};
 use meridian_proto::api::v1::cost_service_server::CostService;
 use meridian_proto::api::v1::{

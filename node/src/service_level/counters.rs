@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use meridian_domain::name::TenantName;
-use meridian_domain::service_level::calendar::HOUR_MS;
 use meridian_domain::service_level::documents::{Queries, Query, WINDOW_LABEL};
 use meridian_domain::service_level::reading::{
     GAP_MS_MAX, Intervals, LOOKBACK_MS, Observation, Reading, STEP_MS, Sums,
 };
 use meridian_domain::service_level::state::Announcement;
+use meridian_domain::time::HOUR_MS;
 use meridian_notifier::prometheus::{NoAnswer, Pieces, Sample, piece, query};
 use meridian_notifier::settings::find_prometheus;
 use meridian_notifier::{Client, Endpoint};

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use meridian_domain::config::query::ChangePreview;
-use meridian_domain::service_level::calendar::DAY_MS;
 use meridian_domain::service_level::preview::{PreviewObjectives, describe, problem};
 use meridian_domain::service_level::reading::{LOOKBACK_MS, Reading};
 use meridian_domain::service_level::{Objective, Source};
+use meridian_domain::time::DAY_MS;
 use meridian_notifier::Client;
 use meridian_notifier::prometheus::{NoAnswer, Pieces};
 use tokio::time::{Instant, timeout_at};

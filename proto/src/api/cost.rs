@@ -6,8 +6,8 @@ use meridian_domain::cost::batch::TenantUsage;
 use meridian_domain::cost::bill::{Line, Quantity, TenantBill};
 use meridian_domain::cost::budget::used_percent;
 use meridian_domain::cost::money::{Money, minor_digits, text};
-use meridian_domain::cost::month::DAY_MS;
 use meridian_domain::cost::{Correct, CostRejection, Month, Report, Usage};
+use meridian_domain::time::DAY_MS;
 
 use super::v1;
 

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use meridian_domain::service_level::burn::{MeasuredAlert, Ratio};
-use meridian_domain::service_level::calendar::DAY_MS;
 use meridian_domain::service_level::delivery::Own;
 use meridian_domain::service_level::documents::Queries;
 use meridian_domain::service_level::figures::KeyFigure;
 use meridian_domain::service_level::request::NamedResult;
-use meridian_domain::service_level::tally::{CLASSES_MS, MINUTE_MS, MINUTES_MAX};
+use meridian_domain::service_level::tally::{CLASSES_MS, MINUTES_MAX};
 use meridian_domain::service_level::{Counts, Level, Signal, Source, Tally};
+use meridian_domain::time::{DAY_MS, MINUTE_MS};
 
 use super::v1;
 

@@ -19,6 +19,7 @@ mod users;
 use meridian_core::command::MemberRecord;
 use meridian_core::key::KeyRange;
 use meridian_core::rejection::Rejection;
+use meridian_core::text::excerpt;
 use meridian_core::txn::{Op, Txn};
 use meridian_core::view::View;
 use meridian_core::{level, limits};
@@ -244,9 +245,7 @@ fn check_name_length(name: &str) -> Result<(), Rejection> {
 fn check_new_name(name: &str) -> Result<(), Rejection> {
     check_name_length(name)?;
     if name.chars().any(|one| one.is_control() || matches!(one, '\u{2028}' | '\u{2029}')) {
-        return Err(
-            AccessRejection::ControlCharacter { name: name.chars().take(80).collect() }.into()
-        );
+        return Err(AccessRejection::ControlCharacter { name: excerpt(name).into() }.into());
     }
     Ok(())
 }

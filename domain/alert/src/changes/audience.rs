@@ -17,6 +17,7 @@ use meridian_configuration::resolve::Resolver;
 use meridian_configuration::row::WriteStamp;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
+use meridian_core::text::shorten;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
@@ -206,7 +207,7 @@ impl Followed<'_> {
         let environments = self.environments.iter().take(LINES_MAX);
         let message = ChangeMessage {
             environments: environments.map(|name| name.as_str().into()).collect(),
-            lines: lines.iter().map(|line| shortened(line)).collect(),
+            lines: lines.iter().map(|line| shorten(line, LINE_CHARS_MAX).into()).collect(),
             ..occurrence.message.clone()
         };
         // A completed rollout has the revision of its applied change, and needs another id.
@@ -303,11 +304,4 @@ fn may_read(
         }
     }
     Ok(!authors.is_empty())
-}
-
-fn shortened(line: &str) -> Box<str> {
-    match line.char_indices().nth(LINE_CHARS_MAX) {
-        Some((at, _)) => format!("{}…", line.get(..at).unwrap_or_default()).into(),
-        None => line.into(),
-    }
 }

@@ -20,6 +20,7 @@ use meridian_configuration::change::recent_activity;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
 use meridian_core::revision::Revision;
+use meridian_core::time::DAY_MS;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
@@ -39,7 +40,7 @@ const MESSAGES_MAX: usize = 50;
 /// The maximum number of messages that wait for one endpoint. They must leave room for alerts.
 const WAITING_MAX: usize = 500;
 /// Older events are no news, for example after a restore. In milliseconds.
-const AGE_MS_MAX: u64 = 24 * 3_600_000;
+const AGE_MS_MAX: u64 = DAY_MS;
 /// The id of the only row [`Announced`].
 const ANNOUNCED: Id = Id([0; 16]);
 

@@ -15,6 +15,8 @@ use meridian_core::limits::REASON_BYTES_MAX;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
+use meridian_core::text::excerpt;
+use meridian_core::time::DAY_MS;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -40,7 +42,7 @@ const MATCHERS_MAX: usize = 32;
 /// The maximum number of matchers of all silences of a tenant. Each can contain a regular expression, which needs memory.
 const ALL_MATCHERS_MAX: usize = 2_000;
 /// The longest silence, in milliseconds. Longer ones hide problems that nobody remembers.
-const SILENCE_MS_MAX: u64 = 90 * 24 * 3_600_000;
+const SILENCE_MS_MAX: u64 = 90 * DAY_MS;
 
 /// Acknowledges a firing alert.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -308,10 +310,9 @@ impl TestReceiver {
     }
 
     fn no_receiver(&self) -> Rejection {
-        let shorten = |text: &str| text.chars().take(80).collect();
         AlertRejection::NoReceiver {
-            application: shorten(&self.scope.application),
-            receiver: shorten(self.receiver.as_deref().unwrap_or("by default")),
+            application: excerpt(&self.scope.application).into(),
+            receiver: excerpt(self.receiver.as_deref().unwrap_or("by default")).into(),
         }
         .into()
     }

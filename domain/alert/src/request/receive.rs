@@ -27,6 +27,7 @@ use meridian_configuration::reader::{RowReader, Rows as _};
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
+use meridian_core::time::{DAY_MS, MINUTE_MS};
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -42,12 +43,12 @@ use crate::step::ALERTS_MAX;
 use crate::table::{CHANGED_BYTES_MAX, CHANGES_MAX, Table, Tables, transaction};
 
 /// How long an alert without an end is firing, in milliseconds, as in Alertmanager.
-const DURATION_MS: u64 = 300_000;
+const DURATION_MS: u64 = 5 * MINUTE_MS;
 /// The same for an alert of an Alertmanager, which repeats it after `repeat_interval`. It forgets what it has sent after five days,
 /// and then sends every firing alert again.
-const REPEATED_MS: u64 = 7 * 24 * 3_600_000;
+const REPEATED_MS: u64 = 7 * DAY_MS;
 /// The stored end is later than the reported one by this time, in milliseconds.
-const SPARE_MS: u64 = 240_000;
+const SPARE_MS: u64 = 4 * MINUTE_MS;
 /// The longest name of an alert in a message, in characters.
 const NAME_CHARS_MAX: usize = 80;
 

@@ -13,6 +13,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use meridian_core::time::MINUTE_MS;
+
 use crate::alert::Alert;
 use crate::documents::channels::{Channels, Receiver, Routed};
 use crate::documents::route::Timing;
@@ -31,7 +33,7 @@ const ENDPOINT_WAITING_MAX: usize = 2_000;
 /// The maximum size of the alerts in a notification, in bytes. Further ones are only counted.
 const ALERTS_BYTES_MAX: usize = 128 << 10;
 /// How long an Alertmanager is told again that an alert has ended, in milliseconds. After this time, it ends alerts by itself.
-const ENDED_MS: u64 = 300_000;
+const ENDED_MS: u64 = 5 * MINUTE_MS;
 
 /// A group as it is now.
 struct Draft<'d> {

@@ -3,6 +3,8 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
+use meridian_core::time::MINUTE_MS;
+
 use crate::alert::{
     ActiveCondition, Alert, Delays, Source, TEXT_BYTES_MAX, after_false, after_true,
 };
@@ -16,7 +18,7 @@ use crate::table::Tables;
 pub const ALERTS_MAX: usize = 10_000;
 
 /// How long the data of a rule must be missing before that is an alert, in milliseconds.
-const DATA_MISSING_MS: u64 = 10 * 60_000;
+const DATA_MISSING_MS: u64 = 10 * MINUTE_MS;
 
 /// The result of a rule or a signal.
 #[derive(Clone, Debug)]

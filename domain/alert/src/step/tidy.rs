@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use meridian_core::time::{DAY_MS, MINUTE_MS};
+
 use super::ALERTS_MAX;
 use crate::alert::{Alert, RESOLVED_KEPT_MS, Source, State};
 use crate::documents::Documents;
@@ -14,12 +16,12 @@ use crate::table::Tables;
 /// The number of places for new alerts. Resolved alerts are removed before their time to make room.
 const FREE_MIN: usize = 1_000;
 /// How long other programs have to repeat their alerts to a new leader, in milliseconds. While there was none, they could not.
-const REPEAT_TIMEOUT_MS: u64 = 300_000;
+const REPEAT_TIMEOUT_MS: u64 = 5 * MINUTE_MS;
 /// The maximum number of undelivered notifications that are kept for people to look at.
 const UNDELIVERED_MAX: usize = 1_000;
 /// How long a group without a receiver is kept if a document of its application has a problem, in milliseconds: the receiver may
 /// only be missing until somebody corrects the document.
-const DOUBT_MS: u64 = 24 * 3_600_000;
+const DOUBT_MS: u64 = DAY_MS;
 
 /// `signals` are the ids of the cluster's own signals. `began_ms` is when this leader began.
 pub fn tidy(

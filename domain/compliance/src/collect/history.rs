@@ -25,10 +25,11 @@ use meridian_core::actor::{self, Actor};
 use meridian_core::key::KeyRange;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
+use meridian_core::time::DAY_MS;
 
 use super::environments::parent;
 use super::{Extent, after};
-use crate::day::{DAY_MS, Day};
+use crate::day::Day;
 use crate::facts::{Change, ChangeKind, Facts, History, UsedException};
 use crate::record::{ROWS, Records};
 use crate::scope::Move;

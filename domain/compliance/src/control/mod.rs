@@ -29,6 +29,8 @@ pub(crate) use self::access::fail_if_disabled;
 pub use self::catalogue::CATALOGUE;
 pub use self::data::CREDENTIAL_DAYS;
 
+use meridian_core::text::excerpt;
+
 use crate::ComplianceRejection;
 use crate::check::Check;
 use crate::facts::{Environment, Facts, Member, MemberState};
@@ -118,7 +120,7 @@ impl Control {
     pub fn named(name: &str) -> Result<&'static Self, ComplianceRejection> {
         let found = CATALOGUE.iter().find(|control| control.id.eq_ignore_ascii_case(name));
         found.ok_or_else(|| {
-            let name = name.chars().take(80).collect();
+            let name = excerpt(name).into();
             ComplianceRejection::NoSuchControl { name }
         })
     }

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use meridian_access::reach::Exception;
 use meridian_core::actor;
 use meridian_core::revision::Revision;
+use meridian_core::time::rfc3339;
 
-use crate::day::{Day, Period, time};
+use crate::day::{Day, Period};
 use crate::record::TagChange;
 
 /// The history of configuration.
@@ -141,7 +142,7 @@ impl UsedException {
     fn review_text(&self) -> String {
         match &self.review {
             Some((reviewer, at_ms)) => {
-                format!("reviewed by {} at {}", actor::name(reviewer), time(*at_ms))
+                format!("reviewed by {} at {}", actor::name(reviewer), rfc3339(*at_ms))
             }
             None if !self.elsewhere.is_empty() => format!("reported review of {}", self.elsewhere),
             None if self.needs_review() => "not reviewed".into(),
@@ -158,12 +159,14 @@ impl History {
         // An environment is created before it gets a tag, so a complete history begins earlier.
         if begin_ms > start_ms && revision > tagged.revision {
             gaps.push(match self.oldest {
-                Some(_) => format!("the history of changes before {} was removed", time(begin_ms)),
+                Some(_) => {
+                    format!("the history of changes before {} was removed", rfc3339(begin_ms))
+                }
                 None => "the history of changes was removed".into(),
             });
         }
         if tagged.author.is_empty() && self.effects_begin_ms.is_none_or(|ms| ms > start_ms) {
-            let until = self.effects_begin_ms.map_or_else(|| "now".into(), time);
+            let until = self.effects_begin_ms.map_or_else(|| "now".into(), rfc3339);
             gaps.push(format!(
                 "until {until}, the cluster did not record which environments a change reached, nor all changes of secrets"
             ));

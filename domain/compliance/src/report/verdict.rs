@@ -11,11 +11,12 @@
 use std::collections::BTreeSet;
 
 use meridian_core::actor;
+use meridian_core::time::{MINUTE_MS, rfc3339};
 
 use super::ControlResult;
 use crate::check::{Check, Status};
 use crate::control::{Control, fail_if_disabled};
-use crate::day::{Day, time};
+use crate::day::Day;
 use crate::facts::{Facts, Trail};
 use crate::record::{Attestation, Exception};
 use crate::reference::{Reference, ReferenceKind};
@@ -23,7 +24,7 @@ use crate::span::{EVALUATION, Span, Trouble};
 use crate::tag::Tag;
 
 /// Evidence may be missing for so long, as during the restart of a member. It is longer than the pause between two evaluations.
-const TOLERATED_MS: u64 = 15 * 60 * 1_000;
+const TOLERATED_MS: u64 = 15 * MINUTE_MS;
 
 /// Judges one control at one place.
 pub(super) struct Judge<'f> {
@@ -131,7 +132,7 @@ impl Judge<'_> {
                 }
                 None => check.fail(format!("failed {times}: {text}")),
                 Some(until_ms) => {
-                    let item = time(span.from_ms);
+                    let item = rfc3339(span.from_ms);
                     check.fail_once(&item, until_ms, format!("failed {times}: {text}"));
                     check.covers_period = true;
                 }

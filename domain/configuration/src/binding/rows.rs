@@ -10,6 +10,7 @@
 //! in the cache without reading these texts.
 
 use meridian_core::codec::{Encoding, Reader, Writer};
+use meridian_core::text::excerpt;
 use meridian_core::{encoding, text_encoding};
 use meridian_schema::catalogue;
 use meridian_schema::compatible::Mode;
@@ -42,8 +43,7 @@ pub enum SchemaRef {
 impl SchemaRef {
     /// Parses the text that [`Display`](std::fmt::Display) writes: `limits`, `limits/3`, `catalogue:retry`.
     pub fn parse(text: &str) -> Result<Self, ConfigRejection> {
-        let not_found =
-            || ConfigRejection::NotFound { what: "schema", name: text.chars().take(80).collect() };
+        let not_found = || ConfigRejection::NotFound { what: "schema", name: excerpt(text).into() };
         if let Some(noun) = text.strip_prefix(CATALOGUE) {
             catalogue::entry(noun).ok_or_else(not_found)?;
             return Ok(Self::Catalogue(noun.into()));

@@ -1,6 +1,7 @@
 //! What happens to credentials in ordinary configuration: a setting per environment.
 
 use meridian_core::rejection::Rejection;
+use meridian_core::text::excerpt;
 use meridian_core::{encoding, limits};
 
 use super::SecretRejection;
@@ -42,7 +43,7 @@ impl DetectionMode {
     pub fn named(name: &str) -> Result<Self, SecretRejection> {
         let mut all = Self::ALL.into_iter();
         let found = all.find(|mode| mode.name() == name);
-        found.ok_or_else(|| SecretRejection::UnknownMode { mode: name.chars().take(80).collect() })
+        found.ok_or_else(|| SecretRejection::UnknownMode { mode: excerpt(name).into() })
     }
 }
 

@@ -18,12 +18,13 @@ use meridian_core::encoding;
 use meridian_core::key::KeyRange;
 use meridian_core::level::STORED_BILLS;
 use meridian_core::rejection::Rejection;
+use meridian_core::time::{DAY_MS, HOUR_MS};
 use meridian_core::txn::Txn;
 use meridian_core::view::View;
 
 use crate::bill::{Bill, Item, Line, Quantity, TenantBill};
 use crate::money::{Money, Price};
-use crate::month::{DAY_MS, HOUR_MS, Month};
+use crate::month::Month;
 use crate::rejection::CostRejection;
 use crate::rows::{
     HOURS_MAX, MONTHS_MAX, PinnedPrices, ROWS, Span, Writes, first_kept_day, pack_key, periods,

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use meridian_access::description::Description;
 use meridian_access::request::{Call, LeaderWrite};
 use meridian_core::rejection::Rejection;
+use meridian_core::time::HOUR_MS;
 use meridian_core::txn::Txn;
 use meridian_core::view::View;
 
 use crate::batch::Batch;
 use crate::closed::Closed;
-use crate::month::{HOUR_MS, Month};
+use crate::month::Month;
 use crate::rows::{
     Cursor, DAYS_MAX, HOURS_MAX, MergedBatch, Names, PACK_TENANTS, Packed, Span, Versioned, Writes,
     add, corrected, cursor_key, names_key, periods, read,

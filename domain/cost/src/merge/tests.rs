@@ -12,12 +12,12 @@ use meridian_core::name::{TenantId, TenantName};
 use meridian_core::revision::Revision;
 use meridian_core::stamp::Stamp;
 use meridian_core::tenant::{Quota, Retention, TenantRecord};
+use meridian_core::time::DAY_MS;
 use meridian_core::txn::{Op, compare};
 use meridian_core::view::{ClusterView, LeaseView};
 
 use super::*;
 use crate::BatchId;
-use crate::month::DAY_MS;
 use crate::rows::{names, packs, usage, usage_by_day};
 
 /// The tenant `default` with its rows.

@@ -9,6 +9,7 @@
 use std::borrow::Cow;
 
 use meridian_configuration::name::Application;
+use meridian_core::time::{DAY_MS, MINUTE_MS};
 use meridian_flags::context::TARGETING_KEY;
 use meridian_flags::{Context, FlagSet, Reason};
 use serde_json::Value;
@@ -21,9 +22,9 @@ use crate::state::{Experiment, Phase};
 use crate::statistics::groups::GROUPS;
 
 /// Events that are older are not counted.
-pub const AGE_MAX_MS: u64 = 24 * 60 * 60 * 1_000;
+pub const AGE_MAX_MS: u64 = DAY_MS;
 /// The accepted difference between the clocks of clients and members.
-pub const AHEAD_MAX_MS: u64 = 5 * 60 * 1_000;
+pub const AHEAD_MAX_MS: u64 = 5 * MINUTE_MS;
 /// The greatest magnitude of a value.
 pub const VALUE_MAX: f64 = 1e12;
 

@@ -19,6 +19,7 @@ mod window;
 use std::collections::{BTreeMap, HashMap};
 
 use meridian_core::name::TenantId;
+use meridian_core::time::{DAY_MS, MINUTE_MS};
 
 pub use self::event::{
     AGE_MAX_MS, AHEAD_MAX_MS, Candidate, Event, EventKind, Measured, Outcome, VALUE_MAX, context,
@@ -35,9 +36,9 @@ pub const WAITING_MAX: usize = 100_000;
 /// The maximum number of ids and units that are remembered.
 pub const REMEMBERED_MAX: usize = 4_000_000;
 /// How long the id of an event is remembered, at least, unless there are too many.
-pub const IDS_PERIOD_MS: u64 = 10 * 60 * 1_000;
+pub const IDS_PERIOD_MS: u64 = 10 * MINUTE_MS;
 /// How long a unit is remembered, at least, unless there are too many.
-pub const UNITS_PERIOD_MS: u64 = 24 * 60 * 60 * 1_000;
+pub const UNITS_PERIOD_MS: u64 = DAY_MS;
 /// The maximum number of ids, and of units, in each half of the window of a tenant.
 const HALF_MAX: usize = 500_000;
 /// This many observations of an experiment are written as early as possible.

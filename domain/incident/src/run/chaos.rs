@@ -14,6 +14,7 @@
 use meridian_configuration::name::Environment;
 use meridian_configuration::value::Value;
 use meridian_core::rejection::Rejection;
+use meridian_core::time::MINUTE_MS;
 
 use crate::document::{Part, Source};
 use crate::run::edits;
@@ -26,7 +27,7 @@ const ENVIRONMENTS_MAX: usize = 32;
 const APPROVERS_MAX: u32 = 10;
 const CONCURRENT_MAX: u32 = 20;
 /// How long the system may need to become steady before the start and after the end.
-const STEADY_TIMEOUT_MS: u64 = 5 * 60 * 1_000;
+const STEADY_TIMEOUT_MS: u64 = 5 * MINUTE_MS;
 /// How long starting the fault may take.
 const START_TIMEOUT_MS: u64 = 60 * 1_000;
 /// How long a condition may be violated by default.

@@ -31,6 +31,7 @@ use meridian_core::codec::StoredRow as _;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirements, system_only};
 use meridian_core::revision::Revision;
+use meridian_core::text::excerpt;
 use meridian_core::txn::{Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -325,7 +326,7 @@ impl StartRun {
         let found = procedures.into_iter().find(|found| found.name == self.name);
         let missing = || IncidentRejection::NoSuchProcedure {
             source_document: self.source.to_string(),
-            name: self.name.chars().take(80).collect(),
+            name: excerpt(&self.name).into(),
         };
         Ok((found.ok_or_else(missing)?, concurrent))
     }

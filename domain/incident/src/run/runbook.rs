@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use meridian_configuration::value::Value;
 use meridian_core::rejection::Rejection;
+use meridian_core::time::MINUTE_MS;
 
 use crate::document::{Part, Source};
 use crate::run::edits;
@@ -22,7 +23,7 @@ pub const PROCEDURES_MAX: usize = 50;
 const STEPS_MAX: usize = 100;
 const RETRIES_MAX: u32 = 10;
 /// The time limit of a step that has none.
-const TIMEOUT_MS: u64 = 10 * 60 * 1_000;
+const TIMEOUT_MS: u64 = 10 * MINUTE_MS;
 
 /// A procedure or experiment that can be started.
 #[derive(Clone, Debug, PartialEq, Eq)]

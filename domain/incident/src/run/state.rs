@@ -6,11 +6,11 @@ use meridian_configuration::row::sized;
 use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
 use meridian_core::key::KeyRange;
+use meridian_core::time::MINUTE_MS;
 
 /// The retries of a step that must not be given up.
 pub const TRIES_UNLIMITED: u32 = u32::MAX;
 
-const MINUTE_MS: u64 = 60 * 1_000;
 const DAY_MINUTES: u64 = 24 * 60;
 
 /// What is executed. Its number is stored.

@@ -2,6 +2,7 @@
 
 use meridian_configuration::change::set::{ChangeSet, Edit, Scope};
 use meridian_core::rejection::Rejection;
+use meridian_core::text::first_bytes;
 
 use crate::run::names::change_of;
 use crate::run::state::{OnFailure, Phase, Run, Step, StepState, TRIES_UNLIMITED, Work};
@@ -87,8 +88,7 @@ impl Transition {
 
 /// Cuts a text to the length of a note.
 pub(crate) fn shortened(text: &str) -> Box<str> {
-    let end = text.floor_char_boundary(NOTE_BYTES_MAX);
-    text.get(..end).unwrap_or_default().into()
+    first_bytes(text, NOTE_BYTES_MAX).into()
 }
 
 impl StepState {

@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 
+use meridian_core::time::HOUR_MS;
+
 use crate::controller::Limits;
 use crate::controller::step::{Reason, Step};
 use crate::setting::StepRecord;
 
-const HOUR_MS: u64 = 60 * 60_000;
 /// The maximum number of remembered steps.
 const STEPS_MAX: usize = 1_000;
 /// How often the pause after failed transfers doubles at most.

@@ -11,6 +11,8 @@ mod document;
 use std::collections::BTreeSet;
 
 use meridian_configuration::layer::Labels;
+use meridian_core::text::excerpt;
+use meridian_core::time::{DAY_MS, MINUTE_MS};
 use meridian_schema::format::duration;
 
 pub use self::document::weight_of;
@@ -27,11 +29,10 @@ pub const NAMES_MAX: usize = 256;
 /// The longest query, in bytes.
 pub const QUERY_BYTES_MAX: usize = 8_192;
 /// The longest time of a step, in milliseconds: 30 days.
-pub const HOLD_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
+pub const HOLD_MS_MAX: u64 = 30 * DAY_MS;
 /// The shortest interval between two measurements of an analysis, in milliseconds.
 pub const INTERVAL_MS_MIN: u64 = 1_000;
 
-const MINUTE_MS: u64 = 60_000;
 /// Metrics systems receive the latest samples late, so queries ask for an earlier time.
 const SAMPLES_LATE_MS: u64 = 30_000;
 /// The longest delay of an analysis that names none. Longer ranges of a query are baselines to compare with.
@@ -158,7 +159,7 @@ impl Plan {
                 ..Self::new(vec![step(Audience::everyone(), 0, Gate::Open)])
             },
             _ => {
-                let name: String = name.chars().take(80).collect();
+                let name = excerpt(name);
                 return Err(invalid(format!(
                     "there is no plan {name:?}; the plans are canary, blue-green, switch and APPLICATION/DOCUMENT"
                 )));
@@ -204,7 +205,7 @@ impl Plan {
         }
         let mut names = BTreeSet::new();
         for analysis in &self.analyses {
-            let name: String = analysis.name.chars().take(80).collect();
+            let name = excerpt(&analysis.name);
             let is_named = (1..=63).contains(&analysis.name.len());
             if !is_named || !names.insert(&analysis.name) {
                 return Err(invalid(format!(

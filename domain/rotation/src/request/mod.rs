@@ -28,6 +28,7 @@ use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, system_only};
 use meridian_core::revision::Revision;
+use meridian_core::time::MINUTE_MS;
 use meridian_core::txn::{Compare, Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -73,7 +74,7 @@ pub struct Due {
 }
 
 /// Rotations that are late by more than this are reported.
-const OVERDUE_MS: u64 = 5 * 60 * 1_000;
+const OVERDUE_MS: u64 = 5 * MINUTE_MS;
 /// More rotations are read on a blocking thread.
 const LIGHT_ROTATIONS_MAX: usize = 100;
 

@@ -11,6 +11,7 @@ use meridian_configuration::reader::{ReadSet, RowReader};
 use meridian_configuration::scoped::{self, ScopedDocument};
 use meridian_configuration::validation::purpose::Purpose;
 use meridian_core::rejection::Rejection;
+use meridian_core::time::{DAY_MS, HOUR_MS};
 use meridian_core::view::View;
 use meridian_schema::format::duration;
 use serde::Deserialize;
@@ -19,7 +20,7 @@ use serde_json::Value as Json;
 pub use self::query::{Queries, Query, WINDOW_LABEL};
 use crate::budget::{Action, PolicyStep};
 use crate::burn::{BurnAlert, Ratio, Severity, usual_alerts};
-use crate::calendar::{self, DAY_MS, HOUR_MS, Period};
+use crate::calendar::{self, Period};
 use crate::name::ObjectiveName;
 use crate::tally::{Signal, Tally, counted_threshold};
 

@@ -3,12 +3,13 @@
 //! Only ratios of events are supported, because a threshold of a single metric has no events to count.
 
 use meridian_configuration::scoped::ScopedDocument;
+use meridian_core::time::{DAY_MS, HOUR_MS};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::{Kind, Objective, Problems, Queries, Source, each, share, unique};
 use crate::burn::usual_alerts;
-use crate::calendar::{DAY_MS, HOUR_MS, Period};
+use crate::calendar::Period;
 use crate::name::ObjectiveName;
 
 #[derive(Deserialize)]

@@ -10,10 +10,11 @@ use std::sync::Arc;
 use meridian_access::principal::Principal;
 use meridian_access::request::Call;
 use meridian_access::request::FeatureWrite as _;
+use meridian_core::time::{DAY_MS, HOUR_MS, MINUTE_MS};
 
 use self::store::Store;
 use crate::advance::{AdvanceServiceLevels, Batch, IsDue, QueryAnswer};
-use crate::calendar::{DAY_MS, HOUR_MS, Month, time};
+use crate::calendar::{Month, time};
 use crate::documents::{KnownLevels, Source};
 use crate::name::ObjectiveName;
 use crate::reading::{Observation, Reading, Sums, windows};
@@ -21,7 +22,7 @@ use crate::request::{
     AlertKind, AreRestrictionsDue, FindAlerts, ListLevels, ReportGaps, ReportMonth,
     RestrictChanges, ShowLevel,
 };
-use crate::tally::{Counts, MINUTE_MS, Signal, Tally};
+use crate::tally::{Counts, Signal, Tally};
 
 const WRITES: &str = r#"{"service": "meridian", "timeWindow": {"duration": "720h"}, "objectives": [
     {"name": "writes", "type": "availability", "target": 0.999, "requests": "writes"}]}"#;

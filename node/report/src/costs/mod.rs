@@ -6,8 +6,8 @@ use std::borrow::Cow;
 
 use meridian_domain::cost::bill::{Line, Quantity, TenantBill};
 use meridian_domain::cost::money::{Money, minor_digits, text as decimal};
-use meridian_domain::cost::month::DAY_MS;
 use meridian_domain::cost::{Report, Usage};
+use meridian_domain::time::DAY_MS;
 
 use crate::csv::{line, text};
 use crate::facts::time;

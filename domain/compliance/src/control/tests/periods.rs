@@ -1,9 +1,10 @@
 //! Controls about settings, judged by what the continuous evaluation has recorded.
 
+use meridian_core::time::rfc3339;
+
 use super::state::healthy;
 use super::steps::{TODAY, attest, attest_item, days_ago, evaluate, status, trail};
 use crate::check::Status;
-use crate::day::time;
 use crate::facts::{AuditedAct, Facts};
 use crate::record::DailyRun;
 use crate::span::{EVALUATION, Span, Spans, Trouble};
@@ -52,7 +53,7 @@ fn a_repaired_failure_stays_in_its_period_until_it_is_accepted() {
     let result = &evaluate(&facts, 37)[0];
     assert_eq!((result.status, result.status_now), (Status::Fail, Some(Status::Evidence)));
     assert_eq!(result.trouble, None, "a span must not keep itself open");
-    attest_item(&mut facts, 37, &time(days_ago(20).start_ms()), TODAY);
+    attest_item(&mut facts, 37, &rfc3339(days_ago(20).start_ms()), TODAY);
     assert_eq!(status(&facts, 37), Status::Excepted);
 }
 

@@ -1,6 +1,7 @@
 //! The leaves of a document as text.
 
 use meridian_core::limits::VALUE_SEARCHED_CHARS;
+use meridian_core::text::first_chars;
 
 use crate::format::json;
 use crate::pointer::{Pointer, escape};
@@ -67,18 +68,11 @@ impl<'v> Walk<'v, '_> {
 
 /// Appends the beginning of a value.
 fn push_value(to: &mut String, value: &Value) {
+    let mut push =
+        |text: &str| to.push_str(&first_chars(text, VALUE_SEARCHED_CHARS).to_lowercase());
     match value {
-        Value::Text(text) => to.push_str(&beginning(text).to_lowercase()),
-        Value::Number(number) => to.push_str(&beginning(number.literal()).to_lowercase()),
-        other => to.push_str(&beginning(&json::write(other)).to_lowercase()),
+        Value::Text(text) => push(text),
+        Value::Number(number) => push(number.literal()),
+        other => push(&json::write(other)),
     }
-}
-
-fn beginning(text: &str) -> &str {
-    // Most values are short, and a character has at least one byte.
-    if text.len() <= VALUE_SEARCHED_CHARS {
-        return text;
-    }
-    let end = text.char_indices().nth(VALUE_SEARCHED_CHARS).map(|(end, _)| end);
-    end.and_then(|end| text.get(..end)).unwrap_or(text)
 }

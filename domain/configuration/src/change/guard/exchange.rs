@@ -18,6 +18,7 @@ use meridian_access::request::{Call, LeaderWrite};
 use meridian_core::key::Space;
 use meridian_core::name::TenantName;
 use meridian_core::rejection::Rejection;
+use meridian_core::time::HOUR_MS;
 use meridian_core::txn::Txn;
 use meridian_core::view::View;
 
@@ -34,7 +35,7 @@ use crate::rejection::ConfigRejection;
 use crate::row::{ExchangeState, Row, WriteStamp};
 
 /// How long an agreement is valid: enough to exchange the tenants, and to undo that.
-pub const AGREEMENT_MS: u64 = 60 * 60 * 1_000;
+pub const AGREEMENT_MS: u64 = HOUR_MS;
 /// The maximum size of the rows in the record of an exchange. A larger record would not fit into a request.
 const RECORDED_BYTES_MAX: usize = 512 << 10;
 
