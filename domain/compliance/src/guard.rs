@@ -63,7 +63,8 @@ pub fn check(view: &dyn View, txn: &Txn) -> Result<(), Rejection> {
 pub fn preview(
     view: &dyn View,
     planned: &ChangePreview,
-    (author, approvals): (&str, &[Approval]),
+    author: &str,
+    approvals: &[Approval],
     now_ms: u64,
 ) -> Result<Vec<NewFailure>, Rejection> {
     let (set, rows) = (&planned.set, &planned.items);

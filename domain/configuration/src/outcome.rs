@@ -65,7 +65,8 @@ impl Outcome {
         application: &Application,
         document: &Document,
         target: &Target,
-        (change, proposed): (&ChangeId, Revision),
+        change: &ChangeId,
+        proposed: Revision,
     ) -> Self {
         let reader = RowReader::of(view);
         let result = draft::of_waiting(&reader, change)

@@ -379,22 +379,23 @@ fn write_to(text: &mut String, value: &Value, form: Form) {
         Value::Text(string) => write_string(text, string),
         Value::List(list) => {
             let each = list.iter().map(|value| (None, value));
-            write_all(text, ('[', ']'), each, form);
+            write_all(text, '[', ']', each, form);
         }
         Value::Object(object) if matches!(form, Form::Canonical) => {
             let each = object.iter().map(|(name, value)| (Some(&**name), value));
-            write_all(text, ('{', '}'), each, form);
+            write_all(text, '{', '}', each, form);
         }
         Value::Object(object) => {
             let each = object.in_order().map(|(name, value)| (Some(&**name), value));
-            write_all(text, ('{', '}'), each, form);
+            write_all(text, '{', '}', each, form);
         }
     }
 }
 
 fn write_all<'a>(
     text: &mut String,
-    (open, close): (char, char),
+    open: char,
+    close: char,
     each: impl Iterator<Item = (Option<&'a str>, &'a Value)>,
     form: Form,
 ) {

@@ -146,7 +146,7 @@ impl Converter {
                 continue;
             }
             let at = format!("{path}/{}", keyword::escape_token(keyword));
-            self.keyword(&mut converted, (keyword, value), (schema, resource), &at)?;
+            self.keyword(&mut converted, keyword, value, schema, resource, &at)?;
         }
         if self.draft == Draft::Four {
             exclusive(&mut converted, "minimum", "exclusiveMinimum");
@@ -158,8 +158,10 @@ impl Converter {
     fn keyword(
         &self,
         to: &mut Map<String, Value>,
-        (keyword, value): (&str, &Value),
-        (schema, resource): (&Value, &Value),
+        keyword: &str,
+        value: &Value,
+        schema: &Value,
+        resource: &Value,
         path: &str,
     ) -> Result<(), Invalid> {
         let text = value.as_str().unwrap_or_default();

@@ -269,7 +269,8 @@ impl SecretWrite {
         &self,
         view: &dyn View,
         versions: &Versions,
-        (subject, revision): (SubjectId, Revision),
+        subject: SubjectId,
+        revision: Revision,
     ) -> Result<(Compare, Vec<Op>), Rejection> {
         let found = rows::subject_row(view, subject)?.map_or(0, |(_, revision)| revision);
         if found != revision {
@@ -406,8 +407,8 @@ impl FeatureWrite for SecretWrite {
             guards.push(rows::keys_unchanged(keys));
         }
         if let Some(value) = self.operation.value() {
-            if let Some(subject) = value.subject {
-                let (guard, ops) = self.record_owner(view, &versions, subject)?;
+            if let Some((subject, revision)) = value.subject {
+                let (guard, ops) = self.record_owner(view, &versions, subject, revision)?;
                 guards.push(guard);
                 more.extend(ops);
             } else if matches!(self.operation, SecretOperation::Put { .. })

@@ -63,8 +63,8 @@ fn invalid(what: &str) -> RequestError {
 }
 
 fn during(selection: Selection, from: &str, until: &str) -> Result<Selection, RequestError> {
-    let days = wire::days(from, until).map_err(rejected)?;
-    selection.during(days, Day::of(unix_ms())).map_err(rejected)
+    let (from, until) = wire::days(from, until).map_err(rejected)?;
+    selection.during(from, until, Day::of(unix_ms())).map_err(rejected)
 }
 
 fn file_name(about: &str, day: Day, extension: &str) -> String {

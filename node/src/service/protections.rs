@@ -23,8 +23,7 @@ pub(super) async fn broken_protections(
             (principal.recorded_name(&view).into(), [].as_slice())
         }
     };
-    let by = (&*writer, approvals);
-    let preview = || preview(&view, planned, by, unix_ms());
+    let preview = || preview(&view, planned, &writer, approvals, unix_ms());
     let found = pipeline.at_low_priority(ctx, LongWork::Reads, preview).await??;
     Ok(found.iter().map(ToString::to_string).collect())
 }

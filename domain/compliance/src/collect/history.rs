@@ -160,15 +160,20 @@ impl Search<'_, '_> {
         if matches!(last, Some(Key::Setting { path, .. }) if &*path == "environment") {
             self.exchanged = self.exchanged.max(revision);
         }
-        self.add((change, *at_ms, revision), &record, ChangeKind::Applied)
+        self.add(change, *at_ms, revision, &record, ChangeKind::Applied)
     }
 
     fn rollouts(&mut self) -> Result<(), Rejection> {
         for row in ROWS.rows(self.reader.view(), KeyRange::prefix(vec![scope::ROLLOUTS].into()))? {
             let held = DecodedRow::new(row.mod_revision, Row::decode(&row.value)?);
             if let Some(stamp) = held.row.stamps.first() {
-                let name = (&stamp.change, stamp.at_ms, held.revision);
-                self.add(name, &held.state()?, ChangeKind::RolloutStarted)?;
+                self.add(
+                    &stamp.change,
+                    stamp.at_ms,
+                    held.revision,
+                    &held.state()?,
+                    ChangeKind::RolloutStarted,
+                )?;
             }
         }
         Ok(())
@@ -192,7 +197,7 @@ impl Search<'_, '_> {
             not_before_ms: 0,
             reached: Some(used.environments),
         };
-        self.add((change, *at_ms, held.written_at()), &record, ChangeKind::WithoutRecord)
+        self.add(change, *at_ms, held.written_at(), &record, ChangeKind::WithoutRecord)
     }
 
     /// Whether the last change of a layer is not in the history, although that goes back far enough.
@@ -204,7 +209,9 @@ impl Search<'_, '_> {
 
     fn add(
         &mut self,
-        (id, at_ms, revision): (&ChangeId, u64, Revision),
+        id: &ChangeId,
+        at_ms: u64,
+        revision: Revision,
         record: &Record,
         kind: ChangeKind,
     ) -> Result<(), Rejection> {
@@ -236,7 +243,7 @@ impl Search<'_, '_> {
         );
         let exception = match record.bypassed.as_slice() {
             [] => None,
-            _ => Some(self.used_exception((id, at_ms), record, environments.union(&possible))?),
+            _ => Some(self.used_exception(id, at_ms, record, environments.union(&possible))?),
         };
         let author = person::recorded(view, &record.author)?;
         let reviewer = exception.iter().flat_map(|used| &used.review).map(|(name, _)| &**name);
@@ -314,7 +321,8 @@ impl Search<'_, '_> {
 
     fn used_exception<'n>(
         &self,
-        (id, at_ms): (&ChangeId, u64),
+        id: &ChangeId,
+        at_ms: u64,
         record: &Record,
         environments: impl Iterator<Item = &'n Box<str>>,
     ) -> Result<UsedException, Rejection> {

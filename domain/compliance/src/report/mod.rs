@@ -81,7 +81,8 @@ impl Selection {
     /// Limits it to the days of a request. Those after today are left out.
     pub fn during(
         self,
-        (from, until): (Option<Day>, Option<Day>),
+        from: Option<Day>,
+        until: Option<Day>,
         today: Day,
     ) -> Result<Self, ComplianceRejection> {
         let last = until.map_or(today, |until| until.min(today));

@@ -19,7 +19,7 @@ use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 
 use crate::binding::rows::{BindingState, SchemaRef};
-use crate::change::affected_environments::{self, SecretEffect};
+use crate::change::affected_environments::{self, SecretEffect, Sides};
 use crate::key::{self, Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::name::{Application, Document, Environment, SecretName};
@@ -241,15 +241,13 @@ impl Search<'_, '_> {
     }
 
     fn all_environments(&self) -> Result<Vec<Option<Environment>>, Rejection> {
-        Ok(affected_environments::all_environments((self.before, self.after))?
-            .into_iter()
-            .collect())
+        let sides = Sides { before: self.before, after: self.after };
+        Ok(affected_environments::all_environments(sides)?.into_iter().collect())
     }
 
     fn descendants(&self, name: &Environment) -> Result<Vec<Option<Environment>>, Rejection> {
-        Ok(affected_environments::with_descendants((self.before, self.after), name)?
-            .into_iter()
-            .collect())
+        let sides = Sides { before: self.before, after: self.after };
+        Ok(affected_environments::with_descendants(sides, name)?.into_iter().collect())
     }
 
     /// Adds all documents that refer to affected documents, directly or indirectly.

@@ -44,11 +44,15 @@ pub struct SecretEffect {
 }
 
 /// The resolvers for the rows before and after a draft.
-pub(super) type Sides<'s, 'r> = (&'s Resolver<'r>, &'s Resolver<'r>);
+#[derive(Clone, Copy)]
+pub(super) struct Sides<'s, 'r> {
+    pub before: &'s Resolver<'r>,
+    pub after: &'s Resolver<'r>,
+}
 
 /// All environments before or after a draft. `None`: readers without an environment.
 pub(super) fn all_environments(
-    (before, after): Sides<'_, '_>,
+    Sides { before, after }: Sides<'_, '_>,
 ) -> Result<BTreeSet<Option<Environment>>, Rejection> {
     let mut found = BTreeSet::from([None]);
     for resolver in [before, after] {
@@ -59,7 +63,7 @@ pub(super) fn all_environments(
 
 /// An environment with its descendants before or after a draft.
 pub(super) fn with_descendants(
-    (before, after): Sides<'_, '_>,
+    Sides { before, after }: Sides<'_, '_>,
     name: &Environment,
 ) -> Result<BTreeSet<Option<Environment>>, Rejection> {
     let mut found = BTreeSet::from([Some(name.clone())]);
@@ -231,7 +235,7 @@ pub fn served_by(
     let resolver = Resolver::new(rows);
     let known = candidates(rows, name)?;
     let mut found = vec![];
-    for environment in all_environments((&resolver, &resolver))? {
+    for environment in all_environments(Sides { before: &resolver, after: &resolver })? {
         let lineage = resolver.lineage(environment.as_ref())?;
         let distance = |from: &SecretName| {
             let mut places = lineage.iter().map(Some).chain([None]);
@@ -257,8 +261,8 @@ pub(super) fn secret_effects(
     }
     let mut places = vec![];
     for environment in all_environments(sides)? {
-        let old = sides.0.lineage_if_exists(environment.as_ref())?;
-        let new = sides.1.lineage_if_exists(environment.as_ref())?;
+        let old = sides.before.lineage_if_exists(environment.as_ref())?;
+        let new = sides.after.lineage_if_exists(environment.as_ref())?;
         places.push((environment, old, new));
     }
     let mut found = vec![];
@@ -281,7 +285,7 @@ pub(super) fn secret_effects(
 /// environment, so a new environment can have some.
 fn changed_secrets(
     draft: &Draft<'_, '_>,
-    (before, after): Sides<'_, '_>,
+    Sides { before, after }: Sides<'_, '_>,
 ) -> Result<BTreeSet<SecretName>, Rejection> {
     let (mut names, mut moved) = (BTreeSet::new(), BTreeSet::new());
     for (key, held) in draft.changed() {

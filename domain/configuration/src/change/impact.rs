@@ -127,7 +127,7 @@ fn compare(
 ) -> Result<Impact, Rejection> {
     let before = Resolver::new(draft.stored()).with_values_max(values_max.saturating_mul(2));
     let after = Resolver::new(draft).with_values_max(values_max.saturating_mul(2));
-    let mut found = Impact::of_rows(draft, (&before, &after))?;
+    let mut found = Impact::of_rows(draft, Sides { before: &before, after: &after })?;
     let affected = AffectedDocuments::find(draft, &before, &after, &found.secrets)?;
     found.raw = raw_keys::affected_keys(draft)?;
     let stored = raw_keys::check_stored(draft.stored().view(), &after, &found.raw, &|key| {
@@ -171,7 +171,8 @@ impl Impact {
     /// The effect of a draft that only changes secrets and settings, without the documents that refer to the secrets. These reach no
     /// further environments, and the replacement of a leaked secret must not depend on their number.
     pub fn without_documents(draft: &Draft<'_, '_>) -> Result<Self, Rejection> {
-        Self::of_rows(draft, (&Resolver::new(draft.stored()), &Resolver::new(draft)))
+        let (before, after) = (Resolver::new(draft.stored()), Resolver::new(draft));
+        Self::of_rows(draft, Sides { before: &before, after: &after })
     }
 
     fn of_rows(draft: &Draft<'_, '_>, sides: Sides<'_, '_>) -> Result<Self, Rejection> {
@@ -258,16 +259,16 @@ impl Comparison<'_, '_> {
             (None, Some(_)) => self.inherited(application, document, &target)?,
             _ => None,
         };
-        let known = match &inherited {
+        let (known_at, known) = match &inherited {
             Some((at, document)) => (at, document.as_ref()),
             None => (&target, old.as_ref()),
         };
-        self.validate((application, document), &target, known, new.as_ref())?;
+        self.validate(application, document, &target, known_at, known, new.as_ref())?;
         if has_other_schemas && new.is_some() && target.environment.is_some() {
             self.found.reached.insert(target.environment.clone());
         }
         if let Some(notes) = &mut self.notes {
-            notes.add((application, document), &target, old.as_ref(), new.as_ref());
+            notes.add(application, document, &target, old.as_ref(), new.as_ref());
         }
         let (before, after) = compared_values(self.after, old, new)?;
         let effect = Effect {
@@ -323,15 +324,16 @@ impl Comparison<'_, '_> {
     }
 
     /// Validates a document against its schemas and checks its feature flags. The schemas must fit each other even if there
-    /// is no document. `known` is the document with which it is compared, and its target.
+    /// is no document. `old` is the document with which it is compared, and `known_at` its target.
     fn validate(
         &mut self,
-        (application, document): (&Application, &Document),
+        application: &Application,
+        document: &Document,
         target: &Target,
-        known: (&Target, Option<&Effective>),
+        known_at: &Target,
+        old: Option<&Effective>,
         new: Option<&Effective>,
     ) -> Result<(), Rejection> {
-        let (known_at, old) = known;
         let name = format!("{application}/{document}");
         let bound = schemas_or_none(self.after.bound(application, document, target))?;
         let mut found = self.schema_violations(&bound, new, &name, target);
@@ -358,14 +360,14 @@ impl Comparison<'_, '_> {
             Environment::new(name).is_ok_and(|name| after.lineage(Some(&name)).is_ok())
         };
         for mut violation in
-            validation::purpose::check(&bound, (document, &name), target, (old, new), &exists)?
+            validation::purpose::check(&bound, document, &name, target, old, new, &exists)?
         {
             if !is_visible() {
                 (violation.path, violation.rule) = (String::new(), FIELDS.to_owned());
             }
             self.found.push_violation(violation);
         }
-        for mut violation in self.flags.check((document, &name), target, old, new) {
+        for mut violation in self.flags.check(document, &name, target, old, new) {
             if !is_visible() {
                 (violation.path, violation.rule) = (String::new(), FLAGS.to_owned());
             }

@@ -111,7 +111,7 @@ pub(super) fn require(
             let pointer = if is_channels { receivers() } else { Pointer::root() };
             let at = ValueLocation { application, document, pointer };
             let target = Target { environment, ..Target::default() };
-            uses.add((&before, &after), purpose, at, &target)?;
+            uses.add(&before, &after, purpose, at, &target)?;
         }
     }
     required.extend(endpoint_permissions(rights, &uses.endpoints));
@@ -152,7 +152,8 @@ struct Uses {
 impl Uses {
     fn add(
         &mut self,
-        (before, after): (&Resolver<'_>, &Resolver<'_>),
+        before: &Resolver<'_>,
+        after: &Resolver<'_>,
         purpose: Purpose,
         at: ValueLocation,
         target: &Target,

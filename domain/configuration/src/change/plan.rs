@@ -118,14 +118,14 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
         ChangeOperation::Propose(set) => {
             check_no_rollout(&reader, &set.id)?;
             let set = applied_files::permitted(set, principal, Verb::Propose);
-            propose(&reader, (&*caller, now_ms), &set, false, &may_see)
+            propose(&reader, &caller, now_ms, &set, false, &may_see)
         }
         ChangeOperation::Rebase { change } => {
             check_no_rollout(&reader, change)?;
             let (held, waiting) = read_waiting_row(&reader, change)?;
             check_rebase(view, &held, &waiting, &caller)?;
             let set = waiting::rebased(&reader, &waiting)?;
-            propose(&reader, (&*caller, now_ms), &set, true, &may_see)
+            propose(&reader, &caller, now_ms, &set, true, &may_see)
         }
         ChangeOperation::Approve { change, hash } => {
             approve(&reader, principal, &caller, now_ms, change, hash)
@@ -136,7 +136,7 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
                 let (held, waiting) = read_waiting_row(&reader, change)?;
                 reauthorization::check_author(view, &held, &waiting, now_ms)?;
             }
-            Ok(apply(&reader, change, (principal, &caller), now_ms, &may_see)?.txn)
+            Ok(apply(&reader, change, principal, &caller, now_ms, &may_see)?.txn)
         }
         ChangeOperation::Withdraw { change } => withdraw(view, change),
     }
@@ -158,13 +158,14 @@ pub fn apply_rolled_out(
 ) -> Result<PlannedCommit, Rejection> {
     let Call { view, principal, now_ms, .. } = call;
     let may_see = |source: ViolationSource<'_>| may_see(view, principal, source);
-    apply(&RowReader::of(view), change, (principal, applied_by), now_ms, &may_see)
+    apply(&RowReader::of(view), change, principal, applied_by, now_ms, &may_see)
 }
 
 fn apply(
     reader: &RowReader<'_>,
     change: &ChangeId,
-    (principal, caller): (&Principal, &str),
+    principal: &Principal,
+    caller: &str,
     now_ms: u64,
     may_see: MaySee<'_>,
 ) -> Result<PlannedCommit, Rejection> {
@@ -206,7 +207,7 @@ pub fn propose_for(
     set: &ChangeSet,
 ) -> Result<Txn, Rejection> {
     mandate.check_change(view, set, now_ms)?;
-    propose(&RowReader::of(view), (mandate.author, now_ms), set, false, &|_| false)
+    propose(&RowReader::of(view), mandate.author, now_ms, set, false, &|_| false)
 }
 
 /// Plans a commit for a person, with their present permissions. Breaking the glass needs their permission `bypass`.
@@ -217,7 +218,7 @@ pub fn commit_for(
     set: &ChangeSet,
 ) -> Result<Txn, Rejection> {
     mandate.check_change(view, set, now_ms)?;
-    commit_by_system(view, (mandate.author, Some(mandate)), Exception::EmergencyChange, now_ms, set)
+    commit_by_system(view, mandate.author, Some(mandate), Exception::EmergencyChange, now_ms, set)
 }
 
 /// Plans a step of a forecast for the person who has granted it. The caller has checked that it is within an approved range.
@@ -229,13 +230,7 @@ pub fn scale_for(
 ) -> Result<Txn, Rejection> {
     mandate.check_change(view, step, now_ms)?;
     let set = ChangeSet { break_glass: true, ..step.clone() };
-    commit_by_system(
-        view,
-        (mandate.author, Some(mandate)),
-        Exception::ForecastScaling,
-        now_ms,
-        &set,
-    )
+    commit_by_system(view, mandate.author, Some(mandate), Exception::ForecastScaling, now_ms, &set)
 }
 
 /// Plans the revert of a fault that a chaos experiment has injected. It is the only work that needs no permission of its author: a
@@ -247,18 +242,19 @@ pub fn end_fault_for(
     revert: &ChangeSet,
 ) -> Result<Txn, Rejection> {
     let set = ChangeSet { break_glass: true, ..revert.clone() };
-    commit_by_system(view, (author, None), Exception::ChaosRollback, now_ms, &set)
+    commit_by_system(view, author, None, Exception::ChaosRollback, now_ms, &set)
 }
 
 /// Plans the change with which the leader stops a harmful experiment that may bypass approvals.
 pub fn stop_experiment(view: &dyn View, now_ms: u64, set: &ChangeSet) -> Result<Txn, Rejection> {
     let (leader, set) = (Principal::System.name(), ChangeSet { break_glass: true, ..set.clone() });
-    commit_by_system(view, (leader, None), Exception::ExperimentGuardrail, now_ms, &set)
+    commit_by_system(view, leader, None, Exception::ExperimentGuardrail, now_ms, &set)
 }
 
 fn commit_by_system(
     view: &dyn View,
-    (author, mandate): (&str, Option<Mandate<'_>>),
+    author: &str,
+    mandate: Option<Mandate<'_>>,
     exception: Exception,
     now_ms: u64,
     set: &ChangeSet,
@@ -295,9 +291,7 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
     impact.violations.extend(credentials::violations(&reader, set)?);
     let restrictions = protection::restrictions(&draft, &impact, now_ms)?;
     let tally = match &stored {
-        Some((held, waiting)) => {
-            Tally::of(&draft, &impact, &restrictions, (held, waiting), now_ms)?
-        }
+        Some((held, waiting)) => Tally::of(&draft, &impact, &restrictions, held, waiting, now_ms)?,
         None => Tally::default(),
     };
     let mut environments = vec![];
@@ -380,7 +374,7 @@ fn commit(
         let all = impact.violations;
         return Err(ConfigRejection::Violations { all }.into());
     }
-    let passage = pass_guard((&draft, &impact), set, by, waiting)?;
+    let passage = pass_guard(&draft, &impact, set, by, waiting)?;
     let items = changed_rows(&draft)?;
     let mut ops = row_ops(reader, &draft)?;
     let (more_guards, more_ops) = match set.prepared() {
@@ -413,7 +407,7 @@ fn commit(
         ticket: set.ticket.clone(),
         owner: set.owner.clone(),
         not_before_ms: set.scheduled_ms().filter(|_| has_schedule).unwrap_or(0),
-        reached: scope::reached((&draft, &impact))?,
+        reached: scope::reached(&draft, &impact)?,
         ..Record::of(by.author, &passage, items)
     };
     let used = exception_uses::put(reader.view(), &record, &passage, &now);
@@ -431,7 +425,8 @@ fn commit(
 
 /// Asks the guard, with the exception that the change claims.
 fn pass_guard(
-    (draft, impact): (&Draft<'_, '_>, &Impact),
+    draft: &Draft<'_, '_>,
+    impact: &Impact,
     set: &ChangeSet,
     by: &CommitContext<'_>,
     waiting: Option<(&DecodedRow, &WaitingChange)>,
@@ -514,7 +509,8 @@ pub(crate) fn read_waiting_row(
 /// already.
 fn propose(
     reader: &RowReader<'_>,
-    (caller, now_ms): (&str, u64),
+    caller: &str,
+    now_ms: u64,
     set: &ChangeSet,
     is_rebased: bool,
     may_see: MaySee<'_>,
@@ -579,7 +575,7 @@ fn approve(
     let (held, mut waiting) = read_waiting_row(reader, change)?;
     let view = reader.view();
     let approver = check_approver(view, principal, &waiting.author, caller)?;
-    let seen = approvals::seen_by(reader, &waiting, (principal, caller), hash, now_ms)?;
+    let seen = approvals::seen_by(reader, &waiting, principal, caller, hash, now_ms)?;
     // Somebody with the name of a deleted user can approve, too.
     let (valid, _) = reauthorization::of_approvers(view, &held, &waiting, now_ms)?;
     waiting.approvals = valid;

@@ -88,7 +88,8 @@ impl Collector {
     /// Looks at one effective document before and after the change.
     pub(super) fn add(
         &mut self,
-        (application, document): (&Application, &Document),
+        application: &Application,
+        document: &Document,
         target: &Target,
         old: Option<&Effective>,
         new: Option<&Effective>,

@@ -239,7 +239,7 @@ fn of_person(
         now_ms = now_ms.min(token.expires_ms.saturating_sub(1));
     }
     let groups = recorded.groups.as_deref();
-    let is_allowed = !is_enabled || is_permitted(view, (kind, name), groups, permits, now_ms)?;
+    let is_allowed = !is_enabled || is_permitted(view, kind, name, groups, permits, now_ms)?;
     Ok((!is_allowed).then_some(Lapse::NotPermitted))
 }
 
@@ -264,7 +264,8 @@ fn is_unverified(actor: &str) -> bool {
 /// Whether an identity has permissions, whatever the address and the credentials that it used: they are not known any more.
 fn is_permitted(
     view: &dyn View,
-    (kind, name): (IdentityKind, &str),
+    kind: IdentityKind,
+    name: &str,
     groups: Option<&[Box<str>]>,
     permits: Permits<'_>,
     now_ms: u64,
@@ -284,7 +285,7 @@ fn is_permitted(
         identity.groups = groups_of_issuer(view, name)?;
     }
     let mut sources = vec![None];
-    sources.extend(accepted_addresses(view, (kind, name))?.into_iter().map(Some));
+    sources.extend(accepted_addresses(view, kind, name)?.into_iter().map(Some));
     for auth_method in AuthMethod::ALL {
         identity.auth_method = auth_method;
         for source in &sources {
@@ -314,7 +315,8 @@ fn groups_of_issuer(view: &dyn View, name: &str) -> Result<Vec<Box<str>>, Reject
 /// An address of each network from which the rules accept requests.
 fn accepted_addresses(
     view: &dyn View,
-    (kind, name): (IdentityKind, &str),
+    kind: IdentityKind,
+    name: &str,
 ) -> Result<Vec<Address>, Rejection> {
     /// Above this number, a person with several conditions on addresses may have to propose a change again.
     const ADDRESSES_MAX: usize = 32;

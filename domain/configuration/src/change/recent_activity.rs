@@ -71,14 +71,14 @@ pub fn after(
     let mut until = last.map_or(view.revision(), |last| last.revision);
     let mut found = vec![];
     for (key, at) in written_after(view, RowKind::Waiting, revision)? {
-        found.extend(versions(view, &key, (revision, at)).iter().filter_map(|row| of_waiting(row)));
+        found.extend(versions(view, &key, revision, at).iter().filter_map(|row| of_waiting(row)));
     }
     let mut secrets = written_after(view, RowKind::Secret, revision)?;
     secrets.sort_by_key(|(_, at)| *at);
     until = secrets.get(limit).map_or(until, |(_, at)| until.min(*at));
     secrets.retain(|(_, at)| *at <= until);
     for (key, at) in secrets {
-        for held in versions(view, &key, (revision, at)) {
+        for held in versions(view, &key, revision, at) {
             if records.iter().all(|past| past.revision != held.revision) {
                 add_secret(view, &key, &held, &mut found)?;
             }
@@ -87,7 +87,7 @@ pub fn after(
     for mut past in records {
         // The row of the waiting change has ended with this record.
         let waited =
-            versions(view, &Key::Waiting(past.change.clone()), (revision, past.revision - 1));
+            versions(view, &Key::Waiting(past.change.clone()), revision, past.revision - 1);
         found.extend(waited.iter().filter_map(|row| of_waiting(row)));
         past.exception = exception_uses::find(&reader, &past.change, past.at_ms)?;
         found.push(News::of_record(past, Subject::Applied));
@@ -115,11 +115,7 @@ fn row_at(view: &dyn View, key: &Key, at: Revision) -> Option<Arc<DecodedRow>> {
 }
 
 /// The versions of a row after the first revision and up to the second one, latest first.
-fn versions(
-    view: &dyn View,
-    key: &Key,
-    (after, last): (Revision, Revision),
-) -> Vec<Arc<DecodedRow>> {
+fn versions(view: &dyn View, key: &Key, after: Revision, last: Revision) -> Vec<Arc<DecodedRow>> {
     let previous = |held: &Arc<DecodedRow>| row_at(view, key, held.revision - 1);
     let all = std::iter::successors(row_at(view, key, last.max(view.compacted())), previous);
     all.take_while(|held| held.revision > after).take(VERSIONS_MAX).collect()

@@ -70,18 +70,18 @@ pub(super) fn revert(
             continue;
         }
         if let Key::Secret(name) = key {
-            let sides = (state.as_ref(), after.get(key).and_then(Option::as_ref));
-            secret::revert(draft, name, sides, past.revision, now)?;
+            let written = after.get(key).and_then(Option::as_ref);
+            secret::revert(draft, name, state.as_ref(), written, past.revision, now)?;
             continue;
         }
         let present = draft.get(key)?;
         let found = present.as_ref().map(|held| held.row.state.clone());
-        let undone = (after.get(key).and_then(Option::as_ref), state.as_ref());
+        let (from, to) = (after.get(key).and_then(Option::as_ref), state.as_ref());
         let restored = match key {
             Key::Content(_) => {
-                Some(restored_content(draft, key, undone, found.as_ref(), past.revision)?)
+                Some(restored_content(draft, key, from, to, found.as_ref(), past.revision)?)
             }
-            _ => repeat_state(key, undone, found.as_ref())?,
+            _ => repeat_state(key, from, to, found.as_ref())?,
         };
         let Some(restored) = restored else {
             return Err(conflict(key.to_string(), past.revision, present.as_ref()).into());
@@ -95,7 +95,8 @@ pub(super) fn revert(
 fn restored_content(
     draft: &Draft<'_, '_>,
     key: &Key,
-    (from, to): (Option<&Bytes>, Option<&Bytes>),
+    from: Option<&Bytes>,
+    to: Option<&Bytes>,
     present: Option<&Bytes>,
     changed_at: Revision,
 ) -> Result<Option<Bytes>, Rejection> {

@@ -104,13 +104,7 @@ impl FeatureWrite for AddRemark {
             let reviewer = check_approver(view, call.principal, &waiting.author, &caller)?;
             // An objection to the edits holds for any effect.
             if **hash != waiting.set.hash() {
-                approvals::seen_by(
-                    &reader,
-                    &waiting,
-                    (call.principal, &caller),
-                    hash,
-                    call.now_ms,
-                )?;
+                approvals::seen_by(&reader, &waiting, call.principal, &caller, hash, call.now_ms)?;
             }
             let mut valid = vec![];
             for approval in waiting.approvals {

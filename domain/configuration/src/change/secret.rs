@@ -117,7 +117,8 @@ fn unsealed() -> SealedVersion {
 pub(super) fn revert(
     draft: &mut Draft<'_, '_>,
     name: &SecretName,
-    (before, after): (Option<&Bytes>, Option<&Bytes>),
+    before: Option<&Bytes>,
+    after: Option<&Bytes>,
     changed_at: Revision,
     now: &WriteStamp,
 ) -> Result<(), Rejection> {

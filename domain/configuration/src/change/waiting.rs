@@ -238,7 +238,7 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                 secret::repeat(draft, &self.edits, name, now)
             }
             _ if wanted.as_ref() == was => Ok(()),
-            _ => match repeat_state(key, (was, wanted.as_ref()), present.as_ref())? {
+            _ => match repeat_state(key, was, wanted.as_ref(), present.as_ref())? {
                 Some(state) => set(draft, key, state, now),
                 None if is_replaced => set(draft, key, wanted, now),
                 None => Err(conflict(key.to_string(), base, held.as_ref()).into()),
@@ -264,7 +264,8 @@ fn replace(
 /// changed the same.
 pub(super) fn repeat_state(
     key: &Key,
-    (before, after): (Option<&Bytes>, Option<&Bytes>),
+    before: Option<&Bytes>,
+    after: Option<&Bytes>,
     present: Option<&Bytes>,
 ) -> Result<Option<Option<Bytes>>, Rejection> {
     if present == before || present == after {

@@ -45,13 +45,13 @@ impl FlagCheck {
 
     pub fn check(
         &mut self,
-        document: (&Document, &str),
+        document: &Document,
+        name: &str,
         target: &Target,
         before: Option<&Effective>,
         after: &Effective,
     ) -> Vec<Violation> {
-        let (name, document) = document;
-        if name.as_str() != DOCUMENT || self.valid.as_ref() == Some(&after.value) {
+        if document.as_str() != DOCUMENT || self.valid.as_ref() == Some(&after.value) {
             return vec![];
         }
         let checked = compile(&after.value).and_then(|definitions| {
@@ -70,7 +70,7 @@ impl FlagCheck {
             }
         }
         let violations = problems.iter().map(|problem| Violation {
-            document: document.to_owned(),
+            document: name.to_owned(),
             target: target.to_string(),
             path: problem.pointer.clone(),
             layer: String::new(),
@@ -132,7 +132,7 @@ mod tests {
         let (document, target) = (Document::new(DOCUMENT).unwrap(), Target::default());
         for (level, count) in [(level::VERSION_0_1_1, 1), (level::NEWEST, 0)] {
             let found =
-                FlagCheck::at_level(level).check((&document, "a/flags"), &target, None, &after);
+                FlagCheck::at_level(level).check(&document, "a/flags", &target, None, &after);
             assert_eq!(found.len(), count, "{level}");
         }
     }
@@ -146,7 +146,7 @@ mod tests {
         };
         let (document, target) = (Document::new(DOCUMENT).unwrap(), Target::default());
         let found = |before: Option<&Effective>, after: &Effective| {
-            FlagCheck::default().check((&document, "shop/flags"), &target, before, after)
+            FlagCheck::default().check(&document, "shop/flags", &target, before, after)
         };
         let (small, large) = (flags("7", "1"), flags("1234567890123456789", "1"));
         for before in [None, Some(&small)] {

@@ -98,15 +98,17 @@ fn is_for_tool(document: &Json, path: &str) -> bool {
 /// The unknown fields that a change adds to an effective document, or else the problems of its reader. `name` is the one for people.
 pub fn check(
     bound: &[BoundSchema],
-    named: (&Document, &str),
+    document: &Document,
+    name: &str,
     target: &Target,
-    (before, after): (Option<&Effective>, &Effective),
+    before: Option<&Effective>,
+    after: &Effective,
     exists: readers::Exists<'_>,
 ) -> Result<Vec<Violation>, Rejection> {
-    let unknown = check_fields(bound, named, target, before, after)?;
+    let unknown = check_fields(bound, document, name, target, before, after)?;
     // A misspelt field is also a missing one for the reader.
     Ok(if unknown.is_empty() {
-        readers::check(named, target, (before, after), exists)
+        readers::check(document, name, target, before, after, exists)
     } else {
         unknown
     })
@@ -114,7 +116,8 @@ pub fn check(
 
 fn check_fields(
     bound: &[BoundSchema],
-    (document, name): (&Document, &str),
+    document: &Document,
+    name: &str,
     target: &Target,
     before: Option<&Effective>,
     after: &Effective,

@@ -45,9 +45,11 @@ fn read(purpose: Purpose, effective: &Effective, exists: Exists<'_>) -> Option<R
 
 /// The problems that a change adds to an effective document. `name` is the one for people.
 pub fn check(
-    (document, name): (&Document, &str),
+    document: &Document,
+    name: &str,
     target: &Target,
-    (before, after): (Option<&Effective>, &Effective),
+    before: Option<&Effective>,
+    after: &Effective,
     exists: Exists<'_>,
 ) -> Vec<Violation> {
     // The leader reads documents for environments only.

@@ -223,7 +223,7 @@ impl Splices<'_> {
                 }
                 Action::Keep { index, old, new } => match entry_of(new.0, index) {
                     Some(entry) => {
-                        self.edit_entry(entry, old, new.1, (column, in_flow));
+                        self.edit_entry(entry, old, new.1, column, in_flow);
                         // A long line in brackets must not be searched for each of its values.
                         if !in_flow {
                             at = at.max(self.next_line(entry.node.place.end));
@@ -242,8 +242,15 @@ impl Splices<'_> {
         true
     }
 
-    fn edit_entry(&mut self, entry: &Entry, old: &Value, new: &Value, at: (usize, bool)) {
-        let ((column, in_flow), node) = (at, &entry.node);
+    fn edit_entry(
+        &mut self,
+        entry: &Entry,
+        old: &Value,
+        new: &Value,
+        column: usize,
+        in_flow: bool,
+    ) {
+        let node = &entry.node;
         if self.edit_inside(node, old, new, in_flow) {
             return;
         }

@@ -439,7 +439,7 @@ fn source(
     };
     match (&document.good_query, &document.total_query) {
         (Some(good), Some(total)) => {
-            return Ok(Source::of(Queries::parse(endpoint, (good, false), total)));
+            return Ok(Source::of(Queries::parse(endpoint, good, false, total)));
         }
         (None, None) => {}
         _ => return Err("goodQuery and totalQuery require each other".into()),

@@ -72,7 +72,7 @@ fn source(indicator: Option<&Json>) -> Result<Source, String> {
         return Ok(Source::Rejected(why.into()));
     }
     let endpoint = reference.unwrap_or(super::DEFAULT_ENDPOINT);
-    Ok(Source::of(Queries::parse(endpoint, (part, counts_bad), total)))
+    Ok(Source::of(Queries::parse(endpoint, part, counts_bad, total)))
 }
 
 /// A name from a text for people: `99.9 % of all requests` becomes `99.9-of-all-requests`.

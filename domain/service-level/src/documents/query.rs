@@ -29,7 +29,8 @@ pub struct Queries {
 impl Queries {
     pub(super) fn parse(
         endpoint: &str,
-        (part, counts_bad): (&str, bool),
+        part: &str,
+        counts_bad: bool,
         total: &str,
     ) -> Result<Self, String> {
         // Without a series, there would seem to be no good event. No bad event is what the author means.

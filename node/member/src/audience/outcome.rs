@@ -163,7 +163,7 @@ impl CachedOutcome {
     ) -> Result<Arc<SharedOutcome>, RequestError> {
         let (application, document, target) = (&topic.application, &topic.document, &topic.target);
         self.resolve_by(view, || {
-            Outcome::after_change(view, application, document, target, (change, proposed))
+            Outcome::after_change(view, application, document, target, change, proposed)
         })
         .await
     }

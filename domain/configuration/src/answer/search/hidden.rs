@@ -40,12 +40,12 @@ impl Search<'_> {
         let reader = RowReader::of(self.view);
         let resolver = Resolver::new(&reader);
         let applications = owner.as_ref().map_or(&self.applications[..], std::slice::from_ref);
-        let places = (&self.environments[..], applications);
-        let (readable, decisions) = readable(places, |application, environment| {
-            let environment = Some(environment.clone());
-            let target = Target { environment, ..Target::default() };
-            self.visibility.effective(application, document, &target) == Disclosure::Full
-        });
+        let (readable, decisions) =
+            readable(&self.environments, applications, |application, environment| {
+                let environment = Some(environment.clone());
+                let target = Target { environment, ..Target::default() };
+                self.visibility.effective(application, document, &target) == Disclosure::Full
+            });
         let mut searched = 0;
         for (application, environment) in readable {
             let target = Target { environment: Some(environment.clone()), ..Target::default() };
@@ -126,7 +126,8 @@ impl Search<'_> {
 /// The applications and environments in which a caller may read a document, in the order of the environments. Also returns the number of
 /// decisions. A caller who sees the names of many applications, but no values, would otherwise need millions.
 fn readable(
-    (environments, applications): (&[Environment], &[Application]),
+    environments: &[Environment],
+    applications: &[Application],
     may_read: impl Fn(&Application, &Environment) -> bool,
 ) -> (Vec<(Application, Environment)>, usize) {
     let mut decisions = 0;
@@ -154,11 +155,10 @@ mod tests {
         let names = (0..400).map(|number| format!("name-{number}"));
         let environments: Vec<_> = names.clone().map(|it| Environment::new(&it).unwrap()).collect();
         let applications: Vec<_> = names.map(|it| Application::new(&it).unwrap()).collect();
-        let places = (&environments[..], &applications[..]);
         for (may_read, expected) in
             [(false, (0, VALUES_SEARCHED_MAX)), (true, (TARGETS_MAX, TARGETS_MAX))]
         {
-            let (found, decisions) = readable(places, |_, _| may_read);
+            let (found, decisions) = readable(&environments, &applications, |_, _| may_read);
             assert_eq!((found.len(), decisions), expected);
         }
     }

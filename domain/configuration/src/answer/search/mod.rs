@@ -91,7 +91,9 @@ impl Read for query::Search {
         let flags = search.flags.finish().into_iter();
         let mut page = SearchPage {
             values: search.values.finish(),
-            flags: flags.map(|flag| self.state_of(flag, &resolver, visibility)).collect(),
+            flags: flags
+                .map(|(owner, name)| self.state_of(owner, name, &resolver, visibility))
+                .collect(),
             documents: search.documents.finish(),
             next,
             ..SearchPage::default()
@@ -145,7 +147,8 @@ impl query::Search {
     /// A flag with its definition in the environment of the search.
     fn state_of(
         &self,
-        (application, name): (Application, Box<str>),
+        application: Application,
+        name: Box<str>,
         resolver: &Resolver<'_>,
         visibility: Visibility<'_>,
     ) -> FoundFlag {

@@ -55,7 +55,8 @@ encoding! {
 pub(in crate::change) fn seen_by(
     reader: &RowReader<'_>,
     waiting: &WaitingChange,
-    (principal, approver): (&Principal, &str),
+    principal: &Principal,
+    approver: &str,
     hash: &str,
     now_ms: u64,
 ) -> Result<Option<SeenEffect>, Rejection> {
@@ -75,7 +76,7 @@ pub(in crate::change) fn seen_by(
         if !is_present {
             return Err(modified(own).into());
         }
-        SeenEffect::of((&draft, &impact), set, principal, approver)?
+        SeenEffect::of(&draft, &impact, set, principal, approver)?
     } else if is_of_edits {
         // The change does not fit the configuration, and has no plan.
         SeenEffect { approver: approver.into(), environments: BTreeMap::new() }
@@ -131,7 +132,8 @@ pub(in crate::change) fn may_approve(
 
 impl SeenEffect {
     fn of(
-        (draft, impact): (&Draft<'_, '_>, &Impact),
+        draft: &Draft<'_, '_>,
+        impact: &Impact,
         set: &ChangeSet,
         principal: &Principal,
         approver: &str,
@@ -163,7 +165,8 @@ impl Tally {
         draft: &Draft<'_, '_>,
         impact: &Impact,
         restrictions: &Restrictions,
-        (held, waiting): (&DecodedRow, &WaitingChange),
+        held: &DecodedRow,
+        waiting: &WaitingChange,
         now_ms: u64,
     ) -> Result<Self, Rejection> {
         let view = draft.stored().view();

@@ -70,13 +70,13 @@ fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection>
         check_emergency(call, &items)?;
     }
     if let Some(id) = options.propose {
-        return propose(call, ChangeId::new(id)?, write, (&txn, &items));
+        return propose(call, ChangeId::new(id)?, write, &txn, &items);
     }
     let exception = options.break_glass.then_some(Exception::EmergencyChange).or(write.exception);
     let claim = Claim { mandate: None, principal, waiting: None, exception, now_ms };
     let impact = Impact::without_documents(&draft)?;
     let passage = decide(&draft, &impact, &claim)?;
-    let reached = scope::reached((&draft, &impact))?;
+    let reached = scope::reached(&draft, &impact)?;
     if passage.exception.is_none() && reached.iter().flatten().next().is_none() {
         return with_more(txn, &reader, vec![]);
     }
@@ -160,7 +160,8 @@ fn propose(
     call: Call<'_>,
     id: ChangeId,
     write: &DirectWrite,
-    (txn, items): (&Txn, &[ChangedRow]),
+    txn: &Txn,
+    items: &[ChangedRow],
 ) -> Result<Txn, Rejection> {
     if txn.success.is_empty() || items.is_empty() {
         let state = "not needed: the request changes nothing that needs approvals";

@@ -96,7 +96,9 @@ pub fn decide(
 ) -> Result<Passage, Rejection> {
     let restrictions = protection::restrictions(draft, impact, claim.now_ms)?;
     let tally = match claim.waiting {
-        Some(waiting) => Tally::of(draft, impact, &restrictions, waiting, claim.now_ms)?,
+        Some((row, waiting)) => {
+            Tally::of(draft, impact, &restrictions, row, waiting, claim.now_ms)?
+        }
         None => Tally::default(),
     };
     let mut found = claim.waiting.map(|(_, waiting)| objections(waiting)).unwrap_or_default();

@@ -49,7 +49,8 @@ pub(in crate::change) fn tagged(
 
 /// The value of [`Record::reached`].
 pub(in crate::change) fn reached(
-    (draft, impact): (&Draft<'_, '_>, &Impact),
+    draft: &Draft<'_, '_>,
+    impact: &Impact,
 ) -> Result<Option<BTreeSet<Environment>>, Rejection> {
     let Some(tagged) = tagged(draft.stored().view())? else { return Ok(None) };
     let mut found = BTreeSet::new();

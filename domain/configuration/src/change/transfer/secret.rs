@@ -44,7 +44,7 @@ impl Expander<'_, '_> {
         for (source, versions) in self.stored_secrets(&copying.from)? {
             let Some(place) = copying.target_of(&place_of(&source)) else { continue };
             self.require(&[Verb::Write, Verb::Reveal], &secret_path(&source))?;
-            self.copy_versions(copying, (&source, &versions), at(&copying.to, place)?)?;
+            self.copy_versions(copying, &source, &versions, at(&copying.to, place)?)?;
             if copying.renames {
                 let expected = versions.labelled(Label::Current);
                 removed.push(Edit::RemoveSecret { name: source, expected });
@@ -90,7 +90,8 @@ impl Expander<'_, '_> {
     fn copy_versions(
         &mut self,
         copying: &Copying<SecretName>,
-        (source, versions): (&SecretName, &Versions),
+        source: &SecretName,
+        versions: &Versions,
         target: SecretName,
     ) -> Result<(), Rejection> {
         if versions.present().iter().any(|version| version.class != Class::Secret) {
