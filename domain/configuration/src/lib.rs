@@ -23,12 +23,10 @@
 //!
 //! Deliberately absent: clocks and random numbers (they are data in a change), and authentication.
 
-pub mod pointer;
-pub mod value;
+pub use meridian_format::{self as format, pointer, value};
 
 pub mod order;
 
-pub mod format;
 pub mod merge;
 pub mod rejection;
 
@@ -74,8 +72,6 @@ pub mod query;
 
 pub mod answer;
 mod intent;
-
-mod description;
 
 #[cfg(test)]
 mod oracle;

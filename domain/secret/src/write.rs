@@ -10,11 +10,12 @@
 //! rejected with [`SecretRejection::OtherKeys`], and the member seals it again.
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{Exception, Reach};
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Required};
+use meridian_configuration::change::affected_environments::served_by;
 use meridian_configuration::change::plan::author;
-use meridian_configuration::change::reached::served_by;
 use meridian_configuration::key::Key;
 use meridian_configuration::name::{ChangeId, Environment, SecretName};
 use meridian_configuration::paths::{path, row_path, secret_path};
@@ -29,6 +30,7 @@ use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, Target, system_only};
 use meridian_core::revision::Revision;
+use meridian_core::time::DAY_MS;
 use meridian_core::txn::{Compare, Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -42,7 +44,7 @@ pub const SECRETS_OF_SUBJECT_MAX: usize = 1_000;
 /// How long deleted secrets can be restored, in days.
 pub const DELETED_DAYS: u64 = 7;
 /// The same time in milliseconds.
-pub const DELETED_MS: u64 = DELETED_DAYS * 24 * 60 * 60 * 1_000;
+pub const DELETED_MS: u64 = DELETED_DAYS * DAY_MS;
 
 /// A limit for the bytes that a deletion adds to the row of a secret.
 const DELETION_BYTES: u64 = 1_024;
@@ -267,7 +269,8 @@ impl SecretWrite {
         &self,
         view: &dyn View,
         versions: &Versions,
-        (subject, revision): (SubjectId, Revision),
+        subject: SubjectId,
+        revision: Revision,
     ) -> Result<(Compare, Vec<Op>), Rejection> {
         let found = rows::subject_row(view, subject)?.map_or(0, |(_, revision)| revision);
         if found != revision {
@@ -313,6 +316,23 @@ pub fn required_to_set(name: &SecretName) -> Requirements {
 }
 
 impl FeatureWrite for SecretWrite {
+    fn describe(&self) -> Description {
+        let what = match &self.operation {
+            SecretOperation::Put { .. } => "set".into(),
+            SecretOperation::Stage { .. } => "stage a new version of".into(),
+            SecretOperation::Promote { number } => format!("promote version {number} of"),
+            SecretOperation::Discard { number } => format!("discard version {number} of"),
+            SecretOperation::Rollback { number } => format!("roll back to version {number} of"),
+            SecretOperation::ExpirePrevious => "expire the previous version of".into(),
+            SecretOperation::Reseal { .. } => "change the encryption of".into(),
+            SecretOperation::Delete => "delete".into(),
+            SecretOperation::Restore => "restore".into(),
+            SecretOperation::Destroy => "destroy".into(),
+            SecretOperation::Purge { .. } => "purge".into(),
+        };
+        Description::new(format!("{what} the secret {}", self.name))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let verbs: &[Verb] = match &self.operation {
             SecretOperation::Purge { .. } => return Ok(system_only(Verb::Destroy)),
@@ -387,8 +407,8 @@ impl FeatureWrite for SecretWrite {
             guards.push(rows::keys_unchanged(keys));
         }
         if let Some(value) = self.operation.value() {
-            if let Some(subject) = value.subject {
-                let (guard, ops) = self.record_owner(view, &versions, subject)?;
+            if let Some((subject, revision)) = value.subject {
+                let (guard, ops) = self.record_owner(view, &versions, subject, revision)?;
                 guards.push(guard);
                 more.extend(ops);
             } else if matches!(self.operation, SecretOperation::Put { .. })
@@ -501,6 +521,16 @@ pub struct TenantKeysWrite {
 }
 
 impl FeatureWrite for TenantKeysWrite {
+    fn describe(&self) -> Description {
+        let verb = match self.change {
+            KeysChange::Create => "create",
+            KeysChange::Rotate => "rotate",
+            KeysChange::Slots => "change the slots of",
+            KeysChange::Destroy => "destroy",
+        };
+        Description::new(format!("{verb} the keys of the tenant"))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(self.change.required_permissions())
     }
@@ -552,6 +582,12 @@ pub struct SetDetection {
 }
 
 impl FeatureWrite for SetDetection {
+    fn describe(&self) -> Description {
+        let mode = self.mode.map_or("the inherited mode", DetectionMode::name);
+        Description::new(format!("set the detection of credentials to {mode}"))
+            .within(self.environment.as_ref())
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let key = Key::Detection(self.environment.clone());
         let at = row_path(&key).unwrap_or_default();

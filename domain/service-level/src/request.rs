@@ -11,23 +11,24 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
-use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, KeyRanges, Read, Required};
-use meridian_configuration::change::budget::{self as restrictions, BudgetRestriction};
+use meridian_access::request::{Call, KeyRanges, LeaderWrite, Read, Required};
+use meridian_configuration::change::error_budget::{self as restrictions, BudgetRestriction};
 use meridian_configuration::name::{Application, Environment};
 use meridian_configuration::paths::any_key;
 use meridian_configuration::visibility::Visibility;
 use meridian_core::codec::StoredRow;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, Target, system_only};
+use meridian_core::time::{DAY_MS, HOUR_MS};
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::budget::{Action, recovery_ms};
 use crate::burn::{Severity, percent};
-use crate::calendar::{DAY_MS, Month};
+use crate::calendar::Month;
 use crate::documents::{KnownLevels, Source};
 use crate::level::{Level, days_without_events};
 use crate::month::MonthResult;
@@ -39,7 +40,7 @@ use crate::rows::{
 use crate::state::{ObjectiveState, Traffic};
 
 /// The end of a restriction may move as much before it is written again, in milliseconds.
-const MOVED_MS: u64 = 6 * 3_600_000;
+const MOVED_MS: u64 = 6 * HOUR_MS;
 
 /// Lists the objectives that the caller may see.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -492,17 +493,9 @@ impl RestrictChanges {
     }
 }
 
-impl FeatureWrite for RestrictChanges {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for RestrictChanges {
+    fn describe(&self) -> Description {
+        Description::new("update the restrictions of changes by error budgets")
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -522,17 +515,9 @@ impl Read for AreRestrictionsDue {
     }
 }
 
-impl FeatureWrite for ArchiveResults {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
-    }
-
-    fn is_allowed_for_system(&self) -> bool {
-        true
+impl LeaderWrite for ArchiveResults {
+    fn describe(&self) -> Description {
+        Description::new("archive monthly results of service levels")
     }
 
     fn is_automation(&self, _: &dyn View) -> bool {

@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use meridian_configuration::change::blast::Effect;
-use meridian_configuration::change::{standing, summary};
+use meridian_configuration::change::impact::Effect;
+use meridian_configuration::change::{reauthorization, summary};
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Place;
 use meridian_configuration::name::{Application, Environment};
@@ -17,6 +17,7 @@ use meridian_configuration::resolve::Resolver;
 use meridian_configuration::row::WriteStamp;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
+use meridian_core::text::shorten;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
@@ -105,16 +106,16 @@ pub(super) fn messages(
     each.map(|followed| followed.notification(&reader, occurrence, now_ms)).collect()
 }
 
-fn concerns(Occurrence { rows, blast, .. }: &Occurrence) -> Vec<Concern> {
+fn concerns(Occurrence { rows, impact, .. }: &Occurrence) -> Vec<Concern> {
     let mut found = vec![];
     let mut add = |part, application: Option<&Application>, environment: Option<&Environment>| {
         let (application, environment) = (application.cloned(), environment.cloned());
         found.push(Concern { part, application, environment, is_general: false });
     };
-    for (at, effect) in blast.effects.iter().enumerate() {
+    for (at, effect) in impact.effects.iter().enumerate() {
         add(Part::Effect(at), Some(&effect.application), effect.target.environment.as_ref());
     }
-    for (at, secret) in blast.secrets.iter().enumerate() {
+    for (at, secret) in impact.secrets.iter().enumerate() {
         add(Part::Secret(at), Some(&secret.name.application), secret.environment.as_ref());
     }
     let mut general = vec![];
@@ -129,9 +130,9 @@ fn concerns(Occurrence { rows, blast, .. }: &Occurrence) -> Vec<Concern> {
             Key::Freeze(_) => {
                 general.push(Concern { part, application, environment: None, is_general: true });
             }
-            _ if blast.reached.is_empty() => add(part, application.as_ref(), None),
+            _ if impact.reached.is_empty() => add(part, application.as_ref(), None),
             _ => {
-                for environment in &blast.reached {
+                for environment in &impact.reached {
                     add(part, application.as_ref(), environment.as_ref());
                 }
             }
@@ -206,7 +207,7 @@ impl Followed<'_> {
         let environments = self.environments.iter().take(LINES_MAX);
         let message = ChangeMessage {
             environments: environments.map(|name| name.as_str().into()).collect(),
-            lines: lines.iter().map(|line| shortened(line)).collect(),
+            lines: lines.iter().map(|line| shorten(line, LINE_CHARS_MAX).into()).collect(),
             ..occurrence.message.clone()
         };
         // A completed rollout has the revision of its applied change, and needs another id.
@@ -231,7 +232,7 @@ impl Followed<'_> {
     fn differences(
         &self,
         reader: &RowReader<'_>,
-        Occurrence { rows, blast, has_references, approvals, .. }: &Occurrence,
+        Occurrence { rows, impact, has_references, approvals, .. }: &Occurrence,
         now_ms: u64,
     ) -> Result<Vec<String>, Rejection> {
         let (mut lines, mut documents) = (Lines::default(), BTreeSet::new());
@@ -239,7 +240,7 @@ impl Followed<'_> {
         for (examined, (part, authors)) in self.parts.iter().enumerate() {
             match *part {
                 Part::Effect(at) => {
-                    let Some(effect) = blast.effects.get(at) else { continue };
+                    let Some(effect) = impact.effects.get(at) else { continue };
                     documents.insert((&effect.application, &effect.document));
                     lines.is_incomplete |= examined >= EFFECTS_MAX;
                     if examined < EFFECTS_MAX {
@@ -254,7 +255,7 @@ impl Followed<'_> {
                     }
                 }
                 Part::Secret(at) => {
-                    let Some(secret) = blast.secrets.get(at) else { continue };
+                    let Some(secret) = impact.secrets.get(at) else { continue };
                     let after =
                         secret.after.as_ref().map(|it| format!("version {}", it.version.number));
                     let text = format!(
@@ -298,16 +299,9 @@ fn may_read(
     let at = effective_path(&effect.application, &effect.document, &effect.target);
     let required = Requirements::from_iter([path(Verb::Read, at)]);
     for WriteStamp { author, revision, .. } in authors {
-        if standing::of_actor(view, author, *revision, &required, now_ms)?.is_some() {
+        if reauthorization::of_actor(view, author, *revision, &required, now_ms)?.is_some() {
             return Ok(false);
         }
     }
     Ok(!authors.is_empty())
-}
-
-fn shortened(line: &str) -> Box<str> {
-    match line.char_indices().nth(LINE_CHARS_MAX) {
-        Some((at, _)) => format!("{}…", line.get(..at).unwrap_or_default()).into(),
-        None => line.into(),
-    }
 }

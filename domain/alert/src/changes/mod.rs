@@ -16,10 +16,11 @@ use std::sync::Arc;
 
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
-use meridian_configuration::change::news;
+use meridian_configuration::change::recent_activity;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
 use meridian_core::revision::Revision;
+use meridian_core::time::DAY_MS;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
@@ -39,7 +40,7 @@ const MESSAGES_MAX: usize = 50;
 /// The maximum number of messages that wait for one endpoint. They must leave room for alerts.
 const WAITING_MAX: usize = 500;
 /// Older events are no news, for example after a restore. In milliseconds.
-const AGE_MS_MAX: u64 = 24 * 3_600_000;
+const AGE_MS_MAX: u64 = DAY_MS;
 /// The id of the only row [`Announced`].
 const ANNOUNCED: Id = Id([0; 16]);
 
@@ -76,7 +77,7 @@ impl Read for ReadMessages {
         if !self.documents.is_valid_for(view)? {
             return Ok(Messages { until: self.after, has_more: true, ..Messages::default() });
         }
-        let (all, until) = news::after(view, self.after, CHANGES_MAX)?;
+        let (all, until) = recent_activity::after(view, self.after, CHANGES_MAX)?;
         let ended = (self.rollouts)(view, self.after)?;
         let revisions = all.iter().map(|it| it.revision).chain(ended.iter().map(|it| it.revision));
         let mut revisions: Vec<Revision> = revisions.filter(|at| *at <= until).collect();

@@ -1,5 +1,6 @@
 //! The writes of users: acknowledgements, silences, and sending a notification again.
 
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Required};
@@ -14,6 +15,8 @@ use meridian_core::limits::REASON_BYTES_MAX;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
+use meridian_core::text::excerpt;
+use meridian_core::time::DAY_MS;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -39,7 +42,7 @@ const MATCHERS_MAX: usize = 32;
 /// The maximum number of matchers of all silences of a tenant. Each can contain a regular expression, which needs memory.
 const ALL_MATCHERS_MAX: usize = 2_000;
 /// The longest silence, in milliseconds. Longer ones hide problems that nobody remembers.
-const SILENCE_MS_MAX: u64 = 90 * 24 * 3_600_000;
+const SILENCE_MS_MAX: u64 = 90 * DAY_MS;
 
 /// Acknowledges a firing alert.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,6 +106,11 @@ fn on_row<R: Stored + PartialEq>(
 }
 
 impl FeatureWrite for AcknowledgeAlert {
+    fn describe(&self) -> Description {
+        let Self { id, .. } = self;
+        Description::new(format!("acknowledge the alert {id}"))
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         on_row(view, &self.id, |alert: &Alert| &alert.scope.application)
     }
@@ -137,6 +145,12 @@ impl CreateSilence {
 }
 
 impl FeatureWrite for CreateSilence {
+    fn describe(&self) -> Description {
+        let Self { application, matchers, comment, .. } = self;
+        let which = if matchers.is_empty() { "all".into() } else { matchers.join(", ") };
+        Description::new(format!("silence alerts of {application}: {which}")).because(comment)
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let required = on_alerts(Verb::Write, &self.application);
         Ok(Requirements::from_iter([required]))
@@ -209,6 +223,11 @@ impl AnsweredWrite for CreateSilence {
 }
 
 impl FeatureWrite for EndSilence {
+    fn describe(&self) -> Description {
+        let Self { id, .. } = self;
+        Description::new(format!("end the silence {id}"))
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         on_row(view, &self.id, |silence: &Silence| &silence.application)
     }
@@ -242,6 +261,11 @@ fn outdated(event: Event, group: Option<&Group>) -> Option<&'static str> {
 }
 
 impl FeatureWrite for ResendNotification {
+    fn describe(&self) -> Description {
+        let Self { id, .. } = self;
+        Description::new(format!("send the notification {id} again"))
+    }
+
     fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
         on_row(view, &self.id, |notification: &Notification| &notification.scope.application)
     }
@@ -286,10 +310,9 @@ impl TestReceiver {
     }
 
     fn no_receiver(&self) -> Rejection {
-        let shorten = |text: &str| text.chars().take(80).collect();
         AlertRejection::NoReceiver {
-            application: shorten(&self.scope.application),
-            receiver: shorten(self.receiver.as_deref().unwrap_or("by default")),
+            application: excerpt(&self.scope.application).into(),
+            receiver: excerpt(self.receiver.as_deref().unwrap_or("by default")).into(),
         }
         .into()
     }
@@ -338,6 +361,11 @@ impl TestReceiver {
 }
 
 impl FeatureWrite for TestReceiver {
+    fn describe(&self) -> Description {
+        let receiver = self.receiver.as_deref().unwrap_or("of the default route");
+        Description::new(format!("test the receiver {receiver} of {}", self.scope))
+    }
+
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         let required = on_alerts(Verb::Write, &self.scope.application);
         Ok(Requirements::from_iter([required]))

@@ -9,6 +9,7 @@
 //! although it was declined; its record says so.
 
 use meridian_access::decide::is_allowed;
+use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
@@ -67,6 +68,11 @@ pub struct AddRemark {
 }
 
 impl FeatureWrite for AddRemark {
+    fn describe(&self) -> Description {
+        let verb = if self.declined.is_some() { "decline" } else { "comment on" };
+        Description::new(format!("{verb} the change {}", self.change)).because(&self.text)
+    }
+
     /// Those who could approve a change may decline it. They and those who could propose it may comment on it.
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let on_change = |verb| {
@@ -98,13 +104,7 @@ impl FeatureWrite for AddRemark {
             let reviewer = check_approver(view, call.principal, &waiting.author, &caller)?;
             // An objection to the edits holds for any effect.
             if **hash != waiting.set.hash() {
-                approvals::seen_by(
-                    &reader,
-                    &waiting,
-                    (call.principal, &caller),
-                    hash,
-                    call.now_ms,
-                )?;
+                approvals::seen_by(&reader, &waiting, call.principal, &caller, hash, call.now_ms)?;
             }
             let mut valid = vec![];
             for approval in waiting.approvals {

@@ -12,12 +12,12 @@ use meridian_core::name::{TenantId, TenantName};
 use meridian_core::revision::Revision;
 use meridian_core::stamp::Stamp;
 use meridian_core::tenant::{Quota, Retention, TenantRecord};
+use meridian_core::time::DAY_MS;
 use meridian_core::txn::{Op, compare};
 use meridian_core::view::{ClusterView, LeaseView};
 
 use super::*;
 use crate::BatchId;
-use crate::month::DAY_MS;
 use crate::rows::{names, packs, usage, usage_by_day};
 
 /// The tenant `default` with its rows.
@@ -38,8 +38,8 @@ impl Rows {
     }
 
     /// Plans and applies a write. Returns whether it changes something.
-    pub fn write(&mut self, write: &impl SettingWrite, now_ms: u64) -> bool {
-        let txn = write.write(Call::new(self, &Principal::System, now_ms)).unwrap();
+    pub fn write(&mut self, write: &impl LeaderWrite, now_ms: u64) -> bool {
+        let txn = write.plan(Call::new(self, &Principal::System, now_ms)).unwrap();
         assert!(txn.writes_rules_only(), "it would create a revision");
         self.apply(&txn)
     }

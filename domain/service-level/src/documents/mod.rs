@@ -6,11 +6,12 @@
 mod open_slo;
 mod query;
 
-use meridian_configuration::change::outside::DEFAULT_ENDPOINT;
+use meridian_configuration::change::outbound_permissions::DEFAULT_ENDPOINT;
 use meridian_configuration::reader::{ReadSet, RowReader};
 use meridian_configuration::scoped::{self, ScopedDocument};
 use meridian_configuration::validation::purpose::Purpose;
 use meridian_core::rejection::Rejection;
+use meridian_core::time::{DAY_MS, HOUR_MS};
 use meridian_core::view::View;
 use meridian_schema::format::duration;
 use serde::Deserialize;
@@ -19,7 +20,7 @@ use serde_json::Value as Json;
 pub use self::query::{Queries, Query, WINDOW_LABEL};
 use crate::budget::{Action, PolicyStep};
 use crate::burn::{BurnAlert, Ratio, Severity, usual_alerts};
-use crate::calendar::{self, DAY_MS, HOUR_MS, Period};
+use crate::calendar::{self, Period};
 use crate::name::ObjectiveName;
 use crate::tally::{Signal, Tally, counted_threshold};
 
@@ -438,7 +439,7 @@ fn source(
     };
     match (&document.good_query, &document.total_query) {
         (Some(good), Some(total)) => {
-            return Ok(Source::of(Queries::parse(endpoint, (good, false), total)));
+            return Ok(Source::of(Queries::parse(endpoint, good, false, total)));
         }
         (None, None) => {}
         _ => return Err("goodQuery and totalQuery require each other".into()),

@@ -11,21 +11,21 @@
 
 use std::collections::BTreeMap;
 
-use meridian_access::principal::{Caller, Principal};
+use meridian_access::description::Description;
+use meridian_access::principal::Principal;
 use meridian_access::reach::{Exception, Reach, Setting};
-use meridian_access::request::{Call, FeatureWrite, Required};
+use meridian_access::request::{Call, LeaderWrite};
 use meridian_core::key::Space;
 use meridian_core::name::TenantName;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::system_only;
+use meridian_core::time::HOUR_MS;
 use meridian_core::txn::Txn;
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use super::declared::{readable_by_all_members, setting_row};
-use super::{Claim, Passage, decide, scope, uses};
-use crate::change::blast::Blast;
+use super::declared_reach::{readable_by_all_members, setting_row};
+use super::{Claim, Passage, decide, exception_uses, scope};
 use crate::change::history::{ChangedRow, Record};
+use crate::change::impact::Impact;
 use crate::change::record;
 use crate::exchange;
 use crate::key::{Key, RowKind};
@@ -35,7 +35,7 @@ use crate::rejection::ConfigRejection;
 use crate::row::{ExchangeState, Row, WriteStamp};
 
 /// How long an agreement is valid: enough to exchange the tenants, and to undo that.
-pub const AGREEMENT_MS: u64 = 60 * 60 * 1_000;
+pub const AGREEMENT_MS: u64 = HOUR_MS;
 /// The maximum size of the rows in the record of an exchange. A larger record would not fit into a request.
 const RECORDED_BYTES_MAX: usize = 512 << 10;
 
@@ -49,7 +49,7 @@ pub fn check(view: &dyn View, other: &TenantName, now_ms: u64) -> Result<Passage
     let exception = Some(Exception::TenantExchange);
     let claim =
         Claim { mandate: None, principal: &Principal::System, waiting: None, exception, now_ms };
-    let passage = decide(&draft, &Blast::without_documents(&draft)?, &claim)?;
+    let passage = decide(&draft, &Impact::without_documents(&draft)?, &claim)?;
     if passage.exception.is_some() && !is_agreed {
         let (tenant, other) = (view.tenant().name.to_string(), other.to_string());
         return Err(ConfigRejection::ExchangeNotAgreed { tenant, other }.into());
@@ -112,14 +112,15 @@ pub enum ExchangeStep {
     After { rows: Vec<ChangedRow>, bypassed: Vec<Box<str>> },
 }
 
-impl FeatureWrite for RecordExchange {
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Write))
-    }
-
-    /// The permission is one of the cluster. The member checks it in the tenant `default`.
-    fn is_allowed_for_system(&self) -> bool {
-        true
+/// The permission is one of the cluster. The member checks it in the tenant `default`.
+impl LeaderWrite for RecordExchange {
+    fn describe(&self) -> Description {
+        let verb = match self.step {
+            ExchangeStep::Before => "prepare",
+            ExchangeStep::After { .. } => "record",
+        };
+        Description::new(format!("{verb} the exchange with the tenant {}", self.other))
+            .because(&self.reason)
     }
 
     fn is_automation(&self, _: &dyn View) -> bool {
@@ -144,7 +145,7 @@ impl FeatureWrite for RecordExchange {
                 let passage = check(view, &self.other, at_ms)?;
                 let record = Record::of(&self.author, &passage, vec![item(&self.other)]);
                 let record = Record { reason, ..record };
-                uses::put(view, &record, &passage, &stamp).into_iter().collect()
+                exception_uses::put(view, &record, &passage, &stamp).into_iter().collect()
             }
             ExchangeStep::After { rows, bypassed } => {
                 let items = rows.iter().cloned().chain([item(&self.other)]).collect();
