@@ -17,14 +17,15 @@ pub use meridian_access::role::{Assignment, Role};
 pub use meridian_access::scope::Scope;
 pub use meridian_access::trust::{Algorithm, Issuer, Trust};
 use meridian_api::access as wire;
-use meridian_api::etcdserverpb::auth_client::AuthClient;
-use meridian_api::etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthStatusRequest};
+use meridian_api::etcdserverpb::{
+    AuthDisableRequest, AuthEnableRequest, AuthStatusRequest, auth_methods,
+};
 use meridian_api::v1 as api;
-use meridian_api::v1::access_service_client::AccessServiceClient;
+use meridian_api::v1::access_methods;
 use meridian_core::rejection::Rejection;
 pub use meridian_core::verb::{Verb, Verbs};
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::{Error, Kind, Result};
 
 /// The former name of [`Explanation`].
@@ -186,7 +187,7 @@ macro_rules! pages {
             let page = Some(api::PageRequest { after, ..api::PageRequest::default() });
             let request = api::$request { page };
             let answer =
-                call!($client, Call::read($operation), request, AccessServiceClient.$method)?;
+                $client.call(Call::read($operation), request, access_methods::$method).await?;
             for row in answer.$field {
                 all.push($read(row).map_err(|rejection| decode_error($operation, &rejection))?);
             }
@@ -248,14 +249,14 @@ impl Client {
     /// Returns whether authentication is enabled.
     pub async fn auth_status(&self) -> Result<AuthStatus> {
         let call = Call::read("auth status");
-        let answer = call!(self, call, AuthStatusRequest {}, AuthClient.auth_status)?;
+        let answer = self.call(call, AuthStatusRequest {}, auth_methods::AUTH_STATUS).await?;
         Ok(AuthStatus { enabled: answer.enabled, revision: answer.auth_revision })
     }
 
     /// Enables authentication. As in etcd, a user `root` with the role `root` must exist.
     pub async fn auth_enable(&self) -> Result<()> {
         let call = Call::write("auth enable");
-        let answer = call!(self, call, AuthEnableRequest {}, AuthClient.auth_enable)?;
+        let answer = self.call(call, AuthEnableRequest {}, auth_methods::AUTH_ENABLE).await?;
         self.record_change(answer.header.map_or(0, |header| header.revision));
         Ok(())
     }
@@ -263,21 +264,21 @@ impl Client {
     /// Disables authentication: all callers then have all permissions.
     pub async fn auth_disable(&self) -> Result<()> {
         let call = Call::write("auth disable");
-        let answer = call!(self, call, AuthDisableRequest {}, AuthClient.auth_disable)?;
+        let answer = self.call(call, AuthDisableRequest {}, auth_methods::AUTH_DISABLE).await?;
         self.record_change(answer.header.map_or(0, |header| header.revision));
         Ok(())
     }
 
     /// Lists all roles, the built-in ones first.
     pub async fn access_roles(&self) -> Result<Vec<AccessRole>> {
-        pages!(self, "role list", list_roles, ListRolesRequest, roles, role)
+        pages!(self, "role list", LIST_ROLES, ListRolesRequest, roles, role)
     }
 
     /// Returns a role.
     pub async fn access_role(&self, name: &str) -> Result<AccessRole> {
         let name = name.to_owned();
         let request = api::GetRoleRequest { name };
-        let answer = call!(self, Call::read("role show"), request, AccessServiceClient.get_role)?;
+        let answer = self.call(Call::read("role show"), request, access_methods::GET_ROLE).await?;
         role(answer.role.unwrap_or_default())
             .map_err(|rejection| decode_error("role show", &rejection))
     }
@@ -297,7 +298,8 @@ impl Client {
             ..api::AccessRole::default()
         });
         let request = api::PutRoleRequest { role };
-        let answer = change!(self, Call::write("role put"), request, AccessServiceClient.put_role)?;
+        let answer =
+            self.change(Call::write("role put"), request, access_methods::PUT_ROLE).await?;
         Ok(answer.revision)
     }
 
@@ -306,7 +308,7 @@ impl Client {
         let name = name.to_owned();
         let request = api::DeleteRoleRequest { name };
         let answer =
-            change!(self, Call::write("role delete"), request, AccessServiceClient.delete_role)?;
+            self.change(Call::write("role delete"), request, access_methods::DELETE_ROLE).await?;
         Ok(answer.revision)
     }
 
@@ -317,7 +319,7 @@ impl Client {
             grant: Some(wire::grant(&granted.into_grant(0))),
         };
         let answer =
-            change!(self, Call::write("grant add"), request, AccessServiceClient.add_grant)?;
+            self.change(Call::write("grant add"), request, access_methods::ADD_GRANT).await?;
         Ok(answer.revision)
     }
 
@@ -326,13 +328,13 @@ impl Client {
         let role = role.to_owned();
         let request = api::RemoveGrantRequest { role, number };
         let answer =
-            change!(self, Call::write("grant remove"), request, AccessServiceClient.remove_grant)?;
+            self.change(Call::write("grant remove"), request, access_methods::REMOVE_GRANT).await?;
         Ok(answer.revision)
     }
 
     /// Lists the roles of certificate names, JWT subjects and groups.
     pub async fn access_bindings(&self) -> Result<Vec<Binding>> {
-        pages!(self, "bind list", list_bindings, ListBindingsRequest, bindings, binding)
+        pages!(self, "bind list", LIST_BINDINGS, ListBindingsRequest, bindings, binding)
     }
 
     /// Assigns a role to a subject.
@@ -341,7 +343,7 @@ impl Client {
             subject: Some(wire::subject(subject)),
             assignment: Some(wire::assignment(assignment)),
         };
-        let answer = change!(self, Call::write("bind"), request, AccessServiceClient.bind)?;
+        let answer = self.change(Call::write("bind"), request, access_methods::BIND).await?;
         Ok(answer.revision)
     }
 
@@ -357,13 +359,13 @@ impl Client {
             role: role.to_owned(),
             scope: scope.map(wire::scope),
         };
-        let answer = change!(self, Call::write("unbind"), request, AccessServiceClient.unbind)?;
+        let answer = self.change(Call::write("unbind"), request, access_methods::UNBIND).await?;
         Ok(answer.revision)
     }
 
     /// Lists all users.
     pub async fn access_users(&self) -> Result<Vec<UserInfo>> {
-        pages!(self, "user list", list_users, ListUsersRequest, users, wire::user_of)
+        pages!(self, "user list", LIST_USERS, ListUsersRequest, users, wire::user_of)
     }
 
     /// Creates a user. Without a password, the user cannot log in with one.
@@ -373,7 +375,7 @@ impl Client {
             password: password.unwrap_or_default().to_owned(),
         };
         let answer =
-            change!(self, Call::write("user create"), request, AccessServiceClient.create_user)?;
+            self.change(Call::write("user create"), request, access_methods::CREATE_USER).await?;
         Ok(answer.revision)
     }
 
@@ -382,7 +384,7 @@ impl Client {
         let name = name.to_owned();
         let request = api::DeleteUserRequest { name };
         let answer =
-            change!(self, Call::write("user delete"), request, AccessServiceClient.delete_user)?;
+            self.change(Call::write("user delete"), request, access_methods::DELETE_USER).await?;
         Ok(answer.revision)
     }
 
@@ -390,7 +392,7 @@ impl Client {
     pub async fn access_user_disable(&self, name: &str, disabled: bool) -> Result<i64> {
         let request = api::DisableUserRequest { name: name.to_owned(), enable: !disabled };
         let answer =
-            change!(self, Call::write("user disable"), request, AccessServiceClient.disable_user)?;
+            self.change(Call::write("user disable"), request, access_methods::DISABLE_USER).await?;
         Ok(answer.revision)
     }
 
@@ -401,7 +403,7 @@ impl Client {
             password: password.unwrap_or_default().to_owned(),
         };
         let answer =
-            change!(self, Call::write("password set"), request, AccessServiceClient.set_password)?;
+            self.change(Call::write("password set"), request, access_methods::SET_PASSWORD).await?;
         Ok(answer.revision)
     }
 
@@ -412,7 +414,7 @@ impl Client {
             new_password: new.to_owned(),
         };
         let call = Call::change("password change");
-        let answer = change!(self, call, request, AccessServiceClient.change_password)?;
+        let answer = self.change(call, request, access_methods::CHANGE_PASSWORD).await?;
         Ok(answer.revision)
     }
 
@@ -427,7 +429,7 @@ impl Client {
         };
         let operation = "token issue";
         let answer =
-            change!(self, Call::change(operation), request, AccessServiceClient.issue_token)?;
+            self.change(Call::change(operation), request, access_methods::ISSUE_TOKEN).await?;
         let token = wire::token_of(answer.token.unwrap_or_default());
         Ok(Issued {
             secret: answer.secret,
@@ -437,18 +439,14 @@ impl Client {
 
     /// Lists all API tokens, without secrets.
     pub async fn access_tokens(&self) -> Result<Vec<TokenInfo>> {
-        pages!(self, "token list", list_tokens, ListTokensRequest, tokens, wire::token_of)
+        pages!(self, "token list", LIST_TOKENS, ListTokensRequest, tokens, wire::token_of)
     }
 
     /// Lets an API token have permissions that its issuer does not have. The caller must be a second person.
     pub async fn access_token_confirm(&self, id: &str) -> Result<i64> {
         let request = api::ConfirmTokenRequest { id: id.to_owned() };
-        let answer = change!(
-            self,
-            Call::write("token confirm"),
-            request,
-            AccessServiceClient.confirm_token
-        )?;
+        let call = Call::write("token confirm");
+        let answer = self.change(call, request, access_methods::CONFIRM_TOKEN).await?;
         Ok(answer.revision)
     }
 
@@ -456,7 +454,7 @@ impl Client {
     pub async fn access_token_revoke(&self, id: &str) -> Result<i64> {
         let request = api::RevokeTokenRequest { id: id.to_owned() };
         let answer =
-            change!(self, Call::write("token revoke"), request, AccessServiceClient.revoke_token)?;
+            self.change(Call::write("token revoke"), request, access_methods::REVOKE_TOKEN).await?;
         Ok(answer.revision)
     }
 
@@ -469,7 +467,7 @@ impl Client {
     pub async fn access_policy_status(&self) -> Result<PolicyStatus> {
         let operation = "policy show";
         let request = api::GetPolicyRequest {};
-        let answer = call!(self, Call::read(operation), request, AccessServiceClient.get_policy)?;
+        let answer = self.call(Call::read(operation), request, access_methods::GET_POLICY).await?;
         let policy = wire::policy_of(answer.policy);
         let policy = policy.map_err(|rejection| decode_error(operation, &rejection))?;
         let enforced_password_chars_min = match answer.enforced_password_chars_min {
@@ -490,7 +488,7 @@ impl Client {
         let policy = Some(wire::policy(policy));
         let request = api::SetPolicyRequest { policy };
         let answer =
-            change!(self, Call::write("policy set"), request, AccessServiceClient.set_policy)?;
+            self.change(Call::write("policy set"), request, access_methods::SET_POLICY).await?;
         Ok(answer.revision)
     }
 
@@ -498,18 +496,14 @@ impl Client {
     pub async fn access_child_environments_set(&self, included: bool) -> Result<i64> {
         let request = api::SetChildEnvironmentsRequest { included };
         let call = Call::write("policy set");
-        Ok(change!(self, call, request, AccessServiceClient.set_child_environments)?.revision)
+        Ok(self.change(call, request, access_methods::SET_CHILD_ENVIRONMENTS).await?.revision)
     }
 
     /// Sets whether administrators need a second person for credentials with more permissions than their own.
     pub async fn access_second_person_set(&self, required: bool) -> Result<i64> {
         let request = api::SetSecondPersonRequest { required };
-        let answer = change!(
-            self,
-            Call::write("policy set"),
-            request,
-            AccessServiceClient.set_second_person
-        )?;
+        let call = Call::write("policy set");
+        let answer = self.change(call, request, access_methods::SET_SECOND_PERSON).await?;
         Ok(answer.revision)
     }
 
@@ -517,7 +511,7 @@ impl Client {
     pub async fn access_trust(&self) -> Result<Trust> {
         let operation = "trust show";
         let request = api::GetTrustRequest {};
-        let answer = call!(self, Call::read(operation), request, AccessServiceClient.get_trust)?;
+        let answer = self.call(Call::read(operation), request, access_methods::GET_TRUST).await?;
         wire::trust_of(answer.trust).map_err(|rejection| decode_error(operation, &rejection))
     }
 
@@ -525,7 +519,7 @@ impl Client {
     pub async fn access_trust_with_rules(&self) -> Result<(Trust, RulesByIssuer)> {
         let operation = "trust show";
         let request = api::GetTrustRequest {};
-        let answer = call!(self, Call::read(operation), request, AccessServiceClient.get_trust)?;
+        let answer = self.call(Call::read(operation), request, access_methods::GET_TRUST).await?;
         wire::trust_with_rules_of(answer.trust)
             .map_err(|rejection| decode_error(operation, &rejection))
     }
@@ -543,7 +537,7 @@ impl Client {
             // Members of earlier versions would trust the issuer without its rules.
             let request = api::GetTrustRequest {};
             let answer =
-                call!(self, Call::read(operation), request, AccessServiceClient.get_trust)?;
+                self.call(Call::read(operation), request, access_methods::GET_TRUST).await?;
             if !answer.supports_rules {
                 let why =
                     "rules of issuers need a newer version on all members, and a finished upgrade";
@@ -552,7 +546,8 @@ impl Client {
         }
         let request =
             api::SetTrustRequest { trust: Some(wire::trust_with_rules(trust, rules)), check_keys };
-        let answer = change!(self, Call::write(operation), request, AccessServiceClient.set_trust)?;
+        let answer =
+            self.change(Call::write(operation), request, access_methods::SET_TRUST).await?;
         Ok(answer.revision)
     }
 
@@ -561,7 +556,7 @@ impl Client {
         let operation = "explain-token";
         let request = api::ExplainTokenRequest { token: token.to_owned() };
         let answer =
-            call!(self, Call::read(operation), request, AccessServiceClient.explain_token)?;
+            self.call(Call::read(operation), request, access_methods::EXPLAIN_TOKEN).await?;
         Ok(TokenExplanation {
             rejection: (!answer.accepted).then_some(answer.why),
             actor: answer.actor,
@@ -577,7 +572,7 @@ impl Client {
         let trust = Some(wire::trust(trust));
         let request = api::SetTrustRequest { trust, check_keys: false };
         let answer =
-            change!(self, Call::write("trust set"), request, AccessServiceClient.set_trust)?;
+            self.change(Call::write("trust set"), request, access_methods::SET_TRUST).await?;
         Ok(answer.revision)
     }
 
@@ -590,7 +585,7 @@ impl Client {
             .map_err(|rejection| Error::of(Kind::Misuse, operation, rejection.to_string()))?;
         let request = api::PreviewChangeRequest { change: Some(change) };
         let answer =
-            call!(self, Call::read(operation), request, AccessServiceClient.preview_change)?;
+            self.call(Call::read(operation), request, access_methods::PREVIEW_CHANGE).await?;
         wire::preview_of(answer).map_err(|rejection| decode_error(operation, &rejection))
     }
 
@@ -605,7 +600,8 @@ impl Client {
             verbs: verbs.iter().map(|verb| verb.name().to_owned()).collect(),
             scope: scope.map(wire::scope),
         };
-        let answer = call!(self, Call::read(operation), request, AccessServiceClient.list_holders)?;
+        let answer =
+            self.call(Call::read(operation), request, access_methods::LIST_HOLDERS).await?;
         wire::holder_list_of(answer).map_err(|rejection| decode_error(operation, &rejection))
     }
 
@@ -621,7 +617,7 @@ impl Client {
             from: can.from.clone().unwrap_or_default(),
             somewhere: false,
         };
-        let answer = call!(self, Call::read(operation), request, AccessServiceClient.can)?;
+        let answer = self.call(Call::read(operation), request, access_methods::CAN).await?;
         wire::explained_of(answer).map_err(|rejection| decode_error(operation, &rejection))
     }
 
@@ -629,7 +625,7 @@ impl Client {
     pub async fn access_whoami(&self) -> Result<Whoami> {
         let operation = "whoami";
         let request = api::WhoAmIRequest {};
-        let me = call!(self, Call::read(operation), request, AccessServiceClient.who_am_i)?;
+        let me = self.call(Call::read(operation), request, access_methods::WHO_AM_I).await?;
         Ok(Whoami {
             tenant: me.tenant,
             authenticated: me.authenticated,

@@ -23,9 +23,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use meridian_api::v1 as api;
-use meridian_api::v1::alert_service_client::AlertServiceClient;
+use meridian_api::v1::alert_methods;
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::time::{optional_time, time};
 
@@ -173,7 +173,7 @@ impl Client {
     ) -> Result<AlertList> {
         let request =
             api::ListAlertsRequest { application: application.into(), state: state.into() };
-        let answer = call!(self, Call::read("alert list"), request, AlertServiceClient.list)?;
+        let answer = self.call(Call::read("alert list"), request, alert_methods::LIST).await?;
         Ok(AlertList {
             alerts: answer.alerts.into_iter().map(read_alert).collect(),
             problems: answer.problems,
@@ -183,7 +183,7 @@ impl Client {
     /// Returns an alert by its id or the beginning of its id.
     pub async fn alert(&self, id: impl Into<String>) -> Result<AlertDetails> {
         let request = api::ShowAlertRequest { id: id.into() };
-        let answer = call!(self, Call::read("alert show"), request, AlertServiceClient.show)?;
+        let answer = self.call(Call::read("alert show"), request, alert_methods::SHOW).await?;
         let undelivered = answer.undelivered.into_iter();
         Ok(AlertDetails {
             alert: read_alert(answer.alert.unwrap_or_default()),
@@ -203,7 +203,7 @@ impl Client {
             remind_after_seconds: remind_after.map(seconds).unwrap_or_default(),
         };
         let call = Call::write("alert acknowledge");
-        change!(self, call, request, AlertServiceClient.acknowledge).map(drop)
+        self.change(call, request, alert_methods::ACKNOWLEDGE).await.map(drop)
     }
 
     /// Creates a silence. Returns its id.
@@ -218,29 +218,30 @@ impl Client {
             comment: silence.comment,
         };
         let answer =
-            change!(self, Call::change("alert silence"), request, AlertServiceClient.silence)?;
+            self.change(Call::change("alert silence"), request, alert_methods::SILENCE).await?;
         Ok(answer.id)
     }
 
     /// Ends a silence now.
     pub async fn silence_end(&self, id: impl Into<String>) -> Result<()> {
         let request = api::EndSilenceRequest { id: id.into() };
-        change!(self, Call::write("alert silence"), request, AlertServiceClient.end_silence)
-            .map(drop)
+        let call = Call::write("alert silence");
+        self.change(call, request, alert_methods::END_SILENCE).await.map(drop)
     }
 
     /// Returns the silences that have not ended.
     pub async fn silences(&self) -> Result<Vec<Silence>> {
         let call = Call::read("alert silences");
         let answer =
-            call!(self, call, api::ListSilencesRequest {}, AlertServiceClient.list_silences)?;
+            self.call(call, api::ListSilencesRequest {}, alert_methods::LIST_SILENCES).await?;
         Ok(answer.silences.into_iter().map(read_silence).collect())
     }
 
     /// Returns the notifications that were not delivered yet, or not at all.
     pub async fn notifications_undelivered(&self) -> Result<Vec<UndeliveredNotification>> {
         let call = Call::read("alert undelivered");
-        let answer = call!(self, call, api::UndeliveredRequest {}, AlertServiceClient.undelivered)?;
+        let answer =
+            self.call(call, api::UndeliveredRequest {}, alert_methods::UNDELIVERED).await?;
         let notifications = answer.notifications.into_iter();
         Ok(notifications.map(read_notification).collect())
     }
@@ -248,7 +249,7 @@ impl Client {
     /// Sends an undelivered notification again now.
     pub async fn notification_resend(&self, id: impl Into<String>) -> Result<()> {
         let request = api::ResendRequest { id: id.into() };
-        change!(self, Call::write("alert resend"), request, AlertServiceClient.resend).map(drop)
+        self.change(Call::write("alert resend"), request, alert_methods::RESEND).await.map(drop)
     }
 
     /// Sends a test notification to a receiver of an application (empty: that of the default route). Returns its id; while it is
@@ -264,7 +265,7 @@ impl Client {
             environment: environment.into(),
             receiver: receiver.into(),
         };
-        let answer = change!(self, Call::change("alert test"), request, AlertServiceClient.test)?;
+        let answer = self.change(Call::change("alert test"), request, alert_methods::TEST).await?;
         Ok(answer.id)
     }
 
@@ -272,7 +273,8 @@ impl Client {
     pub async fn on_call(&self, application: impl Into<String>) -> Result<Vec<OnCallShift>> {
         let application = application.into();
         let request = api::OnCallRequest { application };
-        let answer = call!(self, Call::read("alert on-call"), request, AlertServiceClient.on_call)?;
+        let answer =
+            self.call(Call::read("alert on-call"), request, alert_methods::ON_CALL).await?;
         let shifts = answer.shifts.into_iter().map(|shift| OnCallShift {
             application: shift.application,
             environment: shift.environment,

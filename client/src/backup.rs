@@ -3,10 +3,10 @@
 use std::time::{Duration, SystemTime};
 
 use meridian_api::v1 as api;
-use meridian_api::v1::backup_service_client::BackupServiceClient;
+use meridian_api::v1::backup_methods;
 use meridian_backup::{Change, Retention, Setting};
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::{Error, Kind, Result};
 use crate::time::{optional_time, time};
 
@@ -87,7 +87,8 @@ impl Client {
     /// Returns the setting and the progress of backups.
     pub async fn backup_status(&self) -> Result<BackupStatus> {
         let request = api::BackupStatusRequest {};
-        let answer = call!(self, Call::read("backup status"), request, BackupServiceClient.status)?;
+        let answer =
+            self.call(Call::read("backup status"), request, backup_methods::STATUS).await?;
         let writer = (answer.writer_id != 0).then_some((answer.writer_id, answer.writer));
         Ok(BackupStatus {
             setting: setting("backup status", answer.setting)?,
@@ -124,14 +125,14 @@ impl Client {
             }),
             paused: is_paused,
         };
-        let answer = change!(self, Call::write("backup set"), request, BackupServiceClient.set)?;
+        let answer = self.change(Call::write("backup set"), request, backup_methods::SET).await?;
         setting("backup set", answer.setting)
     }
 
     /// Lists the full backups. The member that receives the request needs access to the storage.
     pub async fn backups(&self) -> Result<BackupList> {
         let call = Call::read("backup list").within(LIST_TIMEOUT);
-        let answer = call!(self, call, api::ListBackupsRequest {}, BackupServiceClient.list)?;
+        let answer = self.call(call, api::ListBackupsRequest {}, backup_methods::LIST).await?;
         let backup = |backup: api::FullBackup| FullBackup {
             point: point(backup.point.unwrap_or_default()),
             stored_bytes: backup.stored_bytes,
@@ -150,7 +151,8 @@ impl Client {
     /// Requests a full backup. Returns the log index that it will contain at least; see [`BackupStatus::full_tried`].
     pub async fn backup_create(&self) -> Result<u64> {
         let request = api::CreateBackupRequest {};
-        let answer = change!(self, Call::write("backup now"), request, BackupServiceClient.create)?;
+        let answer =
+            self.change(Call::write("backup now"), request, backup_methods::CREATE).await?;
         Ok(answer.index)
     }
 
@@ -159,7 +161,7 @@ impl Client {
     pub async fn backup_verify(&self) -> Result<u64> {
         let request = api::VerifyBackupRequest {};
         let answer =
-            change!(self, Call::write("backup verify"), request, BackupServiceClient.verify)?;
+            self.change(Call::write("backup verify"), request, backup_methods::VERIFY).await?;
         Ok(answer.index)
     }
 }

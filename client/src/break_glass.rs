@@ -4,9 +4,9 @@
 use std::time::SystemTime;
 
 use meridian_api::v1 as api;
-use meridian_api::v1::break_glass_service_client::BreakGlassServiceClient;
+use meridian_api::v1::break_glass_methods;
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::time::time;
 
@@ -43,14 +43,14 @@ impl Client {
     pub async fn break_glass_make(&self, needed: u32, made: u32) -> Result<Vec<String>> {
         let request = api::MakeSharesRequest { needed, made };
         let call = Call::change("break-glass make");
-        Ok(change!(self, call, request, BreakGlassServiceClient.make_shares)?.shares)
+        Ok(self.change(call, request, break_glass_methods::MAKE_SHARES).await?.shares)
     }
 
     /// Returns the status of the current shares.
     pub async fn break_glass_status(&self) -> Result<SharesStatus> {
         let call = Call::read("break-glass status");
         let answer =
-            call!(self, call, api::ShowSharesRequest {}, BreakGlassServiceClient.show_shares)?;
+            self.call(call, api::ShowSharesRequest {}, break_glass_methods::SHOW_SHARES).await?;
         Ok(SharesStatus { needed: answer.needed, made: answer.made, generation: answer.generation })
     }
 
@@ -63,7 +63,7 @@ impl Client {
     ) -> Result<BreakGlassSession> {
         let request = api::OpenRequest { shares, reason: reason.to_owned() };
         let call = Call::change("break-glass open");
-        let answer = call!(self, call, request, BreakGlassServiceClient.open)?;
+        let answer = self.call(call, request, break_glass_methods::OPEN).await?;
         Ok(BreakGlassSession { token: answer.token, expires: time(answer.expires_unix_ms) })
     }
 }

@@ -14,7 +14,7 @@
 //! # Ok(()) }
 //! ```
 
-use meridian_api::v1::compliance_service_client::ComplianceServiceClient;
+use meridian_api::v1::compliance_methods;
 use meridian_audit::note;
 use meridian_audit::signed::report::{is_about, is_about_report, key};
 use meridian_audit::verifier_key::{VerifierKey, signers_of_text};
@@ -77,23 +77,23 @@ pub fn verify<'n>(
 
 calls! {
     /// Lists the changes of a period, and evaluates controls for it.
-    compliance_run(RunControlsRequest) -> RunControlsResponse = ComplianceServiceClient.run planned_read "compliance run";
+    compliance_run(RunControlsRequest) -> RunControlsResponse = compliance_methods::RUN planned_read "compliance run";
     /// Lists the controls with their attestations, exceptions and protections.
-    compliance_controls(ListControlsRequest) -> ListControlsResponse = ComplianceServiceClient.list read "compliance list";
+    compliance_controls(ListControlsRequest) -> ListControlsResponse = compliance_methods::LIST read "compliance list";
     /// Records that a person confirms what the cluster cannot decide.
-    compliance_attest(AttestControlRequest) -> AttestControlResponse = ComplianceServiceClient.attest write "compliance attest";
+    compliance_attest(AttestControlRequest) -> AttestControlResponse = compliance_methods::ATTEST write "compliance attest";
     /// Accepts that a control fails, until a date.
-    compliance_except(ExceptControlRequest) -> ExceptControlResponse = ComplianceServiceClient.except write "compliance except";
+    compliance_except(ExceptControlRequest) -> ExceptControlResponse = compliance_methods::EXCEPT write "compliance except";
     /// Removes an attestation or an exception.
-    compliance_withdraw(WithdrawControlRecordRequest) -> WithdrawControlRecordResponse = ComplianceServiceClient.withdraw write "compliance withdraw";
+    compliance_withdraw(WithdrawControlRecordRequest) -> WithdrawControlRecordResponse = compliance_methods::WITHDRAW write "compliance withdraw";
     /// Makes a control a protection, or ends that.
-    compliance_protect(ProtectControlRequest) -> ProtectControlResponse = ComplianceServiceClient.protect write "compliance protect";
+    compliance_protect(ProtectControlRequest) -> ProtectControlResponse = compliance_methods::PROTECT write "compliance protect";
     /// Returns the scope tags of the tenant and its environments.
-    compliance_scope(GetScopeTagsRequest) -> GetScopeTagsResponse = ComplianceServiceClient.get_scope read "compliance scope";
+    compliance_scope(GetScopeTagsRequest) -> GetScopeTagsResponse = compliance_methods::GET_SCOPE read "compliance scope";
     /// Sets the scope tags of the tenant or an environment.
-    compliance_set_scope(SetScopeTagsRequest) -> SetScopeTagsResponse = ComplianceServiceClient.set_scope write "compliance scope";
+    compliance_set_scope(SetScopeTagsRequest) -> SetScopeTagsResponse = compliance_methods::SET_SCOPE write "compliance scope";
     /// Returns the report about personal data.
-    compliance_gdpr(GdprReportRequest) -> GdprReportResponse = ComplianceServiceClient.gdpr planned_read "compliance gdpr";
+    compliance_gdpr(GdprReportRequest) -> GdprReportResponse = compliance_methods::GDPR planned_read "compliance gdpr";
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@
 //! # Ok(()) }
 //! ```
 
-use meridian_api::v1::cost_service_client::CostServiceClient;
+use meridian_api::v1::cost_methods;
 
 use crate::connect::{Call, Client, calls};
 use crate::error::Result;
@@ -25,7 +25,7 @@ pub mod api {
 
 calls! {
     /// Returns the usage and the costs of a month.
-    cost_report(CostReportRequest) -> CostReportResponse = CostServiceClient.get_report read "cost report";
+    cost_report(CostReportRequest) -> CostReportResponse = cost_methods::GET_REPORT read "cost report";
     /// Adds a correction to a month.
-    cost_correct(CorrectCostRequest) -> CorrectCostResponse = CostServiceClient.correct write "cost correct";
+    cost_correct(CorrectCostRequest) -> CorrectCostResponse = cost_methods::CORRECT write "cost correct";
 }

@@ -3,9 +3,9 @@
 use std::time::SystemTime;
 
 use meridian_api::v1 as api;
-use meridian_api::v1::secret_service_client::SecretServiceClient;
+use meridian_api::v1::secret_methods;
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::secret::SecretWritten;
 use crate::time::time;
@@ -33,7 +33,7 @@ impl Client {
         let application = application.into();
         let request = api::ListDeletedSecretsRequest { application };
         let answer =
-            call!(self, Call::read("secret list"), request, SecretServiceClient.list_deleted)?;
+            self.call(Call::read("secret list"), request, secret_methods::LIST_DELETED).await?;
         let secrets = answer.secrets.into_iter().map(|secret| DeletedSecret {
             name: secret.name,
             versions: secret.versions.iter().map(|version| version.number).collect(),
@@ -47,7 +47,7 @@ impl Client {
     pub async fn secret_undelete(&self, name: impl Into<String>) -> Result<SecretWritten> {
         let request = api::UndeleteSecretRequest { name: name.into() };
         let answer =
-            change!(self, Call::write("secret restore"), request, SecretServiceClient.undelete)?;
+            self.change(Call::write("secret restore"), request, secret_methods::UNDELETE).await?;
         Ok(SecretWritten { version: answer.version, revision: answer.revision })
     }
 
@@ -55,7 +55,7 @@ impl Client {
     pub async fn secret_destroy(&self, name: impl Into<String>) -> Result<i64> {
         let request = api::DestroySecretRequest { name: name.into() };
         let answer =
-            change!(self, Call::write("secret delete"), request, SecretServiceClient.destroy)?;
+            self.change(Call::write("secret delete"), request, secret_methods::DESTROY).await?;
         Ok(answer.revision)
     }
 
@@ -64,13 +64,13 @@ impl Client {
     pub async fn secret_keys_undelete(&self, replace: bool) -> Result<i64> {
         let request = api::UndeleteSecretKeysRequest { replace };
         let call = Call::change("secret key restore");
-        Ok(change!(self, call, request, SecretServiceClient.undelete_keys)?.revision)
+        Ok(self.change(call, request, secret_methods::UNDELETE_KEYS).await?.revision)
     }
 
     /// Destroys the keys of the tenant `tenant` for good, also those that were destroyed before.
     pub async fn secret_keys_purge(&self, tenant: impl Into<String>) -> Result<i64> {
         let request = api::PurgeSecretKeysRequest { tenant: tenant.into() };
         let call = Call::change("secret key destroy");
-        Ok(change!(self, call, request, SecretServiceClient.purge_keys)?.revision)
+        Ok(self.change(call, request, secret_methods::PURGE_KEYS).await?.revision)
     }
 }

@@ -3,9 +3,9 @@
 use std::time::{Duration, SystemTime};
 
 use meridian_api::v1 as api;
-use meridian_api::v1::encryption_service_client::EncryptionServiceClient;
+use meridian_api::v1::encryption_methods;
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::time::time;
 
@@ -157,7 +157,7 @@ impl Client {
     pub async fn encryption_status(&self) -> Result<EncryptionStatus> {
         let request = api::EncryptionStatusRequest {};
         let answer =
-            call!(self, Call::read("keys status"), request, EncryptionServiceClient.status)?;
+            self.call(Call::read("keys status"), request, encryption_methods::STATUS).await?;
         let created = time(answer.storage_key_unix_ms);
         Ok(EncryptionStatus {
             slots: answer.slots.into_iter().map(slot).collect(),
@@ -190,7 +190,7 @@ impl Client {
         };
         let request = api::AddKeySlotRequest { secret: Some(secret) };
         let call = Call::planned_write("keys slot add").within(CHANGE_TIMEOUT);
-        let answer = change!(self, call, request, EncryptionServiceClient.add_slot)?;
+        let answer = self.change(call, request, encryption_methods::ADD_SLOT).await?;
         Ok((slot(answer.slot.unwrap_or_default()), answer.shares))
     }
 
@@ -198,14 +198,14 @@ impl Client {
     pub async fn remove_key_slot(&self, id: u32) -> Result<()> {
         let request = api::RemoveKeySlotRequest { id };
         let call = Call::write("keys slot remove").within(CHANGE_TIMEOUT);
-        change!(self, call, request, EncryptionServiceClient.remove_slot).map(drop)
+        self.change(call, request, encryption_methods::REMOVE_SLOT).await.map(drop)
     }
 
     /// Replaces the keys for the files of every member, within some seconds.
     pub async fn rotate_storage_keys(&self) -> Result<()> {
         let request = api::RotateStorageKeysRequest {};
         let call = Call::write("keys rotate");
-        change!(self, call, request, EncryptionServiceClient.rotate).map(drop)
+        self.change(call, request, encryption_methods::ROTATE).await.map(drop)
     }
 
     /// Replaces the root key of the cluster. Needs the secrets of all slots that the member cannot open by itself.
@@ -213,7 +213,7 @@ impl Client {
         let secrets = secrets.into_iter().map(unseal_request).collect();
         let request = api::RotateRootKeyRequest { secrets };
         let call = Call::planned_write("keys rotate --root").within(CHANGE_TIMEOUT);
-        change!(self, call, request, EncryptionServiceClient.rotate_root).map(drop)
+        self.change(call, request, encryption_methods::ROTATE_ROOT).await.map(drop)
     }
 
     /// Opens the keys on the member that receives the request. Use a client with one endpoint.
@@ -225,7 +225,7 @@ impl Client {
     pub async fn unseal_member(&self, secret: KeySecret) -> Result<Unsealed> {
         let request = unseal_request(secret);
         let call = Call::write("keys unseal").within(CHANGE_TIMEOUT);
-        let answer = change!(self, call, request, EncryptionServiceClient.unseal)?;
+        let answer = self.change(call, request, encryption_methods::UNSEAL).await?;
         let problem = Some(answer.problem).filter(|problem| !problem.is_empty());
         Ok(Unsealed { problem, is_pending: answer.pending })
     }
@@ -233,7 +233,8 @@ impl Client {
     /// Returns the slots of a cluster whose keys are lost, and what would be lost with them. Changes nothing.
     pub async fn lost_keys(&self) -> Result<LostKeys> {
         let request = api::ResetKeysRequest { version: 0 };
-        let answer = call!(self, Call::read("keys reset"), request, EncryptionServiceClient.reset)?;
+        let answer =
+            self.call(Call::read("keys reset"), request, encryption_methods::RESET).await?;
         Ok(lost_keys(answer))
     }
 
@@ -242,7 +243,7 @@ impl Client {
     pub async fn reset_keys(&self, version: u64) -> Result<LostKeys> {
         let request = api::ResetKeysRequest { version };
         let call = Call::write("keys reset").within(CHANGE_TIMEOUT);
-        let answer = change!(self, call, request, EncryptionServiceClient.reset)?;
+        let answer = self.change(call, request, encryption_methods::RESET).await?;
         Ok(lost_keys(answer))
     }
 }

@@ -11,9 +11,9 @@
 use std::time::SystemTime;
 
 use meridian_api::v1 as api;
-use meridian_api::v1::forecast_service_client::ForecastServiceClient;
+use meridian_api::v1::forecast_methods;
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::time::time;
 
@@ -110,7 +110,7 @@ impl Client {
     pub async fn forecasts(&self, application: impl Into<String>) -> Result<Forecasts> {
         let request = api::ListForecastsRequest { application: application.into() };
         let call = Call::read("forecast list");
-        let answer = call!(self, call, request, ForecastServiceClient.list)?;
+        let answer = self.call(call, request, forecast_methods::LIST).await?;
         Ok(Forecasts {
             forecasts: answer.forecasts.into_iter().map(read_forecast).collect(),
             problems: answer.problems,
@@ -121,7 +121,7 @@ impl Client {
     pub async fn forecast(&self, name: impl Into<String>, days: u32) -> Result<ForecastDetails> {
         let request = api::ShowForecastRequest { name: name.into(), days };
         let call = Call::read("forecast show");
-        let answer = call!(self, call, request, ForecastServiceClient.show)?;
+        let answer = self.call(call, request, forecast_methods::SHOW).await?;
         let points = answer.points.into_iter().map(|point| ForecastPoint {
             start: time(point.start_unix_ms),
             measured: point.measured,
@@ -145,14 +145,14 @@ impl Client {
     ) -> Result<()> {
         let request = api::GrantForecastRequest { name: name.into(), min, max, propose: proposes };
         let call = Call::write("forecast grant");
-        change!(self, call, request, ForecastServiceClient.grant).map(drop)
+        self.change(call, request, forecast_methods::GRANT).await.map(drop)
     }
 
     /// Ends this permission of the cluster. The value stays as it is.
     pub async fn forecast_revoke(&self, name: impl Into<String>) -> Result<()> {
         let request = api::RevokeForecastRequest { name: name.into() };
         let call = Call::write("forecast revoke");
-        change!(self, call, request, ForecastServiceClient.revoke).map(drop)
+        self.change(call, request, forecast_methods::REVOKE).await.map(drop)
     }
 }
 

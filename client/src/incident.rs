@@ -19,8 +19,7 @@
 //! # Ok(()) }
 //! ```
 
-use meridian_api::v1::incident_service_client::IncidentServiceClient;
-use meridian_api::v1::run_service_client::RunServiceClient;
+use meridian_api::v1::{incident_methods, run_methods};
 
 use crate::connect::{Call, Client, calls};
 use crate::error::Result;
@@ -42,35 +41,35 @@ pub mod api {
 
 calls! {
     /// Returns whether automation is halted, and the scheduled changes that were missed because of a halt.
-    halts(GetHaltsRequest) -> GetHaltsResponse = IncidentServiceClient.halts read "halt --status";
+    halts(GetHaltsRequest) -> GetHaltsResponse = incident_methods::HALTS read "halt --status";
     /// Halts automation: afterwards nothing changes the tenant or the cluster without the request of a user.
-    halt(SetHaltRequest) -> SetHaltResponse = IncidentServiceClient.halt write "halt";
+    halt(SetHaltRequest) -> SetHaltResponse = incident_methods::HALT write "halt";
     /// Ends a halt.
-    resume(ResumeRequest) -> ResumeResponse = IncidentServiceClient.resume write "resume";
+    resume(ResumeRequest) -> ResumeResponse = incident_methods::RESUME write "resume";
     /// Freezes the configuration from now on.
-    freeze_now(EmergencyFreezeRequest) -> EmergencyFreezeResponse = IncidentServiceClient.freeze write "freeze now";
+    freeze_now(EmergencyFreezeRequest) -> EmergencyFreezeResponse = incident_methods::FREEZE write "freeze now";
     /// Opens an incident.
-    incident_open(OpenIncidentRequest) -> OpenIncidentResponse = IncidentServiceClient.open write "incident open";
+    incident_open(OpenIncidentRequest) -> OpenIncidentResponse = incident_methods::OPEN write "incident open";
     /// Lists incidents, newest first.
-    incident_list(ListIncidentsRequest) -> ListIncidentsResponse = IncidentServiceClient.list read "incident list";
+    incident_list(ListIncidentsRequest) -> ListIncidentsResponse = incident_methods::LIST read "incident list";
     /// Returns an incident with its log.
-    incident_get(GetIncidentRequest) -> GetIncidentResponse = IncidentServiceClient.get read "incident show";
+    incident_get(GetIncidentRequest) -> GetIncidentResponse = incident_methods::GET read "incident show";
     /// Changes an incident.
-    incident_update(UpdateIncidentRequest) -> UpdateIncidentResponse = IncidentServiceClient.update write "incident update";
+    incident_update(UpdateIncidentRequest) -> UpdateIncidentResponse = incident_methods::UPDATE write "incident update";
     /// Returns everything that happened from an hour before an incident until its end.
-    incident_timeline(IncidentTimelineRequest) -> IncidentTimelineResponse = IncidentServiceClient.timeline read "incident timeline";
+    incident_timeline(IncidentTimelineRequest) -> IncidentTimelineResponse = incident_methods::TIMELINE read "incident timeline";
     /// Returns the report about an incident.
-    incident_report(IncidentReportRequest) -> IncidentReportResponse = IncidentServiceClient.report read "incident report";
+    incident_report(IncidentReportRequest) -> IncidentReportResponse = incident_methods::REPORT read "incident report";
     /// Returns the procedures or experiments of a document.
-    procedures(ListProceduresRequest) -> ListProceduresResponse = RunServiceClient.procedures read "runbook list";
+    procedures(ListProceduresRequest) -> ListProceduresResponse = run_methods::PROCEDURES read "runbook list";
     /// Starts a runbook or a chaos experiment.
-    run_start(StartRunRequest) -> StartRunResponse = RunServiceClient.start write "runbook start";
+    run_start(StartRunRequest) -> StartRunResponse = run_methods::START write "runbook start";
     /// Lists runs, newest first.
-    run_list(ListRunsRequest) -> ListRunsResponse = RunServiceClient.list read "runbook runs";
+    run_list(ListRunsRequest) -> ListRunsResponse = run_methods::LIST read "runbook runs";
     /// Returns a run with its steps.
-    run_get(GetRunRequest) -> GetRunResponse = RunServiceClient.get read "runbook show";
+    run_get(GetRunRequest) -> GetRunResponse = run_methods::GET read "runbook show";
     /// Approves a step of a run, or reports its result.
-    run_confirm(ConfirmStepRequest) -> ConfirmStepResponse = RunServiceClient.confirm write "runbook confirm";
+    run_confirm(ConfirmStepRequest) -> ConfirmStepResponse = run_methods::CONFIRM write "runbook confirm";
     /// Stops a run.
-    run_stop(StopRunRequest) -> StopRunResponse = RunServiceClient.stop write "runbook stop";
+    run_stop(StopRunRequest) -> StopRunResponse = run_methods::STOP write "runbook stop";
 }

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use futures::future::BoxFuture;
 use meridian_api::etcdserverpb as wire;
 use meridian_api::etcdserverpb::lease_client::LeaseClient;
+use meridian_api::etcdserverpb::lease_methods;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Response, Status};
@@ -34,9 +35,9 @@ impl Client {
 
     /// Returns the ids of all leases of the tenant.
     pub async fn leases(&self) -> Result<Vec<i64>> {
-        let send =
-            |channel, request| async move { LeaseClient::new(channel).lease_leases(request).await };
-        let answer = self.call(Call::read("lease list"), wire::LeaseLeasesRequest {}, send).await?;
+        let call = Call::read("lease list");
+        let answer =
+            self.call(call, wire::LeaseLeasesRequest {}, lease_methods::LEASE_LEASES).await?;
         Ok(answer.leases.into_iter().map(|lease| lease.id).collect())
     }
 }
@@ -63,11 +64,9 @@ impl IntoFuture for Grant {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let send = |channel, request| async move {
-                LeaseClient::new(channel).lease_grant(request).await
-            };
             let sent_at = Instant::now();
-            let answer = self.client.call(Call::write("lease grant"), self.request, send).await?;
+            let call = Call::write("lease grant");
+            let answer = self.client.call(call, self.request, lease_methods::LEASE_GRANT).await?;
             Ok(Lease {
                 client: self.client,
                 id: answer.id,
@@ -113,19 +112,16 @@ impl Lease {
     /// Revokes the lease and deletes all keys attached to it. Returns the revision after the deletion.
     pub async fn revoke(&self) -> Result<i64> {
         let request = wire::LeaseRevokeRequest { id: self.id };
-        let send =
-            |channel, request| async move { LeaseClient::new(channel).lease_revoke(request).await };
-        let answer = self.client.call(Call::write("lease revoke"), request, send).await?;
+        let call = Call::write("lease revoke");
+        let answer = self.client.call(call, request, lease_methods::LEASE_REVOKE).await?;
         Ok(crate::kv::revision_of(answer.header.as_ref()))
     }
 
     /// Returns the status of the lease, with the attached keys if `with_keys` is true.
     pub async fn status(&self, with_keys: bool) -> Result<LeaseStatus> {
         let request = wire::LeaseTimeToLiveRequest { id: self.id, keys: with_keys };
-        let send = |channel, request| async move {
-            LeaseClient::new(channel).lease_time_to_live(request).await
-        };
-        let answer = self.client.call(Call::read("lease status"), request, send).await?;
+        let call = Call::read("lease status");
+        let answer = self.client.call(call, request, lease_methods::LEASE_TIME_TO_LIVE).await?;
         Ok(LeaseStatus {
             remaining: (answer.ttl >= 0).then(|| seconds(answer.ttl)),
             granted: seconds(answer.granted_ttl),
@@ -155,7 +151,7 @@ impl Lease {
             Ok(Response::from_parts(headers, answer, extensions))
         };
         let call = Call::read("lease keep-alive").to(Destination::Leader).within(limit).urgent();
-        let answer = self.client.call(call, request, send).await?;
+        let answer = self.client.call_with(call, request, send).await?.message;
         if answer.ttl <= 0 {
             return Err(Error::lost("lease keep-alive", "the lease expired or was revoked"));
         }

@@ -7,16 +7,15 @@ use std::time::Duration;
 use futures::future::join_all;
 use meridian_api::etcdserverpb as wire;
 use meridian_api::etcdserverpb::alarm_request::AlarmAction;
-use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::etcdserverpb::maintenance_methods;
 use meridian_api::v1 as api;
-use meridian_api::v1::cluster_service_client::ClusterServiceClient;
 
 pub use meridian_api::v1::{
     ClusterStatusResponse, FinishUpgradeResponse, GrowthForecast, MissingForProduction,
     UpgradeStatus,
 };
 
-use crate::connect::{Call, Client, Destination, call};
+use crate::connect::{Call, Client, Destination};
 use crate::error::{Kind, Result};
 
 /// The status of a member, as reported by itself.
@@ -134,9 +133,8 @@ impl Client {
     /// Returns the status of the member at `endpoint`, from its local state. Works without a leader.
     pub async fn status(&self, endpoint: &str) -> Result<MemberStatus> {
         let to = Destination::Member(self.member_at("status", endpoint)?);
-        let send =
-            |channel, request| async move { MaintenanceClient::new(channel).status(request).await };
-        let answer = self.call(Call::read("status").to(to), wire::StatusRequest {}, send).await?;
+        let call = Call::read("status").to(to);
+        let answer = self.call(call, wire::StatusRequest {}, maintenance_methods::STATUS).await?;
         let header = answer.header.unwrap_or_default();
         Ok(MemberStatus {
             cluster_id: header.cluster_id,
@@ -186,7 +184,7 @@ impl Client {
     pub async fn cluster_status(&self, endpoint: &str) -> Result<Option<ClusterStatusResponse>> {
         let read =
             Call::read("status").to(Destination::Member(self.member_at("status", endpoint)?));
-        match call!(self, read, api::ClusterStatusRequest {}, ClusterServiceClient.status) {
+        match self.call(read, api::ClusterStatusRequest {}, api::cluster_methods::STATUS).await {
             Ok(answer) => Ok(Some(answer)),
             Err(error) if *error.kind() == Kind::Unsupported => Ok(None),
             Err(error) => Err(error),
@@ -197,7 +195,8 @@ impl Client {
     /// no effect if it is finished.
     pub async fn finish_upgrade(&self) -> Result<FinishUpgradeResponse> {
         let request = api::FinishUpgradeRequest {};
-        call!(self, Call::change("upgrade finish"), request, ClusterServiceClient.finish_upgrade)
+        let call = Call::change("upgrade finish");
+        self.call(call, request, api::cluster_methods::FINISH_UPGRADE).await
     }
 
     /// Activates a cluster that is muted after a restore or a recovery: from then on it delivers audit records to sinks,
@@ -213,24 +212,18 @@ impl Client {
     }
 
     async fn activate(&self, replaced_cluster_id: u64) -> Result<u64> {
-        let send = |channel, request| async move {
-            ClusterServiceClient::new(channel).activate(request).await
-        };
         let call = Call::change("recover activate");
         let request = api::ActivateClusterRequest { replaced_cluster_id };
-        let answer = self.call(call, request, send).await?;
-        self.record_change(answer.revision);
+        let answer = self.change(call, request, api::cluster_methods::ACTIVATE).await?;
         Ok(answer.epoch)
     }
 
     /// Returns a hash of the tenant's keys at `revision` (zero: the current one) on the member at `endpoint`.
     pub async fn hash_kv(&self, endpoint: &str, revision: i64) -> Result<HashKv> {
         let to = Destination::Member(self.member_at("hash", endpoint)?);
-        let send = |channel, request| async move {
-            MaintenanceClient::new(channel).hash_kv(request).await
-        };
         let request = wire::HashKvRequest { revision };
-        let answer = self.call(Call::read("hash").to(to), request, send).await?;
+        let answer =
+            self.call(Call::read("hash").to(to), request, maintenance_methods::HASH_KV).await?;
         Ok(HashKv {
             hash: answer.hash,
             hash_revision: answer.hash_revision,
@@ -242,11 +235,8 @@ impl Client {
     /// Defragments the member at `endpoint`: returns unused space to the file system.
     pub async fn defragment(&self, endpoint: &str) -> Result<()> {
         let to = Destination::Member(self.member_at("defragment", endpoint)?);
-        let send = |channel, request| async move {
-            MaintenanceClient::new(channel).defragment(request).await
-        };
         let call = Call::read("defragment").to(to).within(Duration::from_mins(10));
-        self.call(call, wire::DefragmentRequest {}, send).await?;
+        self.call(call, wire::DefragmentRequest {}, maintenance_methods::DEFRAGMENT).await?;
         Ok(())
     }
 
@@ -271,9 +261,7 @@ impl Client {
     }
 
     async fn alarm(&self, call: Call, request: wire::AlarmRequest) -> Result<Vec<Alarm>> {
-        let send =
-            |channel, request| async move { MaintenanceClient::new(channel).alarm(request).await };
-        let answer = self.call(call, request, send).await?;
+        let answer = self.call(call, request, maintenance_methods::ALARM).await?;
         let alarms = answer.alarms.into_iter().filter_map(|alarm| {
             let kind = match alarm.alarm() {
                 wire::AlarmType::None => return None,

@@ -1,10 +1,8 @@
 //! Members of the cluster: list, add, promote, update, remove, and move the leadership.
 
 use meridian_api::etcdserverpb as wire;
-use meridian_api::etcdserverpb::cluster_client::ClusterClient;
-use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::etcdserverpb::{cluster_methods, maintenance_methods};
 use meridian_api::v1 as api;
-use meridian_api::v1::cluster_service_client::ClusterServiceClient;
 
 use crate::connect::{Call, Client, Destination};
 use crate::error::{Error, Kind, Result};
@@ -60,10 +58,8 @@ impl Client {
     /// Lists the members, sorted by id. The read is linearizable if the server supports it.
     pub async fn members(&self) -> Result<Membership> {
         let request = wire::MemberListRequest { linearizable: true };
-        let send = |channel, request| async move {
-            ClusterClient::new(channel).member_list(request).await
-        };
-        let answer = self.call(Call::read("member list"), request, send).await?;
+        let answer =
+            self.call(Call::read("member list"), request, cluster_methods::MEMBER_LIST).await?;
         Ok(Membership::of(answer.header, answer.members))
     }
 
@@ -81,9 +77,8 @@ impl Client {
     ) -> Result<Membership> {
         let name = name.to_owned();
         let request = wire::MemberAddRequest { peer_ur_ls: peer_urls, is_learner, name };
-        let send =
-            |channel, request| async move { ClusterClient::new(channel).member_add(request).await };
-        let answer = self.call(Call::change("member add"), request, send).await?;
+        let answer =
+            self.call(Call::change("member add"), request, cluster_methods::MEMBER_ADD).await?;
         let membership = Membership::of(answer.header, answer.members);
         Ok(Membership { added: answer.member.map(member), ..membership })
     }
@@ -116,10 +111,8 @@ impl Client {
             zone: zone.to_owned(),
             name: name.to_owned(),
         };
-        let send = |channel, request| async move {
-            ClusterServiceClient::new(channel).add_member(request).await
-        };
-        let answer = self.call(Call::change("member add"), request, send).await?;
+        let call = Call::change("member add");
+        let answer = self.call(call, request, api::cluster_methods::ADD_MEMBER).await?;
         let member = |member: api::ClusterMember| Member {
             is_learner: member.role() == api::Role::Learner,
             id: member.id,
@@ -138,30 +131,24 @@ impl Client {
     /// Removes a member permanently. Its id is never used again.
     pub async fn member_remove(&self, id: u64) -> Result<Membership> {
         let request = wire::MemberRemoveRequest { id };
-        let send = |channel, request| async move {
-            ClusterClient::new(channel).member_remove(request).await
-        };
-        let answer = self.call(Call::change("member remove"), request, send).await?;
+        let call = Call::change("member remove");
+        let answer = self.call(call, request, cluster_methods::MEMBER_REMOVE).await?;
         Ok(Membership::of(answer.header, answer.members))
     }
 
     /// Changes the peer URLs of a member.
     pub async fn member_update(&self, id: u64, peer_urls: Vec<String>) -> Result<Membership> {
         let request = wire::MemberUpdateRequest { id, peer_ur_ls: peer_urls };
-        let send = |channel, request| async move {
-            ClusterClient::new(channel).member_update(request).await
-        };
-        let answer = self.call(Call::change("member update"), request, send).await?;
+        let call = Call::change("member update");
+        let answer = self.call(call, request, cluster_methods::MEMBER_UPDATE).await?;
         Ok(Membership::of(answer.header, answer.members))
     }
 
     /// Makes a learner that has caught up a voter.
     pub async fn member_promote(&self, id: u64) -> Result<Membership> {
         let request = wire::MemberPromoteRequest { id };
-        let send = |channel, request| async move {
-            ClusterClient::new(channel).member_promote(request).await
-        };
-        let answer = self.call(Call::change("member promote"), request, send).await?;
+        let call = Call::change("member promote");
+        let answer = self.call(call, request, cluster_methods::MEMBER_PROMOTE).await?;
         Ok(Membership::of(answer.header, answer.members))
     }
 
@@ -182,11 +169,8 @@ impl Client {
         };
         let leader = self.member_at("move leader", &leader)?;
         let request = wire::MoveLeaderRequest { target_id: id };
-        let send = |channel, request| async move {
-            MaintenanceClient::new(channel).move_leader(request).await
-        };
-        self.call(Call::change("move leader").to(Destination::Member(leader)), request, send)
-            .await?;
+        let call = Call::change("move leader").to(Destination::Member(leader));
+        self.call(call, request, maintenance_methods::MOVE_LEADER).await?;
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! The table of people of a tenant: who has which identities. Meridian only.
 
-use meridian_api::v1::access_service_client::AccessServiceClient;
+use meridian_api::v1::access_methods;
 
 use crate::connect::{Call, Client, calls};
 use crate::error::Result;
@@ -15,9 +15,9 @@ pub mod api {
 
 calls! {
     /// Returns a page of the people, or one person.
-    people(ListPeopleRequest) -> ListPeopleResponse = AccessServiceClient.list_people read "user list";
+    people(ListPeopleRequest) -> ListPeopleResponse = access_methods::LIST_PEOPLE read "user list";
     /// Declares that an identity belongs to a person.
-    identity_link(LinkIdentityRequest) -> LinkIdentityResponse = AccessServiceClient.link_identity write "user link";
+    identity_link(LinkIdentityRequest) -> LinkIdentityResponse = access_methods::LINK_IDENTITY write "user link";
     /// Removes an identity from a person, once two administrators have called this.
-    identity_unlink(UnlinkIdentityRequest) -> UnlinkIdentityResponse = AccessServiceClient.unlink_identity write "user unlink";
+    identity_unlink(UnlinkIdentityRequest) -> UnlinkIdentityResponse = access_methods::UNLINK_IDENTITY write "user unlink";
 }

@@ -4,9 +4,9 @@ use std::time::{Duration, SystemTime};
 
 use meridian_api::placement as wire;
 use meridian_api::v1 as api;
-use meridian_api::v1::placement_service_client::PlacementServiceClient;
+use meridian_api::v1::placement_methods;
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::{Error, Kind, Result};
 
 pub use meridian_placement::{FailureDomain, UncheckedPolicy as PlacementPolicy};
@@ -79,7 +79,7 @@ impl Client {
     pub async fn placement(&self) -> Result<Placement> {
         const OPERATION: &str = "placement show";
         let call = Call::read(OPERATION);
-        let answer = call!(self, call, api::GetPlacementRequest {}, PlacementServiceClient.get)?;
+        let answer = self.call(call, api::GetPlacementRequest {}, placement_methods::GET).await?;
         let policy = answer.policy.as_ref();
         let policy = policy.map(|policy| wire::policy(Some(policy))).transpose();
         let policy =
@@ -91,14 +91,14 @@ impl Client {
     pub async fn placement_set(&self, policy: &PlacementPolicy) -> Result<()> {
         let request = api::SetPlacementRequest { policy: Some(wire::policy_message(policy)) };
         let call = Call::change("placement set");
-        change!(self, call, request, PlacementServiceClient.set).map(drop)
+        self.change(call, request, placement_methods::SET).await.map(drop)
     }
 
     /// Returns the steps that a policy would cause, in order, without setting it.
     pub async fn placement_plan(&self, policy: &PlacementPolicy) -> Result<Vec<PlannedStep>> {
         let request = api::PlanPlacementRequest { policy: Some(wire::policy_message(policy)) };
         let answer =
-            call!(self, Call::read("placement plan"), request, PlacementServiceClient.plan)?;
+            self.call(Call::read("placement plan"), request, placement_methods::PLAN).await?;
         let planned =
             |step: api::PlannedPlacementStep| PlannedStep { step: step.step, reason: step.reason };
         Ok(answer.steps.into_iter().map(planned).collect())
@@ -107,22 +107,22 @@ impl Client {
     /// Pauses the controller: votes and leadership stay where they are.
     pub async fn placement_pause(&self) -> Result<()> {
         let request = api::PausePlacementRequest {};
-        change!(self, Call::change("placement pause"), request, PlacementServiceClient.pause)
-            .map(drop)
+        let call = Call::change("placement pause");
+        self.change(call, request, placement_methods::PAUSE).await.map(drop)
     }
 
     /// Resumes the controller.
     pub async fn placement_resume(&self) -> Result<()> {
         let request = api::ResumePlacementRequest {};
-        change!(self, Call::change("placement resume"), request, PlacementServiceClient.resume)
-            .map(drop)
+        let call = Call::change("placement resume");
+        self.change(call, request, placement_methods::RESUME).await.map(drop)
     }
 
     /// Returns the last steps of the controller, oldest first.
     pub async fn placement_history(&self) -> Result<Vec<PlacementStep>> {
         let request = api::PlacementHistoryRequest {};
         let answer =
-            call!(self, Call::read("placement history"), request, PlacementServiceClient.history)?;
+            self.call(Call::read("placement history"), request, placement_methods::HISTORY).await?;
         Ok(answer.steps.into_iter().map(step).collect())
     }
 }

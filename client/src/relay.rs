@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use meridian_api::etcdserverpb::kv_methods;
 use meridian_api::etcdserverpb::watch_client::WatchClient;
 pub use meridian_api::etcdserverpb::{RangeRequest, RangeResponse, WatchRequest, WatchResponse};
 use meridian_api::rpc::Channel;
@@ -15,7 +16,6 @@ use tonic::{Request, Streaming};
 
 use crate::connect::{Call, Client, Member};
 use crate::error::{Error, Kind, Result};
-use crate::kv::kv;
 
 /// The code of an agent whose credential the members reject.
 pub const AGENT_CREDENTIAL: &str = "AGENT_CREDENTIAL";
@@ -37,8 +37,7 @@ pub struct RelayedWatch {
 impl Client {
     /// Reads keys.
     pub async fn relay_range(&self, request: RangeRequest) -> Result<RangeResponse> {
-        let send = |channel, request| async move { kv(channel).range(request).await };
-        self.call(Call::hedged_read("range"), request, send).await
+        self.call(Call::hedged_read("range"), request, kv_methods::RANGE).await
     }
 
     /// Opens a stream of watches at a member that has a leader. `progress_interval_ms` replaces the member's interval of progress
@@ -60,7 +59,7 @@ impl Client {
                 opened.map(|opened| opened.map(|responses| (requests, responses)))
             }
         };
-        let opened = self.call_with_details(Call::stream("watch"), (), send).await?;
+        let opened = self.call_with(Call::stream("watch"), (), send).await?;
         let (requests, responses) = opened.message;
         let (member, generation) = (opened.member, opened.generation);
         Ok(RelayedWatch { client: self.clone(), member, generation, requests, responses })

@@ -19,10 +19,10 @@
 //! [`Live`](crate::config::Live) values take part in rollouts by themselves. Programs can count their requests
 //! ([`Client::count_request`]), so that the cluster notices errors.
 
-use meridian_api::v1::rollout_service_client::RolloutServiceClient;
+use meridian_api::v1::rollout_methods;
 
 use self::api::Rollout;
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::Result;
 
 /// The messages of the API.
@@ -42,21 +42,21 @@ fn last_transition(of: &Rollout) -> u64 {
 impl Client {
     /// Starts the rollout of a waiting change. It must have all approvals that committing it needs.
     pub async fn rollout_start(&self, request: api::StartRolloutRequest) -> Result<()> {
-        change!(self, Call::write("rollout start"), request, RolloutServiceClient.start).map(drop)
+        self.change(Call::write("rollout start"), request, rollout_methods::START).await.map(drop)
     }
 
     /// Returns the active rollout of a change, or else the last one.
     pub async fn rollout(&self, change: impl Into<String>) -> Result<Rollout> {
         let change = change.into();
         let request = api::ShowRolloutRequest { change };
-        let answer = call!(self, Call::read("rollout show"), request, RolloutServiceClient.show)?;
+        let answer = self.call(Call::read("rollout show"), request, rollout_methods::SHOW).await?;
         Ok(answer.rollout.unwrap_or_default())
     }
 
     /// Returns all visible rollouts that are active or, with `all`, also those that have ended.
     pub async fn rollouts(&self, all: bool) -> Result<Vec<Rollout>> {
         let request = api::ListRolloutsRequest { all };
-        let answer = call!(self, Call::read("rollout list"), request, RolloutServiceClient.list)?;
+        let answer = self.call(Call::read("rollout list"), request, rollout_methods::LIST).await?;
         Ok(answer.rollouts)
     }
 
@@ -64,7 +64,7 @@ impl Client {
     pub async fn rollout_pause(&self, change: impl Into<String>) -> Result<()> {
         let change = change.into();
         let request = api::PauseRolloutRequest { change };
-        change!(self, Call::write("rollout pause"), request, RolloutServiceClient.pause).map(drop)
+        self.change(Call::write("rollout pause"), request, rollout_methods::PAUSE).await.map(drop)
     }
 
     /// Continues a paused rollout.
@@ -81,7 +81,7 @@ impl Client {
 
     async fn resume_since(&self, change: String, seen_unix_ms: u64) -> Result<()> {
         let request = api::ResumeRolloutRequest { change, seen_unix_ms };
-        change!(self, Call::write("rollout resume"), request, RolloutServiceClient.resume).map(drop)
+        self.change(Call::write("rollout resume"), request, rollout_methods::RESUME).await.map(drop)
     }
 
     /// Approves the next step, if it needs an approval.
@@ -97,21 +97,21 @@ impl Client {
 
     async fn approve_since(&self, change: String, seen_unix_ms: u64) -> Result<()> {
         let request = api::ApproveRolloutRequest { change, seen_unix_ms };
-        change!(self, Call::write("rollout approve"), request, RolloutServiceClient.approve)
-            .map(drop)
+        let call = Call::write("rollout approve");
+        self.change(call, request, rollout_methods::APPROVE).await.map(drop)
     }
 
     /// Aborts a rollout: all instances use the committed values again.
     pub async fn rollout_abort(&self, change: impl Into<String>) -> Result<()> {
         let change = change.into();
         let request = api::AbortRolloutRequest { change };
-        change!(self, Call::write("rollout abort"), request, RolloutServiceClient.abort).map(drop)
+        self.change(Call::write("rollout abort"), request, rollout_methods::ABORT).await.map(drop)
     }
 
     /// Commits the change now, without the remaining steps.
     pub async fn rollout_finish(&self, change: impl Into<String>) -> Result<()> {
         let change = change.into();
         let request = api::FinishRolloutRequest { change };
-        change!(self, Call::write("rollout finish"), request, RolloutServiceClient.finish).map(drop)
+        self.change(Call::write("rollout finish"), request, rollout_methods::FINISH).await.map(drop)
     }
 }

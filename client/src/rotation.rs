@@ -20,9 +20,9 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use meridian_api::v1 as api;
-use meridian_api::v1::rotation_service_client::RotationServiceClient;
+use meridian_api::v1::rotation_methods;
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::time::{optional_time, time};
 
@@ -123,29 +123,31 @@ impl Client {
     ) -> Result<()> {
         let request =
             api::SetRotationRequest { secret: secret.into(), policy: Some(write_policy(policy)) };
-        change!(self, Call::write("rotation set"), request, RotationServiceClient.set).map(drop)
+        self.change(Call::write("rotation set"), request, rotation_methods::SET).await.map(drop)
     }
 
     /// Removes the rotation of a secret. The secret keeps its value.
     pub async fn rotation_remove(&self, secret: impl Into<String>) -> Result<()> {
         let secret = secret.into();
         let request = api::RemoveRotationRequest { secret };
-        change!(self, Call::write("rotation remove"), request, RotationServiceClient.remove)
-            .map(drop)
+        let call = Call::write("rotation remove");
+        self.change(call, request, rotation_methods::REMOVE).await.map(drop)
     }
 
     /// Returns the rotation of a secret.
     pub async fn rotation(&self, secret: impl Into<String>) -> Result<Rotation> {
         let secret = secret.into();
         let request = api::ShowRotationRequest { secret };
-        let answer = call!(self, Call::read("rotation show"), request, RotationServiceClient.show)?;
+        let answer =
+            self.call(Call::read("rotation show"), request, rotation_methods::SHOW).await?;
         Ok(read_rotation(answer.rotation.unwrap_or_default()))
     }
 
     /// Returns the rotations of all visible secrets, or only those that need an operator.
     pub async fn rotations(&self, needs_operator: bool) -> Result<Vec<Rotation>> {
         let request = api::ListRotationsRequest { needs_operator };
-        let answer = call!(self, Call::read("rotation list"), request, RotationServiceClient.list)?;
+        let answer =
+            self.call(Call::read("rotation list"), request, rotation_methods::LIST).await?;
         Ok(answer.rotations.into_iter().map(read_rotation).collect())
     }
 
@@ -154,14 +156,14 @@ impl Client {
     pub async fn rotation_run(&self, secret: impl Into<String>, end_grace: bool) -> Result<()> {
         let secret = secret.into();
         let request = api::RunRotationRequest { secret, end_grace };
-        change!(self, Call::write("rotation run"), request, RotationServiceClient.run).map(drop)
+        self.change(Call::write("rotation run"), request, rotation_methods::RUN).await.map(drop)
     }
 
     /// Pauses or resumes the schedule. A rotation in progress is finished.
     pub async fn rotation_pause(&self, secret: impl Into<String>, paused: bool) -> Result<()> {
         let secret = secret.into();
         let request = api::PauseRotationRequest { secret, paused };
-        change!(self, Call::write("rotation pause"), request, RotationServiceClient.pause).map(drop)
+        self.change(Call::write("rotation pause"), request, rotation_methods::PAUSE).await.map(drop)
     }
 
     /// Continues a rotation that needs an operator.
@@ -177,8 +179,8 @@ impl Client {
         };
         let request =
             api::ResolveRotationRequest { secret: secret.into(), resolution: resolution.into() };
-        change!(self, Call::write("rotation resolve"), request, RotationServiceClient.resolve)
-            .map(drop)
+        let call = Call::write("rotation resolve");
+        self.change(call, request, rotation_methods::RESOLVE).await.map(drop)
     }
 
     /// Creates a short-lived account at a target. Returns it with its credential, which nothing stores.
@@ -190,7 +192,7 @@ impl Client {
         let request =
             api::CreateAccountRequest { target: target.into(), ttl_seconds: seconds(ttl) };
         let call = Call::change("rotation account create");
-        let answer = change!(self, call, request, RotationServiceClient.create_account)?;
+        let answer = self.change(call, request, rotation_methods::CREATE_ACCOUNT).await?;
         let account = read_account(answer.account.unwrap_or_default());
         Ok((account, answer.value))
     }
@@ -199,7 +201,7 @@ impl Client {
     pub async fn accounts(&self) -> Result<Vec<ShortLivedAccount>> {
         let call = Call::read("rotation account list");
         let answer =
-            call!(self, call, api::ListAccountsRequest {}, RotationServiceClient.list_accounts)?;
+            self.call(call, api::ListAccountsRequest {}, rotation_methods::LIST_ACCOUNTS).await?;
         Ok(answer.accounts.into_iter().map(read_account).collect())
     }
 
@@ -207,7 +209,7 @@ impl Client {
     pub async fn account_revoke(&self, name: impl Into<String>) -> Result<()> {
         let request = api::RevokeAccountRequest { name: name.into() };
         let call = Call::write("rotation account revoke");
-        change!(self, call, request, RotationServiceClient.revoke_account).map(drop)
+        self.change(call, request, rotation_methods::REVOKE_ACCOUNT).await.map(drop)
     }
 }
 

@@ -17,12 +17,12 @@ use std::time::SystemTime;
 
 use bytes::Bytes;
 use meridian_api::v1 as api;
-use meridian_api::v1::secret_service_client::SecretServiceClient;
+use meridian_api::v1::secret_methods;
 
 pub use meridian_api::v1::PutSecretRequest;
 pub use meridian_secret_value::SecretRow;
 
-use crate::connect::{Call, Client, Destination, call, change};
+use crate::connect::{Call, Client, Destination};
 use crate::error::Result;
 use crate::time::time;
 
@@ -238,27 +238,19 @@ impl Client {
         let (version, revision, environments) = match how {
             Replacement::Put(request) => {
                 let answer =
-                    change!(self, Call::write("secret put"), request, SecretServiceClient.put)?;
+                    self.change(Call::write("secret put"), request, secret_methods::PUT).await?;
                 (answer.version, answer.revision, answer.environments)
             }
             Replacement::Rotate { name, length } => {
                 let request = api::RotateSecretRequest { name, length };
-                let answer = change!(
-                    self,
-                    Call::write("secret rotate"),
-                    request,
-                    SecretServiceClient.rotate
-                )?;
+                let call = Call::write("secret rotate");
+                let answer = self.change(call, request, secret_methods::ROTATE).await?;
                 (answer.version, answer.revision, answer.environments)
             }
             Replacement::Rollback { name, version } => {
                 let request = api::RollbackSecretRequest { name, version };
-                let answer = change!(
-                    self,
-                    Call::write("secret rollback"),
-                    request,
-                    SecretServiceClient.rollback
-                )?;
+                let call = Call::write("secret rollback");
+                let answer = self.change(call, request, secret_methods::ROLLBACK).await?;
                 (answer.version, answer.revision, answer.environments)
             }
         };
@@ -311,14 +303,14 @@ impl Client {
     }
 
     async fn get_secret(&self, request: api::GetSecretRequest) -> Result<SecretValue> {
-        let answer = call!(self, Call::read("secret get"), request, SecretServiceClient.get)?;
+        let answer = self.call(Call::read("secret get"), request, secret_methods::GET).await?;
         Ok(SecretValue { value: answer.value, version: answer.version, name: answer.name })
     }
 
     /// Returns the versions of a secret without their values, and the documents that refer to it.
     pub async fn secret_show(&self, name: impl Into<String>) -> Result<SecretDescription> {
         let request = api::ShowSecretRequest { name: name.into() };
-        let answer = call!(self, Call::read("secret show"), request, SecretServiceClient.show)?;
+        let answer = self.call(Call::read("secret show"), request, secret_methods::SHOW).await?;
         Ok(SecretDescription {
             secret: secret(answer.secret.unwrap_or_default()),
             used_by: answer.used_by,
@@ -329,7 +321,7 @@ impl Client {
     pub async fn secrets(&self, application: impl Into<String>) -> Result<Vec<Secret>> {
         let application = application.into();
         let request = api::ListSecretsRequest { application };
-        let answer = call!(self, Call::read("secret list"), request, SecretServiceClient.list)?;
+        let answer = self.call(Call::read("secret list"), request, secret_methods::LIST).await?;
         Ok(answer.secrets.into_iter().map(secret).collect())
     }
 
@@ -355,7 +347,7 @@ impl Client {
     pub async fn secret_delete(&self, name: impl Into<String>) -> Result<i64> {
         let request = api::DeleteSecretRequest { name: name.into() };
         let answer =
-            change!(self, Call::write("secret delete"), request, SecretServiceClient.delete)?;
+            self.change(Call::write("secret delete"), request, secret_methods::DELETE).await?;
         Ok(answer.revision)
     }
 
@@ -381,7 +373,7 @@ impl Client {
     ) -> Result<Tokens> {
         let request = api::TokenizeRequest { name: kind.into(), mode: mode.into(), values };
         let call = Call::change("secret tokenize");
-        let answer = call!(self, call, request, SecretServiceClient.tokenize)?;
+        let answer = self.call(call, request, secret_methods::TOKENIZE).await?;
         Ok(Tokens { tokens: answer.tokens, key: answer.key })
     }
 
@@ -413,7 +405,7 @@ impl Client {
             masked,
         };
         let call = Call::read("secret detokenize");
-        Ok(call!(self, call, request, SecretServiceClient.detokenize)?.values)
+        Ok(self.call(call, request, secret_methods::DETOKENIZE).await?.values)
     }
 
     /// Replaces up to 256 tokens by new ones with the present key. The caller does not see the values.
@@ -430,14 +422,14 @@ impl Client {
             key: tokens.key,
         };
         let call = Call::change("secret retokenize");
-        let answer = call!(self, call, request, SecretServiceClient.retokenize)?;
+        let answer = self.call(call, request, secret_methods::RETOKENIZE).await?;
         Ok(Tokens { tokens: answer.tokens, key: answer.key })
     }
 
     /// Returns what callers see who may read masked values only. Values that are not listed are masked completely.
     pub async fn secret_masks(&self) -> Result<Vec<SecretMask>> {
         let call = Call::read("secret mask");
-        let answer = call!(self, call, api::SecretMasksRequest {}, SecretServiceClient.masks)?;
+        let answer = self.call(call, api::SecretMasksRequest {}, secret_methods::MASKS).await?;
         let mask = |mask: api::SecretMask| SecretMask {
             name: mask.name,
             is_for_tokens: mask.tokens,
@@ -456,7 +448,7 @@ impl Client {
             }),
         };
         let call = Call::write("secret mask");
-        change!(self, call, request, SecretServiceClient.set_mask).map(drop)
+        self.change(call, request, secret_methods::SET_MASK).await.map(drop)
     }
 
     /// Replaces the values of a secret by references in the history of changes. Returns the number of changes, and the documents
@@ -467,7 +459,7 @@ impl Client {
     ) -> Result<(u64, Vec<String>)> {
         let request = api::CleanHistoryRequest { name: name.into() };
         let call = Call::change("secret clean-history");
-        let answer = change!(self, call, request, SecretServiceClient.clean_history)?;
+        let answer = self.change(call, request, secret_methods::CLEAN_HISTORY).await?;
         Ok((answer.changes, answer.documents))
     }
 
@@ -476,7 +468,7 @@ impl Client {
     pub async fn secret_detection(&self) -> Result<Vec<(String, String)>> {
         let call = Call::read("secret detection");
         let answer =
-            call!(self, call, api::SecretDetectionRequest {}, SecretServiceClient.detection)?;
+            self.call(call, api::SecretDetectionRequest {}, secret_methods::DETECTION).await?;
         let settings = answer.settings.into_iter();
         Ok(settings.map(|one| (one.environment, one.mode)).collect())
     }
@@ -491,13 +483,13 @@ impl Client {
         let request =
             api::SetSecretDetectionRequest { environment: environment.into(), mode: mode.into() };
         let call = Call::write("secret detection");
-        change!(self, call, request, SecretServiceClient.set_detection).map(drop)
+        self.change(call, request, secret_methods::SET_DETECTION).await.map(drop)
     }
 
     /// Returns the keys of the tenant that encrypt its secrets.
     pub async fn secret_keys(&self) -> Result<SecretKeys> {
         let call = Call::read("secret key show");
-        let answer = call!(self, call, api::SecretKeysRequest {}, SecretServiceClient.keys)?;
+        let answer = self.call(call, api::SecretKeysRequest {}, secret_methods::KEYS).await?;
         let key = |key: api::SecretDataKey| SecretKey {
             number: key.number,
             purpose: key.purpose,
@@ -515,7 +507,7 @@ impl Client {
     pub async fn secret_keys_rotate(&self) -> Result<RotatedSecretKeys> {
         let call = Call::change("secret key rotate");
         let request = api::RotateSecretKeysRequest { tokens: false };
-        let answer = change!(self, call, request, SecretServiceClient.rotate_keys)?;
+        let answer = self.change(call, request, secret_methods::ROTATE_KEYS).await?;
         Ok(RotatedSecretKeys {
             key: answer.key,
             resealed: answer.resealed,
@@ -527,14 +519,14 @@ impl Client {
     pub async fn token_key_rotate(&self) -> Result<u32> {
         let call = Call::change("secret key rotate");
         let request = api::RotateSecretKeysRequest { tokens: true };
-        Ok(change!(self, call, request, SecretServiceClient.rotate_keys)?.key)
+        Ok(self.change(call, request, secret_methods::ROTATE_KEYS).await?.key)
     }
 
     /// Destroys a former key for tokens. Tokens with the mode `format` and this key cannot be resolved any more.
     pub async fn token_key_destroy(&self, key: u32) -> Result<()> {
         let call = Call::change("secret key destroy-token-key");
         let request = api::DestroyTokenKeyRequest { key };
-        change!(self, call, request, SecretServiceClient.destroy_token_key).map(drop)
+        self.change(call, request, secret_methods::DESTROY_TOKEN_KEY).await.map(drop)
     }
 
     /// Locks the secrets of the tenant with keys of 32 random bytes, of which each can open them. Without keys, the cluster can
@@ -542,7 +534,7 @@ impl Client {
     pub async fn secret_keys_lock(&self, keys: Vec<Bytes>) -> Result<()> {
         let call = Call::change("secret key lock");
         let request = api::LockSecretKeysRequest { keys };
-        change!(self, call, request, SecretServiceClient.lock_keys).map(drop)
+        self.change(call, request, secret_methods::LOCK_KEYS).await.map(drop)
     }
 
     /// Gives one member a key with which the tenant locked its secrets. The member keeps it until it stops.
@@ -550,8 +542,8 @@ impl Client {
         const OPERATION: &str = "secret key unlock";
         let to = Destination::Member(self.member_at(OPERATION, endpoint)?);
         let request = api::UnlockSecretKeysRequest { key };
-        call!(self, Call::read(OPERATION).to(to), request, SecretServiceClient.unlock_keys)
-            .map(drop)
+        let call = Call::read(OPERATION).to(to);
+        self.call(call, request, secret_methods::UNLOCK_KEYS).await.map(drop)
     }
 
     /// Writes the secrets of a backup into a tenant without secrets, as they are stored: sealed, with the encrypted keys.
@@ -570,7 +562,7 @@ impl Client {
             rows: rows.into_iter().map(row).collect(),
         };
         let call = Call::change("tenant restore");
-        change!(self, call, request, SecretServiceClient.restore).map(drop)
+        self.change(call, request, secret_methods::RESTORE).await.map(drop)
     }
 
     /// Destroys the keys of the tenant `tenant`: nobody can read its secrets any more. Returns their number.
@@ -578,7 +570,7 @@ impl Client {
         let tenant = tenant.into();
         let request = api::DestroySecretKeysRequest { tenant };
         let call = Call::change("secret key destroy");
-        Ok(change!(self, call, request, SecretServiceClient.destroy_keys)?.secrets)
+        Ok(self.change(call, request, secret_methods::DESTROY_KEYS).await?.secrets)
     }
 }
 

@@ -25,12 +25,12 @@ use bytes::Bytes;
 use meridian_api::SEGMENT_CHUNKS_MAX as CHUNKS_MAX;
 use meridian_api::v1 as api;
 use meridian_api::v1::config_edit::Edit;
-use meridian_api::v1::segment_service_client::SegmentServiceClient;
+use meridian_api::v1::segment_methods;
 use meridian_flags::DOCUMENT;
 use meridian_flags::hashed_keys::{Chunk, Sum, chunk_sums};
 pub use meridian_flags::{HashedKeys, StoredKeys};
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::{Error, Kind, Result};
 
 const OPERATION: &str = "segment keys";
@@ -67,7 +67,7 @@ impl Client {
         &self,
         request: api::ReadSegmentKeysRequest,
     ) -> Result<api::ReadSegmentKeysResponse> {
-        call!(self, Call::read(OPERATION), request, SegmentServiceClient.read)
+        self.call(Call::read(OPERATION), request, segment_methods::READ).await
     }
 }
 
@@ -155,7 +155,7 @@ impl SegmentKeys {
             search,
         };
         let answer =
-            call!(self.client, Call::read(OPERATION), request, SegmentServiceClient.check)?;
+            self.client.call(Call::read(OPERATION), request, segment_methods::CHECK).await?;
         Ok(answer.contained)
     }
 
@@ -167,7 +167,7 @@ impl SegmentKeys {
             chunks: vec![],
         };
         let answer =
-            call!(self.client, Call::read(OPERATION), request.clone(), SegmentServiceClient.read)?;
+            self.client.call(Call::read(OPERATION), request.clone(), segment_methods::READ).await?;
         let head = answer.head;
         let mut known = LoadedKeys::of(&self.client).chunks();
         let missing: Vec<Sum> = chunk_sums(&head).filter(|sum| !known.contains_key(sum)).collect();
@@ -175,7 +175,7 @@ impl SegmentKeys {
             let sums = sums.iter().map(|sum| Bytes::copy_from_slice(sum));
             let request = api::ReadSegmentKeysRequest { chunks: sums.collect(), ..request.clone() };
             let answer =
-                call!(self.client, Call::read(OPERATION), request, SegmentServiceClient.read)?;
+                self.client.call(Call::read(OPERATION), request, segment_methods::READ).await?;
             // Copies, so that a chunk does not keep the memory of the whole answer.
             let received = answer.chunks.iter().map(|hashes| Chunk::new(hashes.to_vec()));
             known.extend(received.map(|chunk| (chunk.sum, chunk.hashes)));
@@ -219,7 +219,7 @@ impl SegmentKeys {
                 ..request
             };
             let answer =
-                change!(self.client, Call::write(OPERATION), request, SegmentServiceClient.edit)?;
+                self.client.change(Call::write(OPERATION), request, segment_methods::EDIT).await?;
             added += answer.added;
             removed += answer.removed;
             earlier = std::mem::replace(&mut last, answer.keys);

@@ -13,9 +13,9 @@
 use std::time::{Duration, SystemTime};
 
 use meridian_api::v1 as api;
-use meridian_api::v1::service_level_service_client::ServiceLevelServiceClient;
+use meridian_api::v1::service_level_methods;
 
-use crate::connect::{Call, Client, call};
+use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::time::{optional_time, time};
 
@@ -223,7 +223,7 @@ impl Client {
     pub async fn service_levels(&self, application: impl Into<String>) -> Result<ServiceLevels> {
         let request = api::ListServiceLevelsRequest { application: application.into() };
         let call = Call::read("slo list");
-        let answer = call!(self, call, request, ServiceLevelServiceClient.list)?;
+        let answer = self.call(call, request, service_level_methods::LIST).await?;
         Ok(ServiceLevels {
             levels: answer.service_levels.into_iter().map(read_level).collect(),
             problems: answer.problems,
@@ -234,7 +234,7 @@ impl Client {
     pub async fn service_level(&self, name: impl Into<String>) -> Result<ServiceLevelDetails> {
         let request = api::ShowServiceLevelRequest { name: name.into() };
         let call = Call::read("slo show");
-        let answer = call!(self, call, request, ServiceLevelServiceClient.show)?;
+        let answer = self.call(call, request, service_level_methods::SHOW).await?;
         let alerts = answer.alerts.into_iter().map(|alert| ServiceLevelAlert {
             severity: alert.severity,
             rate: alert.rate,
@@ -271,7 +271,7 @@ impl Client {
     ) -> Result<(Vec<KeyFigure>, Vec<String>)> {
         let request = api::ListKeyFiguresRequest { application: application.into() };
         let call = Call::read("slo kpi");
-        let answer = call!(self, call, request, ServiceLevelServiceClient.list_key_figures)?;
+        let answer = self.call(call, request, service_level_methods::LIST_KEY_FIGURES).await?;
         let figures = answer.figures.into_iter().map(|figure| KeyFigure {
             application: figure.application,
             environment: figure.environment,
@@ -295,7 +295,7 @@ impl Client {
             format: query.format,
         };
         let call = Call::read("slo report");
-        let answer = call!(self, call, request, ServiceLevelServiceClient.get_report)?;
+        let answer = self.call(call, request, service_level_methods::GET_REPORT).await?;
         let results = answer.results.into_iter().map(|result| ServiceLevelResult {
             tenant: result.tenant,
             is_deleted: result.deleted_unix_ms > 0,

@@ -11,13 +11,13 @@
 use std::time::{Duration, SystemTime};
 
 use meridian_api::v1 as api;
-use meridian_api::v1::subject_service_client::SubjectServiceClient;
+use meridian_api::v1::subject_methods;
 use meridian_audit::note;
 use meridian_audit::signed::erasure::{is_about, is_certificate};
 use meridian_audit::verifier_key::{VerifierKey, signers_of_text};
 
 use crate::audit::verify::signature_is_valid;
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::time::time;
 
@@ -106,7 +106,7 @@ impl Client {
     /// Returns the names of all data subjects.
     pub async fn subjects(&self) -> Result<Vec<String>> {
         let request = api::ListSubjectsRequest {};
-        let answer = call!(self, Call::read("subject list"), request, SubjectServiceClient.list)?;
+        let answer = self.call(Call::read("subject list"), request, subject_methods::LIST).await?;
         Ok(answer.subjects)
     }
 
@@ -114,7 +114,7 @@ impl Client {
     pub async fn subject_secrets(&self, subject: impl Into<String>) -> Result<Vec<String>> {
         let subject = subject.into();
         let request = api::ShowSubjectRequest { subject };
-        let answer = call!(self, Call::read("subject show"), request, SubjectServiceClient.show)?;
+        let answer = self.call(Call::read("subject show"), request, subject_methods::SHOW).await?;
         Ok(answer.secrets)
     }
 
@@ -123,7 +123,7 @@ impl Client {
         let subject = subject.into();
         let request = api::EraseSubjectRequest { subject };
         let call = Call::change("subject erase").within(ERASE_TIMEOUT);
-        let answer = change!(self, call, request, SubjectServiceClient.erase)?;
+        let answer = self.change(call, request, subject_methods::ERASE).await?;
         Ok(certificate(answer.certificate))
     }
 
@@ -140,7 +140,7 @@ impl Client {
             wait_seconds: wait.map(|wait| wait.as_secs()),
         };
         let call = Call::change("tenant shred");
-        let answer = change!(self, call, request, SubjectServiceClient.shred_tenant)?;
+        let answer = self.change(call, request, subject_methods::SHRED_TENANT).await?;
         Ok(shred(answer.shred.unwrap_or_default()))
     }
 
@@ -154,7 +154,7 @@ impl Client {
         let request =
             api::ConfirmShredRequest { tenant: tenant.into(), wait_seconds: wait.as_secs() };
         let call = Call::change("tenant shred").within(ERASE_TIMEOUT);
-        let answer = change!(self, call, request, SubjectServiceClient.confirm_shred)?;
+        let answer = self.change(call, request, subject_methods::CONFIRM_SHRED).await?;
         let issued = answer.certificate.map(|issued| certificate(Some(issued)));
         Ok((answer.shred.map(shred), issued))
     }
@@ -162,16 +162,14 @@ impl Client {
     /// Cancels the deletion of the tenant's data, as long as it has not begun.
     pub async fn tenant_shred_cancel(&self) -> Result<()> {
         let call = Call::change("tenant shred");
-        let answer =
-            change!(self, call, api::CancelShredRequest {}, SubjectServiceClient.cancel_shred);
-        answer.map(drop)
+        self.change(call, api::CancelShredRequest {}, subject_methods::CANCEL_SHRED).await.map(drop)
     }
 
     /// Returns the requested deletion of the tenant's data.
     pub async fn tenant_scheduled_shred(&self) -> Result<Option<Shred>> {
         let call = Call::read("tenant shred");
-        let answer =
-            call!(self, call, api::ScheduledShredRequest {}, SubjectServiceClient.scheduled_shred)?;
+        let request = api::ScheduledShredRequest {};
+        let answer = self.call(call, request, subject_methods::SCHEDULED_SHRED).await?;
         Ok(answer.shred.map(shred))
     }
 
@@ -179,13 +177,14 @@ impl Client {
     pub async fn tenant_protect(&self, is_protected: bool) -> Result<()> {
         let request = api::ProtectTenantRequest { protected: is_protected };
         let call = Call::change("tenant protect");
-        change!(self, call, request, SubjectServiceClient.protect_tenant).map(drop)
+        self.change(call, request, subject_methods::PROTECT_TENANT).await.map(drop)
     }
 
     /// Returns the newest erasures, newest first.
     pub async fn erasures(&self) -> Result<Vec<Erasure>> {
         let call = Call::read("subject certificates");
-        let answer = call!(self, call, api::ListErasuresRequest {}, SubjectServiceClient.erasures)?;
+        let answer =
+            self.call(call, api::ListErasuresRequest {}, subject_methods::ERASURES).await?;
         let erasure = |erasure: api::Erasure| Erasure {
             number: erasure.number,
             is_tenant: erasure.tenant,
@@ -205,7 +204,7 @@ impl Client {
     ) -> Result<ErasureCertificate> {
         let request = api::ErasureCertificateRequest { number, purge };
         let call = Call::change("subject certificate").within(ERASE_TIMEOUT);
-        let answer = call!(self, call, request, SubjectServiceClient.certificate)?;
+        let answer = self.call(call, request, subject_methods::CERTIFICATE).await?;
         Ok(certificate(answer.certificate))
     }
 }

@@ -4,7 +4,7 @@ use std::time::SystemTime;
 
 use bytes::Bytes;
 use meridian_api::v1 as api;
-use meridian_api::v1::tenant_service_client::TenantServiceClient;
+use meridian_api::v1::tenant_methods;
 use meridian_core::tenant::{Quota, Retention, Usage};
 
 use crate::connect::{Call, Client};
@@ -86,11 +86,8 @@ impl Client {
             retention: Some(retention_to_wire(retention)),
             administrator: administrator.to_owned(),
         };
-        let send = |channel, request| async move {
-            TenantServiceClient::new(channel).create(request).await
-        };
-        let answer = self.call(Call::write("tenant create"), request, send).await?;
-        self.record_change(answer.revision);
+        let answer =
+            self.change(Call::write("tenant create"), request, tenant_methods::CREATE).await?;
         tenant("tenant create", answer.tenant)
     }
 
@@ -108,13 +105,8 @@ impl Client {
 
     /// Lists the tenants, each with what it stores beside its live keys.
     pub async fn tenants_with_sizes(&self) -> Result<Vec<(Tenant, TenantSizes)>> {
-        let send = |channel, request| async move {
-            TenantServiceClient::new(channel)
-                .max_decoding_message_size(usize::MAX)
-                .list(request)
-                .await
-        };
-        let answer = self.call(Call::read("tenant list"), api::ListTenantsRequest {}, send).await?;
+        let call = Call::read("tenant list");
+        let answer = self.call(call, api::ListTenantsRequest {}, tenant_methods::LIST).await?;
         answer.tenants.into_iter().map(|t| with_sizes("tenant list", Some(t))).collect()
     }
 
@@ -132,9 +124,7 @@ impl Client {
     /// Returns a tenant, and what it stores beside its live keys.
     pub async fn tenant_with_sizes(&self, name: &str) -> Result<(Tenant, TenantSizes)> {
         let request = api::GetTenantRequest { name: name.to_owned() };
-        let send =
-            |channel, request| async move { TenantServiceClient::new(channel).get(request).await };
-        let answer = self.call(Call::read("tenant show"), request, send).await?;
+        let answer = self.call(Call::read("tenant show"), request, tenant_methods::GET).await?;
         with_sizes("tenant show", answer.tenant)
     }
 
@@ -150,23 +140,15 @@ impl Client {
             quota: quota.map(quota_to_wire),
             retention: retention.map(retention_to_wire),
         };
-        let send = |channel, request| async move {
-            TenantServiceClient::new(channel).change(request).await
-        };
-        let answer = self.call(Call::write("tenant change"), request, send).await?;
-        self.record_change(answer.revision);
+        let answer =
+            self.change(Call::write("tenant change"), request, tenant_methods::CHANGE).await?;
         tenant("tenant change", answer.tenant)
     }
 
     /// Deletes a tenant with all its data. This cannot be undone.
     pub async fn tenant_delete(&self, name: &str) -> Result<()> {
         let request = api::DeleteTenantRequest { name: name.to_owned() };
-        let send = |channel, request| async move {
-            TenantServiceClient::new(channel).delete(request).await
-        };
-        let answer = self.call(Call::write("tenant delete"), request, send).await?;
-        self.record_change(answer.revision);
-        Ok(())
+        self.change(Call::write("tenant delete"), request, tenant_methods::DELETE).await.map(drop)
     }
 
     /// Exchanges the keys and the configuration of two tenants in one step, for example after one of them was restored
@@ -218,9 +200,7 @@ impl Client {
             key_end: part.key_end,
             only_compare,
         };
-        let send =
-            |channel, request| async move { TenantServiceClient::new(channel).swap(request).await };
-        self.call(Call::write("tenant swap"), request, send).await
+        self.call(Call::write("tenant swap"), request, tenant_methods::SWAP).await
     }
 }
 

@@ -6,6 +6,8 @@
 //!
 //! Fields with passwords, tokens and secrets have the option `debug_redact`. `Debug` does not print them.
 
+#[path = "build/methods.rs"]
+mod methods;
 #[path = "build/redacted.rs"]
 mod redacted;
 #[path = "build/services.rs"]
@@ -32,6 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
     fs::write(out.join("descriptors.bin"), descriptors)?;
     fs::write(out.join("documented.bin"), documented)?;
+    fs::write(out.join("revisions.rs"), methods::revisions(&compiler.descriptor_pool()))?;
     fs::write(out.join("methods.rs"), services::method_list(&compiler.descriptor_pool()))?;
 
     let redacted = redacted::messages(&compiler.descriptor_pool());

@@ -16,6 +16,7 @@ pub mod verify;
 use bytes::Bytes;
 use meridian_api::hashes as convert;
 use meridian_api::v1 as api;
+use meridian_api::v1::audit_methods;
 use meridian_api::v1::audit_service_client::AuditServiceClient;
 use meridian_audit::proof::{root_from_inclusion, verify_consistency};
 use meridian_audit::record::Record;
@@ -27,7 +28,7 @@ pub use meridian_audit::checkpoint::Checkpoint;
 pub use meridian_audit::verifier_key::VerifierKey;
 pub use tail::Tail;
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::{Error, Kind, Result};
 use crate::retry::Effect;
 
@@ -179,7 +180,7 @@ impl Client {
     /// true; pages before that may be empty.
     pub async fn audit_search(&self, search: &Search) -> Result<Page> {
         const OPERATION: &str = "audit search";
-        let page = call!(self, Call::read(OPERATION), search.clone(), AuditServiceClient.search)?;
+        let page = self.call(Call::read(OPERATION), search.clone(), audit_methods::SEARCH).await?;
         Ok(Page {
             entries: entries(OPERATION, page.entries)?,
             cursor: page.cursor,
@@ -199,7 +200,7 @@ impl Client {
     ) -> Result<InclusionProof> {
         const OPERATION: &str = "audit prove";
         let request = api::AuditProveRequest { index, size, cluster };
-        let proof = call!(self, Call::read(OPERATION), request, AuditServiceClient.prove)?;
+        let proof = self.call(Call::read(OPERATION), request, audit_methods::PROVE).await?;
         Ok(InclusionProof {
             index: proof.index,
             size: proof.size,
@@ -216,7 +217,7 @@ impl Client {
     pub async fn audit_grown(&self, from: u64, to: u64, cluster: bool) -> Result<ConsistencyProof> {
         const OPERATION: &str = "audit consistency";
         let request = api::AuditConsistencyRequest { from, to, cluster };
-        let proof = call!(self, Call::read(OPERATION), request, AuditServiceClient.consistency)?;
+        let proof = self.call(Call::read(OPERATION), request, audit_methods::CONSISTENCY).await?;
         Ok(ConsistencyProof {
             from: proof.from,
             to: proof.to,
@@ -229,7 +230,8 @@ impl Client {
     pub async fn audit_checkpoints(&self, from: u64, cluster: bool) -> Result<TrailState> {
         const OPERATION: &str = "audit checkpoints";
         let request = api::AuditCheckpointsRequest { from, cluster };
-        let response = call!(self, Call::read(OPERATION), request, AuditServiceClient.checkpoints)?;
+        let response =
+            self.call(Call::read(OPERATION), request, audit_methods::CHECKPOINTS).await?;
         Ok(TrailState {
             origin: response.origin,
             size: response.size,
@@ -260,14 +262,14 @@ impl Client {
     /// body.
     pub async fn audit_prune(&self, before: u64, cluster: bool) -> Result<u64> {
         let request = api::AuditPruneRequest { before, cluster };
-        let pruned = change!(self, Call::write("audit prune"), request, AuditServiceClient.prune)?;
+        let pruned = self.change(Call::write("audit prune"), request, audit_methods::PRUNE).await?;
         Ok(pruned.oldest)
     }
 
     /// Returns the gaps of the audit trail and the records that are not replicated yet.
     pub async fn audit_gaps(&self, cluster: bool) -> Result<api::AuditGapsResponse> {
         let request = api::AuditGapsRequest { cluster };
-        call!(self, Call::read("audit gaps"), request, AuditServiceClient.gaps)
+        self.call(Call::read("audit gaps"), request, audit_methods::GAPS).await
     }
 
     /// Opens a stream at the first member that accepts it. Returns it with the URL of the member and the generation of its

@@ -365,7 +365,7 @@ impl Shared {
                 service.max_decoding_message_size(usize::MAX).watch_documents(request).await
             }
         };
-        let opened = self.client.call_with_details(Call::stream(OPERATION), request, send).await;
+        let opened = self.client.call_with(Call::stream(OPERATION), request, send).await;
         opened.map_err(explain_old_version)
     }
 

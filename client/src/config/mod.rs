@@ -25,13 +25,11 @@ pub use watch::ConfigWatch;
 
 use std::time::Duration;
 
-use meridian_api::v1::change_service_client::ChangeServiceClient;
-use meridian_api::v1::config_service_client::ConfigServiceClient;
-use meridian_api::v1::drift_service_client::DriftServiceClient;
-use meridian_api::v1::instance_service_client::InstanceServiceClient;
-use meridian_api::v1::schema_service_client::SchemaServiceClient;
+use meridian_api::v1::{
+    change_methods, config_methods, drift_methods, instance_methods, schema_methods,
+};
 
-use crate::connect::{Call, Client, calls, change};
+use crate::connect::{Call, Client, calls};
 use crate::error::Result;
 
 /// Why a watch has no document, for people. `problem` is the code of the response.
@@ -116,14 +114,8 @@ impl Client {
         request: api::GetConfigRequest,
         age: Duration,
     ) -> Result<api::GetConfigResponse> {
-        let send = |channel, request| async move {
-            ConfigServiceClient::new(channel)
-                .max_decoding_message_size(usize::MAX)
-                .get(request)
-                .await
-        };
         let call = Call::hedged_read("config get").staleness_max(Some(age));
-        self.call(call, request, send).await
+        self.call(call, request, config_methods::GET).await
     }
 }
 
@@ -135,7 +127,7 @@ impl Client {
         request: api::RebaseChangeRequest,
     ) -> Result<api::RebaseChangeResponse> {
         let call = Call::planned_write("change rebase");
-        change!(self, call, request, ChangeServiceClient.rebase)?;
+        self.change(call, request, change_methods::REBASE).await?;
         Ok(api::RebaseChangeResponse {})
     }
 
@@ -145,7 +137,7 @@ impl Client {
         request: api::ApproveChangeRequest,
     ) -> Result<api::ApproveChangeResponse> {
         let call = Call::write("change approve");
-        change!(self, call, request, ChangeServiceClient.approve)?;
+        self.change(call, request, change_methods::APPROVE).await?;
         Ok(api::ApproveChangeResponse {})
     }
 
@@ -155,76 +147,76 @@ impl Client {
         request: api::WithdrawChangeRequest,
     ) -> Result<api::WithdrawChangeResponse> {
         let call = Call::write("change withdraw");
-        change!(self, call, request, ChangeServiceClient.withdraw)?;
+        self.change(call, request, change_methods::WITHDRAW).await?;
         Ok(api::WithdrawChangeResponse {})
     }
 }
 
 calls! {
     /// Returns an effective document.
-    config_get(GetConfigRequest) -> GetConfigResponse = ConfigServiceClient.get hedged_read "config get";
+    config_get(GetConfigRequest) -> GetConfigResponse = config_methods::GET hedged_read "config get";
     /// Returns an effective document with every value masked, for callers with the permission `read_masked`.
-    config_get_masked(GetConfigRequest) -> GetConfigResponse = ConfigServiceClient.get_masked read "config get";
+    config_get_masked(GetConfigRequest) -> GetConfigResponse = config_methods::GET_MASKED read "config get";
     /// Returns the origin of each leaf of an effective document: all, or in pages.
-    config_explain(ExplainConfigRequest) -> ExplainConfigResponse = ConfigServiceClient.explain read "config explain";
+    config_explain(ExplainConfigRequest) -> ExplainConfigResponse = config_methods::EXPLAIN read "config explain";
     /// Returns the content of a layer.
-    config_content(GetContentRequest) -> GetContentResponse = ConfigServiceClient.content read "config content";
+    config_content(GetContentRequest) -> GetContentResponse = config_methods::CONTENT read "config content";
     /// Lists the layers with content.
-    config_documents(ListDocumentsRequest) -> ListDocumentsResponse = ConfigServiceClient.documents read "config list";
+    config_documents(ListDocumentsRequest) -> ListDocumentsResponse = config_methods::DOCUMENTS read "config list";
     /// Lists the documents of all applications, in pages.
-    config_find_documents(FindDocumentsRequest) -> FindDocumentsResponse = ConfigServiceClient.find_documents read "config list";
+    config_find_documents(FindDocumentsRequest) -> FindDocumentsResponse = config_methods::FIND_DOCUMENTS read "config list";
     /// Lists all environments.
-    config_environments(ListEnvironmentsRequest) -> ListEnvironmentsResponse = ConfigServiceClient.environments read "env list";
+    config_environments(ListEnvironmentsRequest) -> ListEnvironmentsResponse = config_methods::ENVIRONMENTS read "env list";
     /// Lists all applications.
-    config_applications(ListApplicationsRequest) -> ListApplicationsResponse = ConfigServiceClient.applications read "app list";
+    config_applications(ListApplicationsRequest) -> ListApplicationsResponse = config_methods::APPLICATIONS read "app list";
     /// Lists all freeze windows.
-    config_freezes(ListFreezesRequest) -> ListFreezesResponse = ConfigServiceClient.freezes read "freeze list";
+    config_freezes(ListFreezesRequest) -> ListFreezesResponse = config_methods::FREEZES read "freeze list";
     /// Lists all labels, which are names of revisions.
-    config_labels(ListLabelsRequest) -> ListLabelsResponse = ConfigServiceClient.labels read "label list";
+    config_labels(ListLabelsRequest) -> ListLabelsResponse = config_methods::LABELS read "label list";
     /// Finds configuration by words.
-    config_search(SearchConfigRequest) -> SearchConfigResponse = ConfigServiceClient.search read "config search";
+    config_search(SearchConfigRequest) -> SearchConfigResponse = config_methods::SEARCH read "config search";
     /// Commits a change immediately.
-    change_commit(CommitChangeRequest) -> CommitChangeResponse = ChangeServiceClient.commit planned_write "change commit";
+    change_commit(CommitChangeRequest) -> CommitChangeResponse = change_methods::COMMIT planned_write "change commit";
     /// Returns the effects of a change without committing it.
-    change_plan(PlanChangeRequest) -> PlanChangeResponse = ChangeServiceClient.plan planned_read "change plan";
+    change_plan(PlanChangeRequest) -> PlanChangeResponse = change_methods::PLAN planned_read "change plan";
     /// Creates a waiting change for approval.
-    change_propose(ProposeChangeRequest) -> ProposeChangeResponse = ChangeServiceClient.propose planned_write "change create";
+    change_propose(ProposeChangeRequest) -> ProposeChangeResponse = change_methods::PROPOSE planned_write "change create";
     /// Commits a waiting change.
-    change_apply(ApplyChangeRequest) -> ApplyChangeResponse = ChangeServiceClient.apply planned_write "change apply";
+    change_apply(ApplyChangeRequest) -> ApplyChangeResponse = change_methods::APPLY planned_write "change apply";
     /// Lists all schemas.
-    schema_list(ListSchemasRequest) -> ListSchemasResponse = SchemaServiceClient.list read "schema list";
+    schema_list(ListSchemasRequest) -> ListSchemasResponse = schema_methods::LIST read "schema list";
     /// Returns a schema.
-    schema_get(GetSchemaRequest) -> GetSchemaResponse = SchemaServiceClient.get read "schema show";
+    schema_get(GetSchemaRequest) -> GetSchemaResponse = schema_methods::GET read "schema show";
     /// Lists the bindings of schemas to documents and keys.
-    schema_bindings(ListBoundRequest) -> ListBoundResponse = SchemaServiceClient.bindings read "schema bindings";
+    schema_bindings(ListBoundRequest) -> ListBoundResponse = schema_methods::BINDINGS read "schema bindings";
     /// Validates a document against a schema.
-    schema_check(CheckSchemaRequest) -> CheckSchemaResponse = SchemaServiceClient.check read "schema validate";
+    schema_check(CheckSchemaRequest) -> CheckSchemaResponse = schema_methods::CHECK read "schema validate";
     /// Lists all waiting changes, the newest ones with their plans.
-    change_waiting_plans(WaitingPlansRequest) -> ListWaitingResponse = ChangeServiceClient.waiting_plans planned_read "change list";
+    change_waiting_plans(WaitingPlansRequest) -> ListWaitingResponse = change_methods::WAITING_PLANS planned_read "change list";
     /// Lists all waiting changes.
-    change_waiting(ListWaitingRequest) -> ListWaitingResponse = ChangeServiceClient.waiting planned_read "change list";
+    change_waiting(ListWaitingRequest) -> ListWaitingResponse = change_methods::WAITING planned_read "change list";
     /// Returns the instances that report what they use, with the state of their documents.
-    instance_list(ListInstancesRequest) -> ListInstancesResponse = InstanceServiceClient.list read "instances list";
+    instance_list(ListInstancesRequest) -> ListInstancesResponse = instance_methods::LIST read "instances list";
     /// Reports which documents an instance uses. Live values report by themselves.
-    instance_report(ReportInstanceRequest) -> ReportInstanceResponse = InstanceServiceClient.report read "instances report";
+    instance_report(ReportInstanceRequest) -> ReportInstanceResponse = instance_methods::REPORT read "instances report";
     /// Compares the documents of two environments.
-    drift_environments(CompareEnvironmentsRequest) -> CompareEnvironmentsResponse = DriftServiceClient.environments read "drift";
+    drift_environments(CompareEnvironmentsRequest) -> CompareEnvironmentsResponse = drift_methods::ENVIRONMENTS read "drift";
     /// Compares the configuration with the result of edits.
-    drift_edits(CompareEditsRequest) -> CompareEditsResponse = DriftServiceClient.edits planned_read "drift";
+    drift_edits(CompareEditsRequest) -> CompareEditsResponse = drift_methods::EDITS planned_read "drift";
     /// Declines a waiting change, with a reason.
-    change_decline(DeclineChangeRequest) -> DeclineChangeResponse = ChangeServiceClient.decline write "change decline";
+    change_decline(DeclineChangeRequest) -> DeclineChangeResponse = change_methods::DECLINE write "change decline";
     /// Comments on a waiting change.
-    change_comment(CommentChangeRequest) -> CommentChangeResponse = ChangeServiceClient.comment write "change comment";
+    change_comment(CommentChangeRequest) -> CommentChangeResponse = change_methods::COMMENT write "change comment";
     /// Returns what a directory of files has applied last.
-    change_applied_files(ListAppliedFilesRequest) -> ListAppliedFilesResponse = ChangeServiceClient.list_applied_files read "apply";
+    change_applied_files(ListAppliedFilesRequest) -> ListAppliedFilesResponse = change_methods::LIST_APPLIED_FILES read "apply";
     /// Returns a page of the uses of exceptions that nobody has reviewed.
-    change_exceptions(ListExceptionsRequest) -> ListExceptionsResponse = ChangeServiceClient.exceptions read "change exceptions";
+    change_exceptions(ListExceptionsRequest) -> ListExceptionsResponse = change_methods::EXCEPTIONS read "change exceptions";
     /// Marks the exception that a change has used as reviewed.
-    change_review(ReviewExceptionRequest) -> ReviewExceptionResponse = ChangeServiceClient.review write "change review";
+    change_review(ReviewExceptionRequest) -> ReviewExceptionResponse = change_methods::REVIEW write "change review";
     /// Finds applied changes by words, without values.
-    change_search(SearchChangesRequest) -> ChangeHistoryResponse = ChangeServiceClient.search read "change history";
+    change_search(SearchChangesRequest) -> ChangeHistoryResponse = change_methods::SEARCH read "change history";
     /// Returns a page of the history of changes, without values.
-    change_history_page(ChangeHistoryPageRequest) -> ChangeHistoryResponse = ChangeServiceClient.history_page read "change history";
+    change_history_page(ChangeHistoryPageRequest) -> ChangeHistoryResponse = change_methods::HISTORY_PAGE read "change history";
     /// Returns the history of changes.
-    change_history(ChangeHistoryRequest) -> ChangeHistoryResponse = ChangeServiceClient.history read "change history";
+    change_history(ChangeHistoryRequest) -> ChangeHistoryResponse = change_methods::HISTORY read "change history";
 }

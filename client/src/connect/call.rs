@@ -175,7 +175,7 @@ impl Call {
     }
 
     /// The error of the call if it ends with the status of a member.
-    fn error(&self, status: Status, member: &Member, maybe_applied: bool) -> Error {
+    pub(super) fn error(&self, status: Status, member: &Member, maybe_applied: bool) -> Error {
         let url = Some(member.url().clone());
         let error = Error::from_status(self.operation, status, self.effect, url);
         with_outcome(error, maybe_applied)
@@ -192,19 +192,9 @@ impl Client {
         client
     }
 
-    /// Executes a call. Calls `send` once for each attempt.
-    pub(crate) async fn call<Q, A, F, R>(&self, call: Call, request: Q, send: F) -> Result<A>
-    where
-        Q: Clone + Send + Sync,
-        A: Send + 'static,
-        F: Fn(Channel, Request<Q>) -> R + Sync,
-        R: Future<Output = std::result::Result<Response<A>, Status>> + Send,
-    {
-        Ok(self.call_with_details(call, request, send).await?.message)
-    }
-
-    /// Like [`Client::call`]. Also returns the data in the headers of the response.
-    pub(crate) async fn call_with_details<Q, A, F, R>(
+    /// Executes a call, with one `send` for each attempt. It is compiled for each `send`:
+    /// use it for what [`Client::call`] cannot do, such as streams and additional metadata.
+    pub(crate) async fn call_with<Q, A, F, R>(
         &self,
         call: Call,
         request: Q,

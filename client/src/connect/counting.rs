@@ -15,13 +15,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use meridian_api::v1::service_level_service_client::ServiceLevelServiceClient;
-use meridian_api::v1::{CountRequestsRequest, CountRequestsResponse, CountedSpan, RequestCounts};
+use meridian_api::v1::{
+    CountRequestsRequest, CountRequestsResponse, CountedSpan, RequestCounts, service_level_methods,
+};
 use meridian_instance::latency::{MINUTES_MAX, class_of};
 use tokio_util::sync::CancellationToken;
 
 use super::call::Destination;
-use super::methods::call;
 use super::pool::ServerKind;
 use super::{Call, Client, Member, WeakClient};
 use crate::error::{Error, Kind, Result};
@@ -280,7 +280,7 @@ async fn report(client: &Client) -> Duration {
         return INTERVAL;
     };
     let call = Call::read("count requests").to(Destination::Member(Arc::clone(&report.member)));
-    let sent = call!(client, call, request, ServiceLevelServiceClient.count_requests);
+    let sent = client.call(call, request, service_level_methods::COUNT_REQUESTS).await;
     counting.settle(report, sent)
 }
 

@@ -40,7 +40,7 @@ impl Client {
         body: Bytes,
     ) -> Result<http::Response<Bytes>> {
         let request = Forwarded { method, path: path.to_owned(), body, process: 0 };
-        self.call(Call::read("http"), request, send).await
+        Ok(self.call_with(Call::read("http"), request, send).await?.message)
     }
 
     /// Like [`Client::http_request`], for the report of a process: see [`Client::instance_report_of`].
@@ -51,13 +51,13 @@ impl Client {
         body: Bytes,
     ) -> Result<http::Response<Bytes>> {
         let request = Forwarded { method: Method::PUT, path: path.to_owned(), body, process };
-        self.call(Call::read("http"), request, send).await
+        Ok(self.call_with(Call::read("http"), request, send).await?.message)
     }
 
     /// Like [`Client::http_request`], for a `POST` that must not count twice. It is repeated only if it had no effect.
     pub async fn http_post_once(&self, path: &str, body: Bytes) -> Result<http::Response<Bytes>> {
         let request = Forwarded { method: Method::POST, path: path.to_owned(), body, process: 0 };
-        self.call(Call::change("http").within(ONCE_TIMEOUT), request, send).await
+        Ok(self.call_with(Call::change("http").within(ONCE_TIMEOUT), request, send).await?.message)
     }
 }
 

@@ -1,42 +1,74 @@
-//! How the methods of [`Client`](crate::Client) call a service.
+//! How the methods of [`Client`] call a service.
 //!
-//! A new method takes and returns the messages of the API, and is one line of [`calls!`]. Methods with other types convert them around
-//! [`call!`] or [`change!`].
+//! A new method takes and returns the messages of the API, and is one line of [`calls!`]. Methods
+//! with other types convert them around [`Client::call`] or [`Client::change`]. Only encoding and
+//! decoding are compiled for each method.
 
-/// Sends a request to a method: `call!(client, Call::read("alert list"), request, AlertServiceClient.list)`.
-macro_rules! call {
-    ($client:expr, $call:expr, $request:expr, $service:ident.$method:ident) => {{
-        let send = |channel, request| async move {
-            $service::new(channel).max_decoding_message_size(usize::MAX).$method(request).await
-        };
-        $client.call($call, $request, send).await
-    }};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use meridian_api::rpc::method::{self, EncodedRequest, HasRevision, Unary};
+use prost::Message;
+
+use super::{Answered, Call, Client};
+use crate::error::Result;
+
+impl Client {
+    /// Calls a method, with as many attempts as `call` allows.
+    pub(crate) async fn call<Q: Message, A: Message + Default>(
+        &self,
+        call: Call,
+        request: Q,
+        method: Unary<Q, A>,
+    ) -> Result<A> {
+        self.call_encoded(&call, method.encode(request)).await?.decode(&call, &method)
+    }
+
+    /// Like [`Client::call`]. Also keeps the revision for [`Client::last_revision`].
+    pub(crate) async fn change<Q: Message, A: Message + Default + HasRevision>(
+        &self,
+        call: Call,
+        request: Q,
+        method: Unary<Q, A>,
+    ) -> Result<A> {
+        let answer = self.call_encoded(&call, method.encode(request)).await?;
+        let answer = answer.decode(&call, &method)?;
+        self.record_change(answer.revision());
+        Ok(answer)
+    }
+
+    /// The part of a call that is the same for all methods.
+    pub(crate) fn call_encoded(
+        &self,
+        call: &Call,
+        request: EncodedRequest,
+    ) -> BoxFuture<'_, Result<Answered<Bytes>>> {
+        Box::pin(self.call_with(call.clone(), request, method::send))
+    }
 }
-pub(crate) use call;
 
-/// As [`call!`], for methods whose response has the revision of a change. [`Client::last_revision`](crate::Client::last_revision)
-/// returns it.
-macro_rules! change {
-    ($client:expr, $($arguments:tt)*) => {{
-        let answer = $crate::connect::call!($client, $($arguments)*);
-        answer.inspect(|answer| $client.record_change(answer.revision))
-    }};
+impl Answered<Bytes> {
+    pub(crate) fn decode<Q: Message, A: Message + Default>(
+        self,
+        call: &Call,
+        method: &Unary<Q, A>,
+    ) -> Result<A> {
+        method.decode(self.message).map_err(|status| call.error(status, &self.member, false))
+    }
 }
-pub(crate) use change;
 
-/// Declares methods of `Client`: request, response, service, method, constructor of [`Call`](super::Call), and the name of the operation
-/// in errors.
+/// Declares methods of `Client`: request, response, method of the API, constructor of [`Call`], and
+/// the name of the operation in errors.
 macro_rules! calls {
-    ($($(#[$doc:meta])* $name:ident($request:ident) -> $response:ident = $service:ident.$method:ident $effect:ident $what:literal;)+) => {
+    ($($(#[$doc:meta])* $name:ident($request:ident) -> $response:ident = $service:ident::$method:ident $effect:ident $what:literal;)+) => {
         impl Client {$(
             $(#[$doc])*
             pub async fn $name(&self, request: api::$request) -> Result<api::$response> {
-                $crate::connect::calls!(@$effect self, Call::$effect($what), request, $service.$method)
+                calls!(@$effect)(self, Call::$effect($what), request, $service::$method).await
             }
         )+}
     };
-    (@write $($arguments:tt)*) => { $crate::connect::change!($($arguments)*) };
-    (@planned_write $($arguments:tt)*) => { $crate::connect::change!($($arguments)*) };
-    (@$effect:ident $($arguments:tt)*) => { $crate::connect::call!($($arguments)*) };
+    (@write) => { Client::change };
+    (@planned_write) => { Client::change };
+    (@$effect:ident) => { Client::call };
 }
 pub(crate) use calls;

@@ -34,8 +34,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use meridian_api::etcdserverpb::StatusRequest;
-use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::etcdserverpb::{StatusRequest, maintenance_methods};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub(crate) use call::{Answered, Call, Destination};
@@ -44,7 +43,7 @@ use credentials::{Credentials, CurrentCredentials, TokenFile};
 pub use guard::GuardOptions;
 pub(crate) use heartbeat::{Heartbeat, HeartbeatGuard};
 pub(crate) use member::Member;
-pub(crate) use methods::{call, calls, change};
+pub(crate) use methods::calls;
 pub(crate) use pool::{Pool, ServerKind};
 use session::Session;
 pub(crate) use session::Token;
@@ -259,9 +258,8 @@ impl Client {
     /// Returns the id of the cluster. Asks a member each time, because the id can change when the cluster is restored
     /// from a backup. If no member answers within `timeout`, returns the last known id, or `None` if there is none.
     pub(crate) async fn cluster_id(&self, timeout: Duration) -> Option<u64> {
-        let send =
-            |channel, request| async move { MaintenanceClient::new(channel).status(request).await };
-        let request = self.call(Call::read("status"), StatusRequest {}, send);
+        let request =
+            self.call(Call::read("status"), StatusRequest {}, maintenance_methods::STATUS);
         let reported = match tokio::time::timeout(timeout, request).await {
             Ok(Ok(answer)) => answer.header.map_or(0, |header| header.cluster_id),
             Ok(Err(_)) | Err(_) => 0,

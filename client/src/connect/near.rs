@@ -17,8 +17,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
-use meridian_api::etcdserverpb::cluster_client::ClusterClient;
-use meridian_api::etcdserverpb::{MemberListRequest, ResponseHeader};
+use meridian_api::etcdserverpb::{MemberListRequest, ResponseHeader, cluster_methods};
 
 use super::hedge::Hedges;
 use super::pool::less_loaded;
@@ -199,13 +198,10 @@ impl Client {
 
     /// Reads the regions and zones of the members at the client's endpoints.
     async fn load_locations(&self) -> Result<()> {
-        let send = |channel, request| async move {
-            ClusterClient::new(channel).member_list(request).await
-        };
         // Learners reject this request.
         let call = Call::read("member list").to(Destination::Voter);
         let request = MemberListRequest { linearizable: false };
-        let answer = self.call(call, request, send).await?;
+        let answer = self.call(call, request, cluster_methods::MEMBER_LIST).await?;
         for member in self.pool().members() {
             let url = &**member.url();
             let listed = answer.members.iter().find(|listed| {

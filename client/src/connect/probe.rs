@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use meridian_api::etcdserverpb::StatusRequest;
-use meridian_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_api::etcdserverpb::{StatusRequest, StatusResponse, maintenance_methods};
+use meridian_api::rpc::method;
 use meridian_api::v1::ClusterStatusRequest;
 use meridian_api::v1::cluster_service_client::ClusterServiceClient;
 use tokio_util::sync::CancellationToken;
-use tonic::{Code, Status};
+use tonic::{Code, Request, Response, Status};
 
 use crate::connect::pool::ServerKind;
 use crate::connect::{Member, Pool};
@@ -69,8 +69,7 @@ pub(crate) async fn first_answer(pool: &Pool, timeout: Duration) -> Result<()> {
 /// reachable.
 async fn probe(pool: &Pool, member: &Arc<Member>) -> Result<(), Status> {
     let started = Instant::now();
-    let mut client = MaintenanceClient::new(member.channel());
-    let answer = match tokio::time::timeout(PROBE_TIMEOUT, client.status(StatusRequest {})).await {
+    let answer = match tokio::time::timeout(PROBE_TIMEOUT, ask_status(member)).await {
         Ok(answer) => answer,
         Err(_) => Err(timeout_status(PROBE_TIMEOUT)),
     };
@@ -106,8 +105,7 @@ pub(crate) async fn confirm_connection(member: &Member, limit: Duration) -> Resu
         return Ok(());
     }
     let started = Instant::now();
-    let mut client = MaintenanceClient::new(member.channel());
-    let answer = tokio::time::timeout(limit, client.status(StatusRequest {})).await;
+    let answer = tokio::time::timeout(limit, ask_status(member)).await;
     match answer.unwrap_or_else(|_| Err(timeout_status(limit))) {
         Err(status) if Delivery::of(&status) != Delivery::Answered => Err(not_sent(status)),
         Ok(_) | Err(_) => {
@@ -115,6 +113,12 @@ pub(crate) async fn confirm_connection(member: &Member, limit: Duration) -> Resu
             Ok(())
         }
     }
+}
+
+async fn ask_status(member: &Member) -> Result<Response<StatusResponse>, Status> {
+    let request = Request::new(maintenance_methods::STATUS.encode(StatusRequest {}));
+    let (headers, answer, extensions) = method::send(member.channel(), request).await?.into_parts();
+    Ok(Response::from_parts(headers, maintenance_methods::STATUS.decode(answer)?, extensions))
 }
 
 /// Whether the member can serve requests although it rejected this one.

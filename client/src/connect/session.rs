@@ -13,8 +13,7 @@ use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use meridian_api::etcdserverpb::AuthenticateRequest;
-use meridian_api::etcdserverpb::auth_client::AuthClient;
+use meridian_api::etcdserverpb::{AuthenticateRequest, auth_methods};
 use tokio::sync::Mutex;
 use tonic::Status;
 use tonic::metadata::{Ascii, MetadataValue};
@@ -92,9 +91,7 @@ impl Client {
         };
         let request =
             AuthenticateRequest { name: login.user.clone(), password: login.password.clone() };
-        let send =
-            |channel, request| async move { AuthClient::new(channel).authenticate(request).await };
-        match self.call(Call::log_in(OPERATION), request, send).await {
+        match self.call(Call::log_in(OPERATION), request, auth_methods::AUTHENTICATE).await {
             Ok(answer) => {
                 let token: std::result::Result<MetadataValue<Ascii>, _> = answer.token.parse();
                 let token = token.map_err(|error| {

@@ -30,9 +30,9 @@ pub use meridian_api::v1::{
 };
 
 use meridian_api::v1 as api;
-use meridian_api::v1::experiment_service_client::ExperimentServiceClient;
+use meridian_api::v1::experiment_methods;
 
-use crate::connect::{Call, Client, call, change};
+use crate::connect::{Call, Client};
 use crate::error::Result;
 
 /// The time limit for reporting events.
@@ -48,7 +48,7 @@ impl Client {
         let request =
             api::CreateExperimentRequest { experiment: name.into(), definition: Some(definition) };
         let call = Call::write("experiment create");
-        change!(self, call, request, ExperimentServiceClient.create).map(drop)
+        self.change(call, request, experiment_methods::CREATE).await.map(drop)
     }
 
     /// Enables the rule of an experiment and begins to count events.
@@ -56,14 +56,14 @@ impl Client {
         let experiment = name.into();
         let request = api::StartExperimentRequest { experiment };
         let call = Call::write("experiment start");
-        change!(self, call, request, ExperimentServiceClient.start).map(drop)
+        self.change(call, request, experiment_methods::START).await.map(drop)
     }
 
     /// Ends an experiment, and disables its rule unless `keep_rule` is set.
     pub async fn experiment_stop(&self, name: impl Into<String>, keep_rule: bool) -> Result<()> {
         let request = api::StopExperimentRequest { experiment: name.into(), keep_rule };
         let call = Call::write("experiment stop");
-        change!(self, call, request, ExperimentServiceClient.stop).map(drop)
+        self.change(call, request, experiment_methods::STOP).await.map(drop)
     }
 
     /// Chooses a variant. The rule then serves it to all of its users, unless `keep_rule` is set.
@@ -79,7 +79,7 @@ impl Client {
             keep_rule,
         };
         let call = Call::write("experiment decide");
-        change!(self, call, request, ExperimentServiceClient.decide).map(drop)
+        self.change(call, request, experiment_methods::DECIDE).await.map(drop)
     }
 
     /// Removes an experiment with its results. The rule stays as it is.
@@ -87,7 +87,7 @@ impl Client {
         let experiment = name.into();
         let request = api::RemoveExperimentRequest { experiment };
         let call = Call::write("experiment remove");
-        change!(self, call, request, ExperimentServiceClient.remove).map(drop)
+        self.change(call, request, experiment_methods::REMOVE).await.map(drop)
     }
 
     /// Returns the visible experiments of an application, or of all if it is empty.
@@ -95,7 +95,7 @@ impl Client {
         let application = application.into();
         let request = api::ListExperimentsRequest { application };
         let call = Call::read("experiment list");
-        Ok(call!(self, call, request, ExperimentServiceClient.list)?.experiments)
+        Ok(self.call(call, request, experiment_methods::LIST).await?.experiments)
     }
 
     /// Returns an experiment with its results, which are valid at any time.
@@ -106,7 +106,7 @@ impl Client {
         let experiment = name.into();
         let request = api::ExperimentStatusRequest { experiment };
         let call = Call::read("experiment status");
-        let answer = call!(self, call, request, ExperimentServiceClient.status)?;
+        let answer = self.call(call, request, experiment_methods::STATUS).await?;
         let experiment = answer.experiment.unwrap_or_default();
         Ok((experiment, answer.report.unwrap_or_default()))
     }
@@ -115,7 +115,7 @@ impl Client {
     pub async fn track_events(&self, request: TrackEventsRequest) -> Result<TrackEventsResponse> {
         // The answer waits for the next write of the experiment, so that an attempt must not end early.
         let call = Call::change("experiment events").within(TRACK_TIMEOUT);
-        call!(self, call, request, ExperimentServiceClient.track)
+        self.call(call, request, experiment_methods::TRACK).await
     }
 
     /// Returns a sender of events of an application in an environment. It never blocks the program.

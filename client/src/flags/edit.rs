@@ -1,25 +1,14 @@
 //! Operations on flags, which a member turns into edits of configuration.
 
-use meridian_api::v1::flag_service_client::FlagServiceClient;
+use meridian_api::v1::flag_methods;
 
 use crate::config::api;
-use crate::connect::{Call, Client, call};
+use crate::connect::{Call, Client, calls};
 use crate::error::Result;
 
-impl Client {
+calls! {
     /// Returns the edits that add a rule, roll out or switch a flag. Nothing is written: plan, commit or propose them.
-    pub async fn flag_edits(
-        &self,
-        request: api::FlagEditsRequest,
-    ) -> Result<api::FlagEditsResponse> {
-        call!(self, Call::read("flag edits"), request, FlagServiceClient.edits)
-    }
-
+    flag_edits(FlagEditsRequest) -> FlagEditsResponse = flag_methods::EDITS read "flag edits";
     /// Returns a page of the applied changes of a flag, newest first.
-    pub async fn flag_history(
-        &self,
-        request: api::FlagHistoryRequest,
-    ) -> Result<api::FlagHistoryResponse> {
-        call!(self, Call::read("flag history"), request, FlagServiceClient.history)
-    }
+    flag_history(FlagHistoryRequest) -> FlagHistoryResponse = flag_methods::HISTORY read "flag history";
 }

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use meridian_api::v1 as api;
-use meridian_api::v1::flag_usage_service_client::FlagUsageServiceClient;
+use meridian_api::v1::flag_usage_methods;
 use meridian_flags::FlagSet;
 use meridian_flags::usage::Counters;
 
@@ -56,13 +56,7 @@ impl Client {
             application: application.into(),
             environment: environment.into(),
         };
-        let send = |channel, request| async move {
-            FlagUsageServiceClient::new(channel)
-                .max_decoding_message_size(usize::MAX)
-                .list(request)
-                .await
-        };
-        let answer = self.call(Call::read("flag usage"), request, send).await?;
+        let answer = self.call(Call::read("flag usage"), request, flag_usage_methods::LIST).await?;
         let flags = answer.flags.into_iter().map(|flag| {
             let variants = flag.variants.into_iter();
             let evaluations = FlagEvaluations {
@@ -85,10 +79,7 @@ impl Client {
         &self,
         request: api::ReportFlagUsageRequest,
     ) -> Result<api::ReportFlagUsageResponse> {
-        let send = |channel, request| async move {
-            FlagUsageServiceClient::new(channel).report(request).await
-        };
-        self.call(Call::change("flag usage report"), request, send).await
+        self.call(Call::change("flag usage report"), request, flag_usage_methods::REPORT).await
     }
 
     /// Reports the evaluations of this client's flags now, instead of within a minute. For programs that are about to end.

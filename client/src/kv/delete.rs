@@ -2,12 +2,13 @@
 
 use futures::future::BoxFuture;
 use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::kv_methods;
 use meridian_core::kv::KeyValue;
 
 use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::keys::Keys;
-use crate::kv::{key_value, kv, revision_of};
+use crate::kv::{key_value, revision_of};
 
 /// A deletion of keys.
 #[derive(Clone, Debug)]
@@ -64,8 +65,8 @@ impl IntoFuture for Delete<Client> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let send = |channel, request| async move { kv(channel).delete_range(request).await };
-            let answer = self.client.call(Call::write("delete"), self.request, send);
+            let answer =
+                self.client.call(Call::write("delete"), self.request, kv_methods::DELETE_RANGE);
             let answer = answer.await?;
             self.client.note_revision(answer.header.as_ref());
             Ok(DeleteResult::from_wire(answer))

@@ -28,8 +28,7 @@ mod txn;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use meridian_api::etcdserverpb::kv_client::KvClient;
-use meridian_api::rpc::Channel;
+use meridian_api::etcdserverpb::kv_methods;
 use meridian_api::{etcdserverpb as wire, mvccpb};
 use meridian_core::kv::KeyValue;
 
@@ -118,16 +117,11 @@ impl IntoFuture for Compact {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let send = |channel, request| async move { kv(channel).compact(request).await };
-            let answer = self.client.call(Call::write("compact"), self.request, send).await?;
+            let answer =
+                self.client.call(Call::write("compact"), self.request, kv_methods::COMPACT).await?;
             Ok(revision_of(answer.header.as_ref()))
         })
     }
-}
-
-/// Creates a KV service client without a limit for the size of responses.
-pub(crate) fn kv(channel: Channel) -> KvClient<Channel> {
-    KvClient::new(channel).max_decoding_message_size(usize::MAX)
 }
 
 /// The revision of a response header. Zero if there is none.

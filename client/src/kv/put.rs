@@ -3,11 +3,12 @@
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::kv_methods;
 use meridian_core::kv::KeyValue;
 
 use crate::connect::{Call, Client};
 use crate::error::Result;
-use crate::kv::{key_value, kv, revision_of};
+use crate::kv::{key_value, revision_of};
 
 /// A write of one key.
 #[derive(Clone, Debug)]
@@ -78,8 +79,7 @@ impl IntoFuture for Put<Client> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let send = |channel, request| async move { kv(channel).put(request).await };
-            let answer = self.client.call(Call::write("put"), self.request, send);
+            let answer = self.client.call(Call::write("put"), self.request, kv_methods::PUT);
             let answer = answer.await?;
             self.client.note_revision(answer.header.as_ref());
             Ok(PutResult::from_wire(answer))

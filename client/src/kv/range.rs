@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::kv_methods;
 use meridian_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use meridian_core::kv::KeyValue;
 
 use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::keys::Keys;
-use crate::kv::{key_value, kv, revision_of};
+use crate::kv::{key_value, revision_of};
 
 /// A read of a key range. Linearizable by default.
 #[derive(Clone, Debug)]
@@ -165,16 +166,17 @@ impl Range<Client> {
         let is_local = request.serializable || staleness_max.is_some();
         // Members that do not know the maximum staleness then answer with current data.
         request.serializable &= staleness_max.is_none();
-        let send = |channel, request| async move { kv(channel).range(request).await };
         let call = Call::hedged_read("range").staleness_max(staleness_max);
-        let answer = client.call_with_details(call, request.clone(), send).await?;
-        let is_old = client.note_revision(answer.message.header.as_ref());
+        let answer = client.call_encoded(&call, kv_methods::RANGE.encode(request.clone())).await?;
+        let staleness = answer.staleness;
+        let answer = answer.decode(&call, &kv_methods::RANGE)?;
+        let is_old = client.note_revision(answer.header.as_ref());
         if !is_old || !is_local {
-            return Ok((RangeResult::from_wire(answer.message), answer.staleness));
+            return Ok((RangeResult::from_wire(answer), staleness));
         }
         // The client has already seen a newer state at another member. This member catches up before it answers.
         let request = wire::RangeRequest { serializable: false, ..request };
-        let newer = client.call(Call::hedged_read("range"), request, send).await?;
+        let newer = client.call(Call::hedged_read("range"), request, kv_methods::RANGE).await?;
         Ok((RangeResult::from_wire(newer), None))
     }
 }

@@ -4,12 +4,12 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use meridian_api::etcdserverpb as wire;
 use meridian_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use meridian_api::etcdserverpb::{request_op, response_op};
+use meridian_api::etcdserverpb::{kv_methods, request_op, response_op};
 
 use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::keys::Keys;
-use crate::kv::{Delete, DeleteResult, Put, PutResult, Range, RangeResult, kv, revision_of};
+use crate::kv::{Delete, DeleteResult, Put, PutResult, Range, RangeResult, revision_of};
 
 /// A transaction. If all conditions hold, the `then` operations run, otherwise the `otherwise` operations.
 #[derive(Clone, Debug)]
@@ -70,8 +70,7 @@ impl IntoFuture for Txn<Client> {
         Box::pin(async move {
             let call =
                 if self.is_read_only() { Call::hedged_read("txn") } else { Call::write("txn") };
-            let send = |channel, request| async move { kv(channel).txn(request).await };
-            let answer = self.client.call(call, self.request, send).await?;
+            let answer = self.client.call(call, self.request, kv_methods::TXN).await?;
             self.client.note_revision(answer.header.as_ref());
             Ok(TxnAnswer::from_wire(answer))
         })

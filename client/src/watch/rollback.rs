@@ -11,10 +11,11 @@
 //! revision that any client has seen.
 
 use meridian_api::etcdserverpb as wire;
+use meridian_api::etcdserverpb::kv_methods;
 
 use crate::connect::{Call, Client};
 use crate::error::{Error, Kind};
-use crate::kv::{kv, revision_of};
+use crate::kv::revision_of;
 
 /// Returns an error if the store has gone back to a revision before `highest_revision`, or was restored according to
 /// its epoch. Repeats the read until a member answers. Returns `None` if the caller has no permission to read the keys.
@@ -32,8 +33,7 @@ pub(super) async fn check_rollback(
     };
     let mut failures = 0;
     let revision = loop {
-        let send = |channel, request| async move { kv(channel).range(request).await };
-        match client.call(Call::read("watch"), request.clone(), send).await {
+        match client.call(Call::read("watch"), request.clone(), kv_methods::RANGE).await {
             Ok(answer) => break revision_of(answer.header.as_ref()),
             Err(error) if error.is_retryable() => {
                 failures += 1;

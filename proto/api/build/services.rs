@@ -6,7 +6,7 @@ use prost_build::{Comments, Method, Service, ServiceGenerator};
 use protox::prost_reflect::DescriptorPool;
 
 /// The package of Meridian's own services. Only their clients use `src/rpc`: programs know those of etcd as tonic's.
-const PACKAGE: &str = "meridian.v1";
+pub const PACKAGE: &str = "meridian.v1";
 
 /// Generates the code of all services.
 pub struct Services {
@@ -18,6 +18,7 @@ pub struct Services {
 
 impl ServiceGenerator for Services {
     fn generate(&mut self, service: Service, code: &mut String) {
+        code.push_str(&crate::methods::constants(&service));
         let receives_streams = service.methods.iter().any(|m| m.client_streaming);
         if receives_streams {
             self.tonic.generate(service, code);
@@ -188,7 +189,7 @@ fn kind(method: &Method) -> &'static str {
     if method.server_streaming { "server_streaming" } else { "unary" }
 }
 
-fn path(service: &Service, method: &Method) -> String {
+pub fn path(service: &Service, method: &Method) -> String {
     format!("/{}/{}", full_name(service), method.proto_name)
 }
 

@@ -503,7 +503,7 @@ impl Client {
             }
             async move { InstanceServiceClient::new(channel).report(request).await }
         };
-        self.call(Call::read("instances report"), request, send).await
+        Ok(self.call_with(Call::read("instances report"), request, send).await?.message)
     }
 
     /// Sends the reports about live values now, instead of soon in the background. For programs that end, or are replaced by

@@ -42,7 +42,7 @@ impl Client {
         Ok(Response::from_parts(metadata, decode(bytes)?, extensions))
     }
 
-    fn send(
+    pub(super) fn send(
         &mut self,
         path: &'static str,
         request: Request<Outgoing>,

@@ -10,6 +10,7 @@
 
 mod channel;
 pub mod client;
+pub mod method;
 pub mod server;
 mod unary;
 
@@ -58,6 +59,7 @@ fn buffer_settings() -> BufferSettings {
 const PREFIX_BYTES: usize = 5;
 
 /// An encoded message of any type, after its prefix.
+#[derive(Clone)]
 pub struct Outgoing(Vec<u8>);
 
 impl Outgoing {
