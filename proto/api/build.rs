@@ -37,6 +37,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     fs::write(out.join("revisions.rs"), methods::revisions(&compiler.descriptor_pool()))?;
     fs::write(out.join("methods.rs"), services::method_list(&compiler.descriptor_pool()))?;
 
+    let mut keys = protox::Compiler::new([schema])?;
+    keys.include_imports(true).open_files(["etcd/kv.proto", "etcd/watch.proto"])?;
+    fs::write(out.join("keys.bin"), keys.encode_file_descriptor_set())?;
+
     let redacted = redacted::messages(&compiler.descriptor_pool());
     let names = redacted.iter();
     let names = names.map(|message| format!(".{}", message.full_name()));

@@ -12,34 +12,36 @@ use prost_reflect::DescriptorPool;
 
 pub mod api;
 pub mod etcd;
+pub mod json;
 pub mod record;
 
 pub use meridian_api::{
     authpb, etcdserverpb, flagd, health, mvccpb, peer, rpc, timestamp, v3electionpb, v3lockpb,
 };
 
-static DESCRIPTORS: LazyLock<DescriptorPool> = LazyLock::new(|| {
-    #[expect(
-        clippy::expect_used,
-        reason = "the bytes are generated from the schema; a test decodes them"
-    )]
-    DescriptorPool::decode(meridian_api::DESCRIPTORS)
-        .expect("the compiled-in descriptors are valid")
-});
+#[expect(
+    clippy::expect_used,
+    reason = "the bytes are generated from the schema; tests decode them"
+)]
+fn decode(descriptors: &[u8]) -> DescriptorPool {
+    DescriptorPool::decode(descriptors).expect("the compiled-in descriptors are valid")
+}
 
 /// The descriptors of all messages and services, for code that uses reflection. They are decoded at the first call.
 pub fn descriptors() -> &'static DescriptorPool {
-    &DESCRIPTORS
+    static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| decode(meridian_api::DESCRIPTORS));
+    &POOL
+}
+
+/// Only the descriptors of etcd's keys and watches. All of them would cost an agent several MB.
+pub fn key_descriptors() -> &'static DescriptorPool {
+    static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| decode(meridian_api::KEY_DESCRIPTORS));
+    &POOL
 }
 
 /// The descriptors with the comments of the schema, for generated documentation. Decoded again at each call.
 pub fn descriptors_with_comments() -> DescriptorPool {
-    #[expect(
-        clippy::expect_used,
-        reason = "the bytes are generated from the schema; a test decodes them"
-    )]
-    DescriptorPool::decode(meridian_api::DESCRIPTORS_WITH_COMMENTS)
-        .expect("the compiled-in descriptors are valid")
+    decode(meridian_api::DESCRIPTORS_WITH_COMMENTS)
 }
 
 #[cfg(test)]

@@ -90,3 +90,6 @@ pub static DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descri
 /// The same with the comments of the schema.
 pub static DESCRIPTORS_WITH_COMMENTS: &[u8] =
     include_bytes!(concat!(env!("OUT_DIR"), "/documented.bin"));
+
+/// The encoded descriptors of etcd's keys and watches.
+pub static KEY_DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/keys.bin"));

@@ -29,10 +29,9 @@ type Responses = BoxStream<'static, Result<WatchResponse, Status>>;
 /// Serves `POST /v3/kv/range`.
 pub async fn range(keys: &ServedKeys, body: &[u8]) -> Result<Response<Body>, Problem> {
     let request = read_range(body).map_err(invalid)?;
-    Ok(match keys.range(request).await {
-        Ok((found, source)) => {
-            with_source(json_response(StatusCode::OK, write_range(&found).to_string()), source)
-        }
+    let found = keys.range(request).await;
+    Ok(match found.and_then(|(found, source)| Ok((write_range(&found)?, source))) {
+        Ok((text, source)) => with_source(json_response(StatusCode::OK, text), source),
         Err(status) => error_response(&status, false),
     })
 }
@@ -71,11 +70,10 @@ async fn next_line(responses: &mut Responses, heartbeat: Option<Duration>) -> Op
     let Some(next) = next else {
         return Some(Bytes::from_static(b"\n"));
     };
-    let line = match next? {
-        Ok(response) => json!({"result": write_watch(&response)}),
-        Err(status) => stream_error(&status),
-    };
-    Some(format!("{line}\n").into())
+    Some(match next?.and_then(|response| write_watch(&response)) {
+        Ok(text) => [b"{\"result\":", text.as_slice(), b"}\n"].concat().into(),
+        Err(status) => format!("{}\n", stream_error(&status)).into(),
+    })
 }
 
 fn stream_error(status: &Status) -> Value {

@@ -13,7 +13,6 @@
 //!
 //! Deliberately absent: the meaning of requests.
 
-pub mod json;
 pub mod request;
 pub mod response;
 pub mod route;
@@ -31,6 +30,7 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use meridian_document_http::events::{confirm_heartbeat, requested_heartbeat};
+pub use meridian_proto::json;
 use prost_reflect::{MessageDescriptor, MethodDescriptor};
 use tokio::sync::oneshot;
 use tokio::time::Instant;

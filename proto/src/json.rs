@@ -11,9 +11,8 @@
 
 use bytes::Bytes;
 use prost::Message;
-use prost_reflect::{
-    DeserializeOptions, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, SerializeOptions,
-};
+pub use prost_reflect::MessageDescriptor;
+use prost_reflect::{DeserializeOptions, DynamicMessage, FieldDescriptor, Kind, SerializeOptions};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -41,14 +40,16 @@ pub fn whole(message: &DynamicMessage) -> Result<Value, String> {
 /// Parses the JSON at the beginning of `text` to an encoded message. The rest of `text` is ignored.
 pub fn read(of: &MessageDescriptor, text: &[u8]) -> Result<Bytes, String> {
     let mut parser = serde_json::Deserializer::from_slice(text);
-    let mut value = Value::deserialize(&mut parser).map_err(|error| error.to_string())?;
+    read_value(of, Value::deserialize(&mut parser).map_err(|error| error.to_string())?)
+}
+
+/// Like [`read`], for JSON that is already parsed.
+pub fn read_value(of: &MessageDescriptor, mut value: Value) -> Result<Bytes, String> {
     if !value.is_object() {
         return Err(format!("a JSON object is expected for {}", of.full_name()));
     }
     drop_unknown(&mut value, of);
-    let message = DynamicMessage::deserialize_with_options(of.clone(), value, &STRICT)
-        .map_err(|error| error.to_string())?;
-    Ok(message.encode_to_vec().into())
+    encode(of, value)
 }
 
 /// Converts an encoded message to JSON.
@@ -94,15 +95,14 @@ fn field(of: &MessageDescriptor, name: &str) -> Option<FieldDescriptor> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use meridian_proto::etcdserverpb as pb;
-    use meridian_proto::mvccpb;
     use proptest::prelude::*;
     use serde_json::json;
 
     use super::*;
+    use crate::{etcdserverpb as pb, mvccpb};
 
     fn of(name: &str) -> MessageDescriptor {
-        meridian_proto::descriptors().get_message_by_name(name).unwrap()
+        crate::descriptors().get_message_by_name(name).unwrap()
     }
 
     fn range(text: &str) -> Result<pb::RangeRequest, String> {
