@@ -7,7 +7,6 @@
 //! Both `snapshot restore` and `recover` create data directories in this way.
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use meridian_domain::epoch::Epoch;
@@ -50,12 +49,6 @@ pub(crate) struct NewCluster {
 /// restored with the same one.
 pub(crate) fn bump(before: u64, after: u64) -> u64 {
     REVISIONS_PER_EPOCH * after.saturating_sub(before).min(EPOCHS_MAX)
-}
-
-/// The current time, in milliseconds since 1970.
-pub(crate) fn now_ms() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    now.map_or(0, |now| u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
 }
 
 /// For files of a copy that has no keys.

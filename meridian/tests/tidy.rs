@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The crates other than those below `domain/` and `node/`.
-const CRATES: [&str; 11] = [
+const CRATES: [&str; 12] = [
     "domain", "proto", "storage", "archive", "keyring", "raft", "node", "client", "meridian",
-    "chaos", "benches",
+    "chaos", "benches", "runtime",
 ];
 
 /// Folders of crates that a feature may add to without an entry here.
@@ -24,10 +24,11 @@ const CRATE_FOLDERS: [&str; 4] = ["domain", "proto", "node", "client"];
 const FEATURE_DEPENDENCIES: &[&str] = &["core", "schema", "access"];
 
 /// The same for crates below `node/` and `client/`.
-const PART_DEPENDENCIES: &[&str] = &["domain"];
+const PART_DEPENDENCIES: &[&str] = &["domain", "runtime"];
 
 /// Allowed dependencies between crates. No crate depends on chaos and benches. `domain` may depend on all crates below it.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
+    ("runtime", &[]),
     ("domain/core", &[]),
     ("domain/schema", &["core"]),
     ("domain/access", &["core"]),
@@ -67,6 +68,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "client",
         &[
+            "runtime",
             "core",
             "access",
             "audit",
@@ -80,9 +82,12 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     // The notifier has the HTTP client for other systems.
-    ("client/cli", &["domain", "proto", "client", "agent", "notifier", "private-file"]),
+    ("client/cli", &["runtime", "domain", "proto", "client", "agent", "notifier", "private-file"]),
     // It serves programs like a member.
-    ("client/agent", &["domain", "proto", "client", "http", "document-http"]),
+    (
+        "client/agent",
+        &["runtime", "domain", "proto", "client", "notifier", "http", "document-http"],
+    ),
     ("client/openfeature", &["client"]),
     ("client/private-file", &[]),
     ("node/http", &[]),
@@ -91,6 +96,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "node/member",
         &[
+            "runtime",
             "domain",
             "proto",
             "storage",
@@ -106,6 +112,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "node/data-plane",
         &[
+            "runtime",
             "domain",
             "proto",
             "storage",
@@ -118,12 +125,18 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "report",
         ],
     ),
-    ("node/rotator", &["domain", "notifier"]),
-    ("node/flagd", &["domain", "proto"]),
-    ("node", &["domain", "proto", "storage", "archive", "keyring", "raft", "private-file"]),
-    ("meridian", &["domain", "storage", "archive", "raft", "node", "cli", "private-file"]),
+    ("node/rotator", &["runtime", "domain", "notifier"]),
+    ("node/flagd", &["runtime", "domain", "proto"]),
+    (
+        "node",
+        &["runtime", "domain", "proto", "storage", "archive", "keyring", "raft", "private-file"],
+    ),
+    (
+        "meridian",
+        &["runtime", "domain", "storage", "archive", "raft", "node", "cli", "private-file"],
+    ),
     ("chaos", &["domain", "proto", "client"]),
-    ("benches", &["domain", "proto", "client", "storage"]),
+    ("benches", &["runtime", "domain", "proto", "client", "storage"]),
 ];
 
 /// External crates that only one of our crates may use.

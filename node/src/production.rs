@@ -11,6 +11,7 @@ use meridian_domain::access::{administrators, environments};
 use meridian_domain::backup::BackupState;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::time::rfc3339;
 use meridian_domain::view::View;
 use meridian_proto::api::v1::MissingForProduction;
 
@@ -209,8 +210,7 @@ fn tls(pipeline: &Pipeline) -> Option<String> {
 fn authority(pipeline: &Pipeline) -> Option<String> {
     let ends_ms = expiry::first_ms(&pipeline.settings);
     (ends_ms != 0 && ends_ms < unix_ms() + EXPIRES_SOON_MS).then(|| {
-        let end = std::time::UNIX_EPOCH + std::time::Duration::from_millis(ends_ms);
-        let end = humantime::format_rfc3339_seconds(end);
+        let end = rfc3339(ends_ms);
         format!("a certificate or its authority is only valid until {end}")
     })
 }

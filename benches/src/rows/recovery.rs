@@ -9,11 +9,12 @@
 //! | `tenant-swap` | restoring a tenant of 100,000 keys beside the running one, exchanging both, and the puts of others meanwhile |
 
 use std::path::Path;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use meridian_runtime::clock::unix_ms;
 use tonic::metadata::MetadataValue;
 
 use crate::Arguments;
@@ -215,11 +216,6 @@ async fn recover(cluster: &mut Cluster, options: &[&str]) -> Result<(), BenchErr
     let put = pb::PutRequest { key: "recovered".into(), ..Default::default() };
     KvClient::new(cluster.connect(0).await?).put(put).await?;
     Ok(())
-}
-
-fn unix_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_millis() as u64)
 }
 
 /// Restores the state after the last of many writes into a new data directory.

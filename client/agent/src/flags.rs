@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
@@ -19,6 +19,7 @@ use meridian_domain::flags::protocol::ErrorCode;
 use meridian_domain::flags::protocol::ofrep::{self, Answer};
 use meridian_domain::flags::{DOCUMENT, FlagSet};
 use meridian_http::Body;
+use meridian_runtime::clock::unix_s;
 use serde_json::json;
 
 use crate::answer::{Problem, is_unreachable, json_response};
@@ -138,8 +139,7 @@ impl FlagSets {
         {
             return failure(&Problem::of_members(&error), flag);
         }
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let now_s = since.as_secs() as i64;
+        let now_s = unix_s();
         let set = flags.get();
         let Some(flag) = flag else {
             let body = ofrep::evaluate_all(&set, &context, now_s).to_json();

@@ -1,6 +1,5 @@
 //! The sockets of the endpoint: TCP, and Unix domain sockets.
 
-use std::error::Error;
 use std::io;
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
@@ -9,6 +8,7 @@ use std::time::Duration;
 
 use meridian_client::Client;
 use meridian_http::{ByteStream, Respond};
+use meridian_notifier::client::{cause, plain_builder};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::Semaphore;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -190,8 +190,7 @@ pub async fn check_ready(settings: &Settings) -> Result<(), String> {
     let Some(address) = settings.listen.first() else {
         return Err("the agent does not listen".into());
     };
-    let client = reqwest::Client::builder().tls_certs_only([]).no_proxy().timeout(CHECK_TIMEOUT);
-    let client = client.redirect(reqwest::redirect::Policy::none());
+    let client = plain_builder().timeout(CHECK_TIMEOUT);
     let (client, host) = match address.strip_prefix("unix:") {
         Some(path) => (client.unix_socket(path), "localhost".to_owned()),
         // Listening on all addresses includes the local one.
@@ -202,9 +201,7 @@ pub async fn check_ready(settings: &Settings) -> Result<(), String> {
         let response = request.header(http::header::HOST, "localhost").send().await?;
         reqwest::Result::Ok((response.status(), response.text().await?))
     };
-    let (status, body) = ask.await.map_err(|error| {
-        let causes = std::iter::successors(Some(&error as &dyn Error), |&error| error.source());
-        format!("no agent answers at {address}: {}", causes.last().unwrap_or(&error))
-    })?;
+    let (status, body) =
+        ask.await.map_err(|error| format!("no agent answers at {address}: {}", cause(error)))?;
     if status == http::StatusCode::OK { Ok(()) } else { Err(body.trim().to_owned()) }
 }

@@ -8,6 +8,7 @@ use meridian_client::Client;
 use meridian_client::alert::{
     Alert, AlertDetails, AlertList, NewSilence, OnCallShift, Silence, UndeliveredNotification,
 };
+use meridian_domain::text::first_chars;
 use serde_json::{Value, json};
 
 use super::failure::Failure;
@@ -205,7 +206,7 @@ fn plain_rows(rows: impl Iterator<Item = Vec<String>>) -> Vec<Vec<String>> {
 }
 
 fn short(id: &str) -> String {
-    id.chars().take(SHORT_ID_CHARS).collect()
+    first_chars(id, SHORT_ID_CHARS).into()
 }
 
 /// The application with the environment, if there is one.

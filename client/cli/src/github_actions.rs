@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use meridian_client::Client;
 use meridian_domain::access::trust::is_fetchable;
+use meridian_notifier::client::{builder, plain_builder};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value as Json;
 
@@ -78,13 +79,10 @@ impl Job {
         if !is_fetchable(&self.url) {
             return Err(format!("{URL_VARIABLE} is not an https:// URL"));
         }
-        let mut builder = reqwest::Client::builder().timeout(TIMEOUT);
-        if self.url.starts_with("http://") {
-            // It is on this host.
-            builder = builder.no_proxy().tls_certs_only([]);
-        }
+        // Plain HTTP is only accepted on this host.
+        let builder = if self.url.starts_with("http://") { plain_builder() } else { builder() };
         let failed = |error: reqwest::Error| error.without_url().to_string();
-        let client = builder.redirect(reqwest::redirect::Policy::none()).build().map_err(failed)?;
+        let client = builder.timeout(TIMEOUT).build().map_err(failed)?;
         let request = client.get(&self.url).bearer_auth(self.request_token.text());
         let mut response = request.send().await.map_err(failed)?;
         if !response.status().is_success() {

@@ -4,8 +4,8 @@ use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use meridian_runtime::clock::unix_ms;
 use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
@@ -34,8 +34,7 @@ impl std::fmt::Debug for StoredLogin {
 
 impl StoredLogin {
     pub fn has_ended(&self) -> bool {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        now >= Duration::from_millis(self.ends_unix_ms)
+        unix_ms() >= self.ends_unix_ms
     }
 
     /// The stored URLs for these endpoints; `None` if one of them is not known to belong to the cluster.

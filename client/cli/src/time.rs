@@ -3,7 +3,9 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use chrono::{Local, NaiveDate, SecondsFormat, Utc};
+pub(crate) use meridian_domain::time::rfc3339 as rfc3339_ms;
 use meridian_proto::timestamp::{self, TimestampError};
+use meridian_runtime::clock::unix_time;
 
 /// Milliseconds since 1970-01-01T00:00:00Z. A time without an offset is in the user's time zone, a date is the beginning of
 /// the day, and standard error shows the full time.
@@ -32,9 +34,7 @@ pub(crate) fn is_date(text: &str) -> bool {
 /// 1970-01-01T00:00:00Z.
 pub(crate) fn parse_past(text: &str) -> Result<u64, String> {
     if let Ok(ago) = humantime::parse_duration(text.strip_suffix(" ago").unwrap_or(text)) {
-        let at = SystemTime::now().checked_sub(ago);
-        let since = at.and_then(|at| at.duration_since(SystemTime::UNIX_EPOCH).ok());
-        return Ok(since.unwrap_or(Duration::ZERO).as_millis() as u64);
+        return Ok(unix_time().saturating_sub(ago).as_millis() as u64);
     }
     parse_local(text).map_err(|error| format!("{error}, or a duration such as 2h"))
 }
@@ -51,18 +51,10 @@ pub(crate) fn parse_future(text: &str) -> Result<u64, String> {
     parse_local(text).map_err(|error| format!("{error}, or a duration from now such as 2h"))
 }
 
-/// The last time with a year of four digits, which RFC 3339 requires.
-const LAST_MS: u64 = 253_402_300_799_000;
-
 /// A time in RFC 3339, for people and programs.
 pub(crate) fn rfc3339(time: SystemTime) -> String {
-    let last = UNIX_EPOCH + Duration::from_millis(LAST_MS);
-    humantime::format_rfc3339_seconds(time.clamp(UNIX_EPOCH, last)).to_string()
-}
-
-/// The same for milliseconds since 1970-01-01T00:00:00Z.
-pub(crate) fn rfc3339_ms(unix_ms: u64) -> String {
-    rfc3339(UNIX_EPOCH + Duration::from_millis(unix_ms.min(LAST_MS)))
+    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    rfc3339_ms(since.as_millis().try_into().unwrap_or(u64::MAX))
 }
 
 /// A duration for people. humantime writes months and years, which are averages: 90 days would be `2months 29days 2h 52m 48s`.

@@ -22,6 +22,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use meridian_api::v1::config_service_client::ConfigServiceClient;
 use meridian_flags::DOCUMENT;
 use meridian_instance::ContentDigest;
+use meridian_runtime::clock::unix_ms;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -530,12 +531,11 @@ impl Shared {
         if event.denied {
             return file.remove();
         }
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         file.write(&CacheEntry {
             cluster,
             revision: state.revision,
             read_revision: state.read_revision,
-            written_ms: now.as_millis() as u64,
+            written_ms: unix_ms(),
             body: state.body.clone().unwrap_or_default(),
             binary: state.binary.clone().into(),
         })

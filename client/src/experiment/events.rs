@@ -13,11 +13,12 @@ use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use meridian_api::v1::{TrackEventsRequest, TrackedEvent};
 use meridian_flags::Context;
 use meridian_flags::context::TARGETING_KEY;
+use meridian_runtime::clock::unix_ms;
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -114,8 +115,7 @@ impl EventSender {
     /// Reports an event with all its details. Without a time, it happened now.
     pub fn send(&self, mut event: TrackedEvent) {
         if event.unix_ms == 0 {
-            let since = SystemTime::now().duration_since(UNIX_EPOCH);
-            event.unix_ms = since.map_or(0, |since| since.as_millis() as u64);
+            event.unix_ms = unix_ms();
         }
         let fits = size(&event) <= EVENT_BYTES_MAX;
         if !fits || self.queue.try_send(Message::Event(event)).is_err() {

@@ -1,12 +1,12 @@
 //! Definitions of feature flags that follow their document.
 
 use std::sync::{Mutex, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use meridian_flags::evaluate::Explanation;
 use meridian_flags::{
     Context, DOCUMENT, Evaluation, EvaluationError, FlagSet, KeySource, Problems, Recompiler,
 };
+use meridian_runtime::clock::unix_s;
 use serde_json::Value;
 
 use super::usage::UsageReporter;
@@ -104,13 +104,13 @@ impl Live<FlagSet> {
     ) -> T {
         let flags = self.get();
         // Reading the clock takes a good part of an evaluation.
-        let now_s = if flags.depends_on_time() { now_s() } else { 0 };
+        let now_s = if flags.depends_on_time() { unix_s() } else { 0 };
         read(flags.evaluate(flag, context, now_s))
     }
 
     /// Explains the variant of a context.
     pub fn explain(&self, flag: &str, context: &Context) -> Result<Explanation, EvaluationError> {
-        self.get().explain(flag, context, now_s())
+        self.get().explain(flag, context, unix_s())
     }
 
     fn evaluate<T>(
@@ -121,11 +121,6 @@ impl Live<FlagSet> {
     ) -> Option<T> {
         self.details(flag, context, |result| convert(result.ok()?.value()?))
     }
-}
-
-fn now_s() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_secs() as i64)
 }
 
 #[cfg(test)]

@@ -8,10 +8,9 @@ use meridian_cli::failure::Failure;
 use meridian_cli::out::Out;
 use meridian_cli::recover::time;
 use meridian_private_file as private_file;
+use meridian_runtime::clock::unix_ms;
 use serde_json::json;
 use zeroize::Zeroizing;
-
-use crate::new_cluster::now_ms;
 
 /// Writes the private key into a new file, in the format of `age-keygen`, and prints the public key.
 pub(crate) fn keygen(path: &Path, out: &mut Out) -> Result<(), Failure> {
@@ -20,7 +19,7 @@ pub(crate) fn keygen(path: &Path, out: &mut Out) -> Result<(), Failure> {
     let key = Identity::generate().map_err(|error| failed(&error))?;
     let public = key.recipient().to_string();
     let secret = Zeroizing::new(key.to_secret_text().map_err(|error| failed(&error))?);
-    let text = format!("# created: {}\n# public key: {public}\n{}\n", time(now_ms()), *secret);
+    let text = format!("# created: {}\n# public key: {public}\n{}\n", time(unix_ms()), *secret);
     let text = Zeroizing::new(text);
     private_file::create(path, text.as_bytes()).map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => {

@@ -25,13 +25,12 @@ use meridian_archive::{
 use meridian_cli::archive::{ArchiveAccess, PointOptions, TenantRevision};
 use meridian_cli::failure::Failure;
 use meridian_cli::recover::time;
+use meridian_runtime::clock::unix_ms;
 
 pub(crate) use keygen::keygen;
 pub(crate) use replay::{Replayed, replay};
 pub(crate) use scratch::Scratch;
 pub(crate) use tenant::read_tenant;
-
-use crate::new_cluster::now_ms;
 
 /// The maximum size of a file with private keys, in bytes.
 const IDENTITY_BYTES_MAX: u64 = 1 << 20;
@@ -122,7 +121,7 @@ impl Source {
             };
             let archive = Archive::new(store.clone(), lineage, keys);
             let catalog = Catalog::load(&archive).await.map_err(|error| failure(&error))?;
-            let until = find(&archive, &catalog, point.until(), now_ms()).await;
+            let until = find(&archive, &catalog, point.until(), unix_ms()).await;
             let target = match until.map_err(|error| failure(&error))? {
                 // The clock of the leader was wrong, so the time was converted.
                 Until::Index(index) => Target::Index(index),

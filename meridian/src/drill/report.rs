@@ -19,11 +19,11 @@ use meridian_cli::recover::time;
 use meridian_domain::hex::hex;
 use meridian_node::audit::key::sign_file;
 use meridian_node::version;
+use meridian_runtime::clock::unix_ms;
 use serde_json::{Value, json};
 
 use super::content::TenantContent;
 use crate::archive::describe;
-use crate::new_cluster::now_ms;
 
 /// The version of the JSON file.
 const FORMAT: u32 = 1;
@@ -75,7 +75,7 @@ impl Report {
     pub fn begin(args: &Drill) -> Self {
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname");
         Self {
-            started_ms: now_ms(),
+            started_ms: unix_ms(),
             finished_ms: 0,
             location: None,
             user: std::env::var("USER").unwrap_or_else(|_| "unknown".into()),
@@ -94,7 +94,7 @@ impl Report {
     }
 
     pub fn finish(&mut self, outcome: Result<(), Failure>) {
-        self.finished_ms = now_ms();
+        self.finished_ms = unix_ms();
         self.error = outcome.err().map(|failure| failure.message().to_owned());
     }
 

@@ -9,6 +9,7 @@
 
 use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::rejection::Rejection;
+use meridian_domain::text::excerpt;
 
 /// The header and the gRPC metadata with the selector.
 pub const HEADER: &str = "flagd-selector";
@@ -31,7 +32,7 @@ pub enum SelectorError {
 impl Selector {
     /// Parses a selector. An empty text selects nothing.
     pub fn parse(text: &str) -> Result<Self, SelectorError> {
-        let invalid = || SelectorError::Form(text.chars().take(80).collect());
+        let invalid = || SelectorError::Form(excerpt(text).into());
         let set = match text.split_once('=') {
             Some(("flagSetId" | "source", set)) => set,
             Some(_) => return Err(invalid()),

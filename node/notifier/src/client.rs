@@ -10,6 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use bytes::{Bytes, BytesMut};
 use chrono::DateTime;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use meridian_domain::text::first_chars;
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 
@@ -66,7 +67,7 @@ impl Response {
             || has("success", &Json::Bool(false))
             || has("status", &"error".into());
         let text = error.map_or_else(|| body.to_string(), ToString::to_string);
-        is_error.then(|| text.chars().take(ERROR_CHARS_MAX).collect())
+        is_error.then(|| first_chars(&text, ERROR_CHARS_MAX).into())
     }
 }
 
@@ -173,12 +174,10 @@ impl Client {
                     Some(pem) => tls::config_of_text(pem)?,
                     None => tls::config(ca_file)?,
                 };
-                reqwest::Client::builder().tls_backend_preconfigured(config)
+                builder().no_proxy().tls_backend_preconfigured(config)
             }
-            // Otherwise a system without certificate authorities could not send plain HTTP.
-            None => reqwest::Client::builder().tls_certs_only([]),
+            None => plain_builder(),
         };
-        let builder = builder.redirect(reqwest::redirect::Policy::none()).no_proxy();
         let builder = builder.retry(reqwest::retry::never()).http1_only().pool_max_idle_per_host(0);
         let client = builder.build().map_err(|error| Failure::Setting(cause(error)))?;
         clients.insert(key, (Instant::now(), client.clone()));
@@ -186,8 +185,19 @@ impl Client {
     }
 }
 
+/// The base of every HTTP client of the program. It follows no redirects.
+pub fn builder() -> reqwest::ClientBuilder {
+    reqwest::Client::builder().redirect(reqwest::redirect::Policy::none())
+}
+
+/// A [`builder`] for plain HTTP without a proxy. It loads no certificate authorities, so it also
+/// works on a system that has none.
+pub fn plain_builder() -> reqwest::ClientBuilder {
+    builder().no_proxy().tls_certs_only([])
+}
+
 /// The innermost cause of an error, without the URL, whose path can contain credentials.
-fn cause(error: reqwest::Error) -> String {
+pub fn cause(error: reqwest::Error) -> String {
     let error = error.without_url();
     let mut cause: &dyn std::error::Error = &error;
     while let Some(source) = cause.source() {

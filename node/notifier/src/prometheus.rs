@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use http::{HeaderMap, HeaderValue, header};
+use meridian_domain::time::DAY_MS;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -24,7 +25,7 @@ const TEXT_CHARS_MAX: usize = 300;
 /// Shorter values of headers are no credentials, and would match parts of words.
 const HIDDEN_BYTES_MIN: usize = 4;
 /// The longest piece of a history. Services limit the range of a query, and a long one is slow.
-const PIECE_MS_MAX: u64 = 7 * 24 * 3_600_000;
+const PIECE_MS_MAX: u64 = 7 * DAY_MS;
 /// Prometheus accepts 11,000.
 const PIECE_POINTS_MAX: u64 = 10_000;
 /// How often the pieces of one history become shorter.

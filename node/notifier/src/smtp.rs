@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use meridian_domain::text::first_chars;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,
 };
@@ -112,7 +113,7 @@ impl Reply {
     }
 
     fn refusal(&self, what: &str) -> Refusal {
-        let text: String = self.text.chars().take(TEXT_CHARS_MAX).collect();
+        let text = first_chars(&self.text, TEXT_CHARS_MAX);
         Refusal {
             text: format!("the mail server refuses {what}: {} {text}", self.code),
             is_temporary: self.code < 500,

@@ -15,7 +15,6 @@
 //! signed with the text of such a key instead. Services may depend on that, so a key without the prefix has both signatures.
 
 use std::ops::RangeInclusive;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::alphabet;
 use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig, STANDARD};
@@ -23,6 +22,7 @@ use base64::engine::{DecodePaddingMode, Engine as _};
 use bytes::Bytes;
 use hmac::{Hmac, Mac as _};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
+use meridian_runtime::clock::unix_s;
 use sha2::Sha256;
 use zeroize::Zeroizing;
 
@@ -50,8 +50,7 @@ pub async fn send(
     body: impl Into<Bytes>,
 ) -> Result<Response, Failure> {
     let body = body.into();
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let seconds = now.map_or(0, |now| now.as_secs()).to_string();
+    let seconds = unix_s().to_string();
     let signatures: Vec<String> = keys(&endpoint.secret_file)?
         .iter()
         .map(|key| signature(key, id, &seconds, &body))

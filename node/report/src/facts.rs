@@ -1,18 +1,11 @@
 //! The facts of a report as JSON. Field names are part of the API.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use meridian_domain::incident::state::Incident;
 use meridian_domain::incident::timeline::{Event, EventSource, Timeline};
+use meridian_domain::time::rfc3339;
 use serde_json::{Value, json};
-
-/// A time in RFC 3339.
-pub(crate) fn time(unix_ms: u64) -> String {
-    // Later times cannot be written.
-    let unix_ms = unix_ms.min(253_402_300_799_000);
-    let time = UNIX_EPOCH + Duration::from_millis(unix_ms);
-    humantime::format_rfc3339_seconds(time).to_string()
-}
 
 fn duration(ms: u64) -> String {
     humantime::format_duration(Duration::from_secs(ms / 1_000)).to_string()
@@ -29,7 +22,7 @@ fn measure(
     let is_met = after_ms.zip(target_ms);
     json!({
         "what": what,
-        "at": reached_ms.map(time),
+        "at": reached_ms.map(rfc3339),
         "after": after_ms.map(duration),
         "target": target_ms.map(duration),
         "met": is_met.map(|(after, target)| after <= target),
@@ -38,7 +31,7 @@ fn measure(
 
 fn event(event: &Event) -> Value {
     json!({
-        "at": time(event.at_ms),
+        "at": rfc3339(event.at_ms),
         "source": event.source.name(),
         "actor": event.actor,
         "text": event.text,
@@ -78,7 +71,7 @@ pub(crate) fn incident(timeline: &Timeline) -> Value {
         "severity": incident.severity.to_string(),
         "status": incident.status().name(),
         "environment": incident.environment.as_ref().map(ToString::to_string),
-        "started": time(incident.started_ms),
+        "started": rfc3339(incident.started_ms),
         "opened_by": meridian_domain::actor::credential(&incident.opened_by),
         "postmortem": targets.postmortem,
         "measures": measures,

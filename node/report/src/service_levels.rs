@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use meridian_domain::service_level::Month;
 use meridian_domain::service_level::calendar::{DAY_MS, HOUR_MS, length_in_words};
 use meridian_domain::service_level::request::{Gaps, NamedResult};
+use meridian_domain::time::rfc3339;
 use serde_json::{Value, json};
 
 use crate::csv::{line, text as written};
-use crate::facts::time;
 use crate::template::{self, TemplateError};
 
 const HEADER: &str = "tenant,objective,service,type,target_percent,agreed_percent,reached_percent,kept,credit_percent,unit,good,bad,excluded,unmeasured_seconds,notes";
@@ -37,7 +37,7 @@ fn amount(number: u64, unit: &str) -> String {
 
 /// The date of a day, which is a number since 1970.
 fn date(day: u64) -> String {
-    time(day.saturating_mul(DAY_MS)).chars().take("2026-11-05".len()).collect()
+    rfc3339(day.saturating_mul(DAY_MS)).chars().take("2026-11-05".len()).collect()
 }
 
 /// What the results do not cover of an objective; none if they cover all days.

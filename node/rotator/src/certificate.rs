@@ -3,10 +3,9 @@
 //! The value is a PEM file with the certificate, the other certificates that clients need, and the key. Servers such as
 //! nginx, HAProxy and Meridian read all parts from one file. The old certificate stays valid until it expires.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use meridian_domain::rotation::Cause;
 use meridian_notifier::secret_file;
+use meridian_runtime::clock::unix_s;
 use rcgen::{
     CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PublicKeyData as _,
@@ -35,11 +34,6 @@ pub struct Certificate {
 
 fn unusable(what: impl Into<String>) -> Failure {
     Failure::new(Cause::NoTarget, what)
-}
-
-fn now_seconds() -> i64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    now.map_or(0, |now| now.as_secs() as i64)
 }
 
 impl Certificate {
@@ -82,7 +76,7 @@ impl Certificate {
             CertificateParams::new(self.names.clone()).map_err(|error| invalid(&error))?;
         let time =
             |seconds| OffsetDateTime::from_unix_timestamp(seconds).map_err(|error| invalid(&error));
-        let now = now_seconds();
+        let now = unix_s();
         request.not_before = time(now - CLOCK_SECONDS)?;
         request.not_after = time(now + i64::from(self.valid_days) * DAY_SECONDS)?;
         request.distinguished_name = DistinguishedName::new();
@@ -121,7 +115,7 @@ impl Certificate {
             })
         };
         let validity = certificate.validity();
-        let now = now_seconds();
+        let now = unix_s();
         let is_valid =
             (validity.not_before.timestamp()..validity.not_after.timestamp()).contains(&now);
         has_key && is_valid && self.names.iter().all(has_name)

@@ -20,7 +20,7 @@
 //! Requests are repeated after other 5xx statuses, 408, 429 and lost connections. All others are refusals, including
 //! redirects: only the settings determine where values are sent. A value that is not UTF-8 is sent as `value_base64`.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -30,6 +30,7 @@ use meridian_domain::hex::hex;
 use meridian_domain::rotation::Cause;
 use meridian_notifier::url::Url;
 use meridian_notifier::{Client, secret_file};
+use meridian_runtime::clock::unix_time;
 use serde_json::json;
 use sha2::Sha256;
 
@@ -86,8 +87,7 @@ impl Webhook {
         let url = Url::parse(&self.settings.url).ok_or_else(|| invalid("the URL is not valid"))?;
         let secret = secret_file::read(&self.settings.secret_file)?;
         let body = body(step, call, value);
-        let now = SystemTime::now().duration_since(UNIX_EPOCH);
-        let now = now.unwrap_or_default();
+        let now = unix_time();
         let seconds = now.as_secs().to_string();
         let signature = signature(&secret, &seconds, &body);
         let mut headers = HeaderMap::new();

@@ -16,6 +16,7 @@ use meridian_domain::alert::{FiringAlerts, Id, Scope};
 use meridian_domain::drift::DocumentState;
 use meridian_domain::drift::instances::{ComparedDocument, InstanceStates};
 use meridian_domain::tenant::TenantRecord;
+use meridian_domain::time::DAY_MS;
 use meridian_proto::peer;
 
 use crate::authn::unix_ms;
@@ -31,7 +32,7 @@ const NAMES_MAX: usize = 5;
 const SILENT: &str = "InstancesSilent";
 
 /// How long this alert fires after the members have forgotten all instances, in milliseconds since it began to fire.
-const REMEMBERED_MS: u64 = 24 * 3_600_000;
+const REMEMBERED_MS: u64 = DAY_MS;
 
 /// An application and an environment, which may be empty.
 type Place = (Box<str>, Box<str>);

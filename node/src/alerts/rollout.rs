@@ -10,11 +10,12 @@ use meridian_domain::config::reader::RowReader;
 use meridian_domain::name::TenantName;
 use meridian_domain::rollout::request::ListRollouts;
 use meridian_domain::rollout::{AbortReason, PauseReason, Status, StoredRollout};
+use meridian_domain::time::HOUR_MS;
 
 use crate::pipeline::{Consistency, Pipeline};
 
 /// How long an aborted rollout is reported, in milliseconds.
-const REPORTED_MS: u64 = 3_600_000;
+const REPORTED_MS: u64 = HOUR_MS;
 
 /// The conditions of a tenant; `None` if its rollouts cannot be read.
 pub async fn conditions(

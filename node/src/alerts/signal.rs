@@ -27,6 +27,7 @@ use meridian_domain::alert::{Id, Scope};
 use meridian_domain::backup::BackupState;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::name::{TenantId, TenantName};
+use meridian_domain::time::{DAY_MS, MINUTE_MS};
 use meridian_domain::view::ClusterView as _;
 use meridian_proto::api::v1::MemberOverview;
 use prometheus::proto::MetricFamily;
@@ -45,12 +46,10 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// The number of rounds after which all members are asked again.
 const ROUNDS: usize = 6;
 
-const SECOND: u64 = 1_000;
-const MINUTE: u64 = 60 * SECOND;
-const DAY: u64 = 24 * 60 * MINUTE;
+const SECOND_MS: u64 = 1_000;
 /// How long before its end a certificate is reported, and how long before it is urgent.
-const EXPIRES_SOON_MS: u64 = 14 * DAY;
-const EXPIRES_NOW_MS: u64 = 3 * DAY;
+const EXPIRES_SOON_MS: u64 = 14 * DAY_MS;
+const EXPIRES_NOW_MS: u64 = 3 * DAY_MS;
 
 const MEMBERS: Id = Id(*b"members.........");
 const CERTIFICATES: Id = Id(*b"certificates....");
@@ -87,7 +86,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "BackupLags",
         metric: "meridian_backup_archive_lag_seconds",
         limit: 60.0,
-        for_ms: 2 * MINUTE,
+        for_ms: 2 * MINUTE_MS,
         label: "",
         summary: "The newest writes have not been backed up",
         description: "`meridian backup status` names the problem.",
@@ -97,7 +96,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "NoFullBackup",
         metric: "meridian_backup_full_age_seconds",
         limit: 172_800.0,
-        for_ms: 60 * MINUTE,
+        for_ms: 60 * MINUTE_MS,
         label: "",
         summary: "The newest full backup is older than two days",
         description: "`meridian backup status` names the problem; `meridian backup now` tries again.",
@@ -107,7 +106,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "BackupNotVerified",
         metric: "meridian_backup_verified_age_seconds",
         limit: 172_800.0,
-        for_ms: 60 * MINUTE,
+        for_ms: 60 * MINUTE_MS,
         label: "",
         summary: "No backup was verified for two days",
         description: "`meridian backup status` names the problem; `meridian backup verify` tries again.",
@@ -117,7 +116,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "RotationNeedsOperator",
         metric: "meridian_rotation_need_operator",
         limit: 0.0,
-        for_ms: MINUTE,
+        for_ms: MINUTE_MS,
         label: "",
         summary: "Credentials cannot be rotated",
         description: "`meridian rotation list --needs-operator` shows them with the reason.",
@@ -127,7 +126,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "RotationOverdue",
         metric: "meridian_rotation_overdue",
         limit: 0.0,
-        for_ms: 15 * MINUTE,
+        for_ms: 15 * MINUTE_MS,
         label: "",
         summary: "Credentials are older than their schedule allows, or valid after their grace period",
         description: "`meridian rotation list` shows the next step of each rotation, and `rotation show` what prevents it.",
@@ -137,7 +136,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "RotationPaused",
         metric: "meridian_rotation_paused",
         limit: 0.0,
-        for_ms: 60 * MINUTE,
+        for_ms: 60 * MINUTE_MS,
         label: "",
         summary: "Rotations of credentials are paused although new ones are due",
         description: "`meridian rotation list` shows them; continue with `meridian rotation resume SECRET`.",
@@ -147,7 +146,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "ScheduledChangeStuck",
         metric: "meridian_configuration_scheduled_overdue",
         limit: 0.0,
-        for_ms: MINUTE,
+        for_ms: MINUTE_MS,
         label: "",
         summary: "A scheduled change of configuration is due and cannot take effect",
         description: "`meridian change list` shows the reason: a conflict, a missing approval, a freeze, or an author who was removed.",
@@ -157,7 +156,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "AuditSigningKeyMissing",
         metric: "meridian_audit_signing_key_missing",
         limit: 0.0,
-        for_ms: MINUTE,
+        for_ms: MINUTE_MS,
         label: "",
         summary: "The leader has no key to sign checkpoints of the audit trail",
         description: "Put the key back where `--audit-key-file` says, or move the leadership to a member with a key.",
@@ -167,7 +166,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "AuditUnsigned",
         metric: "meridian_audit_unsigned_seconds",
         limit: 300.0,
-        for_ms: MINUTE,
+        for_ms: MINUTE_MS,
         label: "",
         summary: "Records of the audit trail have no signed checkpoint",
         description: "The log of the leader has the reason.",
@@ -177,7 +176,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "PlacementUnmet",
         metric: "meridian_placement_unmet",
         limit: 0.0,
-        for_ms: 10 * MINUTE,
+        for_ms: 10 * MINUTE_MS,
         label: "",
         summary: "A region has fewer members than the placement policy says",
         description: "`meridian placement show` names the region.",
@@ -187,7 +186,7 @@ const METRICS: &[MetricSignal] = &[
         alert: "AuditSinkLags",
         metric: "meridian_audit_sink_lag_seconds",
         limit: 30.0,
-        for_ms: 10 * SECOND,
+        for_ms: 10 * SECOND_MS,
         label: "sink",
         summary: "An audit sink does not accept records",
         description: "Records wait and nothing is lost. `meridian audit gaps` and the log of the leader have the reason.",
@@ -294,7 +293,7 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
             observations.extend(budgets.map(|found| observation(BUDGETS, 0, found)));
             // Without an answer, the alerts stay as they are.
             let drift = survey.drift.get(&name).cloned();
-            observations.extend(drift.map(|found| observation(DRIFT, 5 * MINUTE, found)));
+            observations.extend(drift.map(|found| observation(DRIFT, 5 * MINUTE_MS, found)));
             let orphans = survey.orphans.get(&name).cloned();
             observations.extend(orphans.map(|found| observation(OWNERS, 0, found)));
             if usage.keys > 0 {
@@ -316,7 +315,7 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
                 observations.extend(rollouts.map(|found| observation(ROLLOUTS, 0, found)));
                 if let Some(service_level::Conditions { levels, measurements }) = levels {
                     observations.push(observation(SERVICE_LEVELS, 0, levels));
-                    observations.push(observation(MEASUREMENTS, 5 * MINUTE, measurements));
+                    observations.push(observation(MEASUREMENTS, 5 * MINUTE_MS, measurements));
                 }
             }
             if name.as_str() == TenantName::DEFAULT {
@@ -326,7 +325,7 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
                     |signal: &MetricSignal| metric(signal, &families, pausing(signal, &backups));
                 observations.extend(METRICS.iter().map(metric));
                 let members = survey.members.iter().flat_map(member_conditions);
-                observations.push(observation(MEMBERS, 3 * MINUTE, members.collect()));
+                observations.push(observation(MEMBERS, 3 * MINUTE_MS, members.collect()));
                 observations.push(certificates(&survey.members, now_ms));
                 observations.push(filling(&shared.pipeline));
             }
@@ -464,7 +463,7 @@ fn filling(pipeline: &Pipeline) -> Observation {
         let hint = format!("`meridian status` has the day; {}.", growth::next_step(full.space));
         condition("ClusterFillsUp", "warning", None, summary, &hint)
     });
-    observation(GROWTH, 60 * MINUTE, conditions.into_iter().collect())
+    observation(GROWTH, 60 * MINUTE_MS, conditions.into_iter().collect())
 }
 
 fn quota(
@@ -482,7 +481,7 @@ fn quota(
         )
     });
     // Soon: above the quota, the alerts of the tenant are only in the memory of the leader.
-    observation(QUOTAS, MINUTE, conditions.into_iter().collect())
+    observation(QUOTAS, MINUTE_MS, conditions.into_iter().collect())
 }
 
 #[cfg(test)]
@@ -496,7 +495,7 @@ mod tests {
         let member = |name: &str, days: u64| MemberOverview {
             name: name.into(),
             answered: true,
-            certificate_expires_unix_ms: days * DAY,
+            certificate_expires_unix_ms: days * DAY_MS,
             ..MemberOverview::default()
         };
         let members = [
@@ -506,7 +505,7 @@ mod tests {
             member("now", 100 + 2),
             member("over", 99),
         ];
-        let found = certificates(&members, 100 * DAY).conditions;
+        let found = certificates(&members, 100 * DAY_MS).conditions;
         let severities = found.iter().map(|condition| {
             let label = |name: &str| condition.labels.get(name).map(ToString::to_string);
             (label("member"), label("severity"))
@@ -540,8 +539,8 @@ mod tests {
             sink
         });
         assert_eq!(sinks.collect::<Vec<_>>(), ["archive", "file"]);
-        let lag_ms = signal.limit as u64 * SECOND;
-        assert!(lag_ms + signal.for_ms + INTERVAL.as_millis() as u64 <= MINUTE);
+        let lag_ms = signal.limit as u64 * SECOND_MS;
+        assert!(lag_ms + signal.for_ms + INTERVAL.as_millis() as u64 <= MINUTE_MS);
     }
 
     #[test]

@@ -2,10 +2,12 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use meridian_domain::name::TenantId;
 use meridian_domain::tenant::Retention;
+use meridian_domain::time::rfc3339;
+use meridian_runtime::clock::unix_time;
 use meridian_storage::audit::Trail;
 use meridian_storage::disk::{Disk as _, OsDisk};
 use meridian_storage::store::Tenant;
@@ -60,7 +62,7 @@ pub async fn measure(pipeline: Arc<Pipeline>) {
 
 /// What is full on which day.
 pub fn describe(full: Full) -> String {
-    let time = humantime::format_rfc3339_seconds(SystemTime::now() + full.after).to_string();
+    let time = rfc3339((unix_time() + full.after).as_millis() as u64);
     let day = time.split('T').next().unwrap_or_default();
     let megabytes = full.bytes_per_day.div_ceil(1_000_000);
     match full.space {

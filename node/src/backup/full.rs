@@ -19,6 +19,7 @@ use meridian_archive::retention::{Policy, sweep};
 use meridian_archive::{Archive, ArchiveError, Catalog, Origin};
 use meridian_domain::backup::{Request, Retention, Setting};
 use meridian_domain::intent::Intent;
+use meridian_domain::time::{DAY_MS, MINUTE_MS};
 use meridian_domain::view::ClusterView;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -37,9 +38,6 @@ const RETRY_PAUSE: Duration = Duration::from_secs(60);
 const REPLACE_INTERVAL: Duration = Duration::from_hours(1);
 const JOIN_INTERVAL: Duration = Duration::from_mins(10);
 const SWEEP_INTERVAL: Duration = Duration::from_hours(1);
-
-const MINUTE_MS: u64 = 60_000;
-const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
 
 /// The work of the writer apart from archiving the log.
 struct Upkeep<'b> {

@@ -11,13 +11,14 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::forecast::history::{DAY, SLOT_MS};
+use meridian_domain::forecast::history::SLOT_MS;
 use meridian_domain::forecast::present::change_id;
 use meridian_domain::forecast::request::{FollowForecast, ReadForLeader, StoreState};
 use meridian_domain::forecast::{ForecastName, History, KnownForecast, KnownForecasts, Scaling};
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::{TenantId, TenantName};
+use meridian_domain::time::DAY_MS;
 use meridian_domain::view::View as _;
 use meridian_notifier::prometheus::{NoAnswer, range};
 use meridian_notifier::settings::find_prometheus;
@@ -44,7 +45,6 @@ const SHORT_PAUSE: Duration = Duration::from_secs(1);
 const READS_MAX: usize = 64;
 /// The maximum number of them that belong to one tenant.
 const TENANT_READS_MAX: usize = 16;
-const DAY_MS: u64 = DAY as u64 * SLOT_MS;
 /// Days in addition to the history of the document, whose forecasts are compared with the values.
 const COMPARED_DAYS: u64 = 28;
 

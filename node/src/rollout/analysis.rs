@@ -6,11 +6,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::name::TenantName;
 use meridian_domain::rollout::{Analysis, Check, Condition, Finding, Rollout, Source, Stage};
+use meridian_domain::text::first_chars;
+use meridian_domain::time::rfc3339;
 use meridian_notifier::settings::find;
 use meridian_notifier::{Client, prometheus, webhook};
 use serde_json::json;
@@ -192,7 +194,7 @@ fn judge(result: f64, condition: &Condition, at_ms: u64) -> Finding {
     if condition.holds(result) {
         return Finding::Passed;
     }
-    let at = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(at_ms));
+    let at = rfc3339(at_ms);
     let condition = condition.without_delay();
     Finding::Failed(format!("{result} at {at}, but `{}` is required", condition.text()).into())
 }
@@ -227,7 +229,7 @@ impl Measurement {
             Err(why) => {
                 let (tenant, change, name) = (&self.tenant, &self.change, &self.analysis.name);
                 tracing::info!(%tenant, %change, %name, %why, "an analysis of a rollout has no answer");
-                let why: String = why.chars().take(WHY_CHARS_MAX).collect();
+                let why = first_chars(&why, WHY_CHARS_MAX);
                 Finding::NoAnswer(why.into())
             }
         }

@@ -17,6 +17,7 @@ use meridian_domain::name::TenantName;
 use meridian_domain::placement::{self, PlacementRejection};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::replacement::ReplaceCluster;
+use meridian_domain::text::excerpt;
 use meridian_domain::view::ClusterView;
 use meridian_proto::api::v1::cluster_service_server::ClusterService;
 use meridian_proto::api::v1::{
@@ -182,7 +183,7 @@ fn check_location(cluster: &dyn ClusterView, location: &Location) -> Result<(), 
     let names = [&location.region, &location.zone];
     let mut names = names.into_iter().filter(|name| !name.is_empty());
     if let Some(name) = names.find(|name| !placement::is_name(name)) {
-        let given = name.chars().take(80).collect();
+        let given = excerpt(name).into();
         return Err(PlacementRejection::InvalidName { given }.into());
     }
     let (level, needed) = (cluster.level(), level::LOCATIONS);

@@ -17,6 +17,7 @@ use meridian_domain::cost::{
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::text::first_chars;
 use meridian_proto::api::cost::{self as wire, Selection};
 use meridian_proto::api::v1::cost_service_server::CostService;
 use meridian_proto::api::v1::{
@@ -162,7 +163,7 @@ impl CostService for Costs {
         let format = match format.as_str() {
             "" => None,
             name => Some(CostFormat::named(name).ok_or_else(|| {
-                let given = name.chars().take(GIVEN_CHARS_MAX).collect();
+                let given = first_chars(name, GIVEN_CHARS_MAX).into();
                 RequestError::from(CostRejection::InvalidFormat { given })
             })?),
         };

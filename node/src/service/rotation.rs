@@ -15,6 +15,7 @@ use meridian_domain::rotation::{
     ChangeRotation, ListRotations, Operation, ReadRotation, RotationRejection,
 };
 use meridian_domain::secret::SecretName;
+use meridian_domain::text::excerpt;
 use meridian_proto::api::rotation::{self as wire, TargetKind};
 use meridian_proto::api::v1::rotation_service_server::RotationService;
 use meridian_proto::api::v1::{
@@ -139,7 +140,7 @@ impl Rotations {
         }
         let targets = &self.pipeline.settings.rotation.targets;
         let Some(target) = find_target(targets, tenant, name) else {
-            let target = name.chars().take(80).collect();
+            let target = excerpt(name).into();
             return Err(RotationRejection::NoSuchTarget { target }.into());
         };
         match &target.kind {

@@ -18,6 +18,7 @@ use meridian_domain::secret::write::{DELETED_MS, SecretOperation, SetDetection};
 use meridian_domain::secret::{
     KeyNumber, Label, Mask, SecretName, SecretRejection, Selector, rows,
 };
+use meridian_domain::text::excerpt;
 use meridian_keyring::Key;
 use meridian_keyring::tenant::Purpose;
 use meridian_proto::api::secret as wire;
@@ -377,9 +378,8 @@ impl SecretService for Secrets {
         request: Request<SetSecretMaskRequest>,
     ) -> Answer<SetSecretMaskResponse> {
         let given = request.get_ref().mask.clone().unwrap_or_default();
-        let unknown = || {
-            rejected(SecretRejection::UnknownMask { mask: given.mask.chars().take(80).collect() })
-        };
+        let unknown =
+            || rejected(SecretRejection::UnknownMask { mask: excerpt(&given.mask).into() });
         let set = SetMask {
             of: if given.tokens { MaskedValues::Tokens } else { MaskedValues::Secret },
             name: kind(&given.name)?,

@@ -10,6 +10,7 @@ use meridian_domain::service_level::Month;
 use meridian_domain::service_level::request::{
     ArchiveResults, NamedResult, ReportArchive, ReportMonth,
 };
+use meridian_domain::time::HOUR_MS;
 use meridian_storage::store::Tenant;
 
 use crate::authn::unix_ms;
@@ -18,7 +19,7 @@ use crate::status::RequestError;
 
 const INTERVAL: Duration = Duration::from_mins(5);
 /// Clients report failures up to a day later, also those of the last month.
-const LATE_MS: u64 = 26 * 3_600_000;
+const LATE_MS: u64 = 26 * HOUR_MS;
 /// The maximum number of results in one write.
 const RESULTS_MAX: usize = 100;
 

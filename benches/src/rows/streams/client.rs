@@ -16,9 +16,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::rc::Rc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use clap::ValueEnum as _;
+use meridian_runtime::clock::unix_time;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
@@ -44,7 +45,7 @@ const MARK_DIGITS: usize = 16;
 
 /// The present time, as in documents.
 pub fn now_us() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as u64
+    unix_time().as_micros() as u64
 }
 
 /// The text of a time in documents.

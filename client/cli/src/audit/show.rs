@@ -1,7 +1,6 @@
 //! Audit records as text and JSON.
 
 use std::net::Ipv6Addr;
-use std::time::{Duration, UNIX_EPOCH};
 
 use meridian_client::audit::Entry;
 use meridian_domain::access::grant::AuthMethod;
@@ -16,6 +15,7 @@ use serde_json::{Map, Value, json};
 
 use crate::out::Out;
 use meridian_domain::hex::hex;
+use meridian_domain::time::rfc3339_millis;
 
 /// The columns of a table of records.
 pub(super) const HEADER: [&str; 8] =
@@ -101,12 +101,7 @@ fn row_name(out: &Out, space: Space, key: &[u8]) -> String {
 
 /// Formats a time in milliseconds since the Unix epoch.
 pub(super) fn time(unix_ms: u64) -> String {
-    match UNIX_EPOCH.checked_add(Duration::from_millis(unix_ms)) {
-        Some(at) if unix_ms < 253_402_300_800_000 => {
-            humantime::format_rfc3339_millis(at).to_string()
-        }
-        _ => format!("{unix_ms} ms"),
-    }
+    if unix_ms < 253_402_300_800_000 { rfc3339_millis(unix_ms) } else { format!("{unix_ms} ms") }
 }
 
 /// A record as a JSON object.

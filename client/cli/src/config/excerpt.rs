@@ -4,6 +4,8 @@
 //! "-----BEGIN CERTIFICATE-----\nMIIBdzCCAR2gAwIB… (1184 characters)
 //! ```
 
+use meridian_domain::text::first_chars;
+
 /// Values up to this number of characters are not shortened.
 const CHARS_MAX: usize = 80;
 /// Number of characters that are shown of a longer value.
@@ -15,7 +17,7 @@ pub(super) fn shorten(text: &str) -> String {
     if count <= CHARS_MAX {
         return text.to_owned();
     }
-    let shown: String = text.chars().take(CHARS_SHOWN).collect();
+    let shown = first_chars(text, CHARS_SHOWN);
     format!("{shown}… ({count} characters)")
 }
 

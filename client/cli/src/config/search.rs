@@ -3,10 +3,14 @@
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::text::shorten;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
 use crate::out::Out;
+
+/// Longer values are shortened.
+const VALUE_CHARS_MAX: usize = 80;
 
 /// Arguments of `meridian config search`.
 #[derive(Debug, Args)]
@@ -49,19 +53,11 @@ impl Search {
         let json = json!({"found": each.collect::<Vec<Value>>()});
         let lines: Vec<String> =
             rows.iter().map(|[kind, name, _]| format!("{kind} {name}")).collect();
-        let rows = rows.into_iter().map(|[kind, name, value]| vec![kind, name, shortened(value)]);
+        let rows = rows
+            .into_iter()
+            .map(|[kind, name, value]| vec![kind, name, shorten(&value, VALUE_CHARS_MAX)]);
         out.list(&json, lines, &["KIND", "NAME", "VALUE"], rows.collect())
     }
-}
-
-/// The beginning of a long value.
-fn shortened(mut value: String) -> String {
-    const CHARACTERS_MAX: usize = 80;
-    if let Some((end, _)) = value.char_indices().nth(CHARACTERS_MAX) {
-        value.truncate(end);
-        value.push('…');
-    }
-    value
 }
 
 /// The kind, name and value of each result.

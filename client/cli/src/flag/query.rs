@@ -1,7 +1,6 @@
 //! Reading definitions, and the context for which a flag is evaluated.
 
 use std::collections::HashMap;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use meridian_client::Client;
@@ -11,6 +10,7 @@ use meridian_domain::flags::evaluate::Explanation;
 use meridian_domain::flags::{
     Context, DOCUMENT, Definitions, FlagSet, HashedKeys, Problems, StoredKeys,
 };
+use meridian_runtime::clock::unix_s;
 use serde_json::Value;
 
 use crate::config::{Target, api_when, check_when, failure_at, parse_when};
@@ -68,7 +68,7 @@ impl FlagQuery {
         let owner = (self.application.as_str(), &self.target);
         let set = compile(client, owner, at, &definitions, &context).await?;
         let time_s = match at.map(parse_when) {
-            None => now_s(),
+            None => unix_s(),
             Some(api::When::UnixMs(unix_ms)) => unix_ms as i64 / 1_000,
             Some(when) => time_of(client, when).await?,
         };
@@ -133,7 +133,7 @@ async fn time_of(client: &Client, when: api::When) -> Result<i64, Failure> {
     };
     let found = client.change_history_page(request).await;
     let last = found.ok().and_then(|found| found.changes.into_iter().next());
-    Ok(last.map_or_else(now_s, |change| change.unix_ms as i64 / 1_000))
+    Ok(last.map_or_else(unix_s, |change| change.unix_ms as i64 / 1_000))
 }
 
 /// What all applications share becomes effective in each of them.
@@ -227,11 +227,6 @@ pub(super) fn invalid(problems: &Problems) -> Failure {
         text += &format!("\n  and {} more", problems.omitted());
     }
     Failure::general(text)
-}
-
-pub(super) fn now_s() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_secs() as i64)
 }
 
 /// Splits NAME=VALUE.

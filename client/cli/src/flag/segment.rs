@@ -17,11 +17,12 @@ use meridian_client::segment::{SegmentKeys, StoredChange};
 use meridian_domain::flag_edit::stored_keys_notice;
 use meridian_domain::flags::effect::with_stored_keys;
 use meridian_domain::flags::{Context, DOCUMENT, Definitions, StoredKeys};
+use meridian_runtime::clock::unix_s;
 use serde_json::{Value, json};
 
 use super::edit::{Content, based_on, content, escaped, target_of};
 use super::key_file;
-use super::query::{ALL, compile, now_s, read, read_or_empty};
+use super::query::{ALL, compile, read, read_or_empty};
 use crate::config::{ChangeMode, ChangeOptions, DocumentPath, LayerOptions, Target, submit_edits};
 use crate::failure::Failure;
 use crate::out::Out;
@@ -450,7 +451,7 @@ async fn check(
     for key in keys {
         let context = context(&by, key);
         let set = compile(client, (application, target), None, &definitions, &context).await?;
-        let result = set.evaluate(&name, &context, now_s());
+        let result = set.evaluate(&name, &context, unix_s());
         let result = result.map_err(|error| Failure::general(error.to_string()))?;
         found.push((key, result.value() == Some(&Value::Bool(true))));
     }

@@ -4,9 +4,10 @@ use meridian_domain::flags::Definitions;
 use meridian_domain::flags::definition::Timestamp;
 use meridian_domain::flags::evaluate::Explanation;
 use meridian_domain::flags::staleness::{Staleness, staleness};
+use meridian_runtime::clock::unix_s;
 use serde_json::{Value, json};
 
-use super::query::{creation, now_s};
+use super::query::creation;
 use super::usage::UsageByFlag;
 use crate::failure::Failure;
 use crate::out::Out;
@@ -19,7 +20,7 @@ pub(super) fn list(
     usage: Option<&UsageByFlag>,
     only_stale: bool,
 ) -> Result<(), Failure> {
-    let now = Timestamp { unix_s: now_s() };
+    let now = Timestamp { unix_s: unix_s() };
     let mut rows = vec![];
     let mut listed = vec![];
     for (name, flag) in &definitions.flags {

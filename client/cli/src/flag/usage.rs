@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use meridian_client::Client;
 use meridian_client::flags::FlagUsage;
+use meridian_domain::time::DAY_MS;
+use meridian_runtime::clock::unix_s;
 use serde_json::json;
 
-use super::query::now_s;
 use crate::config::time;
 use crate::failure::Failure;
 use crate::out::Out;
@@ -23,14 +24,14 @@ pub(super) struct UsageByFlag {
 impl UsageByFlag {
     pub async fn read(client: &Client, application: &str, env: &str) -> Result<Self, Failure> {
         let usage = client.flag_usage(application, env).await?;
-        let now_ms = now_s() as u64 * 1_000;
+        let now_ms = unix_s() as u64 * 1_000;
         Ok(Self { usage, now_ms })
     }
 
     /// Why a flag seems to be unused. None if it is used, or if that is not known: evaluations must have been recorded for
     /// long enough, and no program may have requested all flags at once.
     pub fn unused(&self, flag: &str) -> Option<String> {
-        let begin = self.now_ms.saturating_sub(UNUSED_DAYS * 86_400_000);
+        let begin = self.now_ms.saturating_sub(UNUSED_DAYS * DAY_MS);
         let usage = &self.usage;
         if usage.since_ms == 0 || usage.since_ms > begin || usage.all_ms > begin {
             return None;

@@ -4,9 +4,10 @@ use std::fs::{self, DirBuilder};
 use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use meridian_private_file as private_file;
+use meridian_runtime::clock::unix_time;
 use serde::de::DeserializeOwned;
 
 use super::RecoveryFile;
@@ -72,7 +73,7 @@ pub(super) fn set_line(path: &Path, is_meant: fn(&str) -> bool, new: &str) -> Re
 
 /// Allows the scripts of a new directory to found a cluster.
 pub(super) fn begin_first_start(directory: &Path) -> Result<(), Failure> {
-    let end = (SystemTime::now() + FIRST_START_TIME).duration_since(UNIX_EPOCH).unwrap_or_default();
+    let end = unix_time() + FIRST_START_TIME;
     replace(&directory.join(FIRST_START), &end.as_secs().to_string())
 }
 

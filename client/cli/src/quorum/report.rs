@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::time::Duration;
 
+use meridian_notifier::client::plain_builder;
+
 use crate::failure::Failure;
 
 /// Stands for the name of a member in a URL.
@@ -62,14 +64,10 @@ impl MetricsPorts {
     /// `pattern` is a URL with [`NAME`].
     pub(super) fn new(pattern: &str) -> Result<Self, Failure> {
         // Without kept connections: the next round may meet another pod of the same name.
-        let client = reqwest::Client::builder()
-            .tls_certs_only([])
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
-            .pool_max_idle_per_host(0)
-            .timeout(TIMEOUT)
-            .build()
-            .map_err(|error| Failure::general(format!("cannot create an HTTP client: {error}")))?;
+        let client =
+            plain_builder().pool_max_idle_per_host(0).timeout(TIMEOUT).build().map_err(
+                |error| Failure::general(format!("cannot create an HTTP client: {error}")),
+            )?;
         Ok(Self { pattern: pattern.to_owned(), client })
     }
 

@@ -38,11 +38,12 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::Bytes;
 use meridian_flags::{HashedKeys, StoredKeys};
 use meridian_private_file as private_file;
+use meridian_runtime::clock::unix_ms;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Notify;
 
@@ -459,12 +460,6 @@ impl CacheWriter {
             done.await;
         }
     }
-}
-
-/// The time of writing.
-pub(crate) fn unix_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    since.as_millis() as u64
 }
 
 #[cfg(test)]

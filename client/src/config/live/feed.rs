@@ -10,10 +10,11 @@
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::Bytes;
 use meridian_instance::ContentDigest;
+use meridian_runtime::clock;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -525,9 +526,7 @@ type Scheduled = Option<(Instant, FeedEvent)>;
 
 /// The time until an event that is due at `unix_ms`, by the clock of this host. Members announce it only seconds before.
 fn time_until(unix_ms: u64) -> Duration {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let now_ms = now.map_or(0, |now| now.as_millis() as u64);
-    Duration::from_millis(unix_ms.saturating_sub(now_ms)).min(SWITCH_WAIT_MAX)
+    Duration::from_millis(unix_ms.saturating_sub(clock::unix_ms())).min(SWITCH_WAIT_MAX)
 }
 
 /// The event of a response, and how long to wait before it is published. `restores` and `generation` are those of the cluster.

@@ -10,11 +10,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use meridian_api::v1::instance_service_client::InstanceServiceClient;
 use meridian_instance::{ContentDigest, InstanceName};
 use meridian_instance::{DOCUMENTS_MAX, PLACE_BYTES_MAX};
+use meridian_runtime::clock::unix_time;
 use tokio::sync::Notify;
 use tonic::metadata::MetadataValue;
 
@@ -116,8 +117,7 @@ pub(super) struct ReportedValue {
 }
 
 fn unix_us() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_micros() as u64)
+    unix_time().as_micros() as u64
 }
 
 impl Reports {

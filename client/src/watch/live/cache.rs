@@ -13,10 +13,11 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures::FutureExt as _;
 use meridian_core::kv::KeyValue;
+use meridian_runtime::clock::unix_ms;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::config::live::cache::{CacheEntry, CacheFile, unix_ms};
+use crate::config::live::cache::{CacheEntry, CacheFile};
 use crate::connect::Client;
 use crate::keys::Keys;
 use crate::watch::live::Shared;

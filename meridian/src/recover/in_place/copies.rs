@@ -8,10 +8,10 @@ use meridian_cli::archive::ArchiveAccess;
 use meridian_cli::failure::Failure;
 use meridian_cli::init::RecoveryFile;
 use meridian_cli::recover::{InPlace, time};
+use meridian_runtime::clock::unix_ms;
 
 use super::member::{Member, recovered_elsewhere};
 use crate::archive::{Source, Target};
-use crate::new_cluster::now_ms;
 use crate::recover::backup_rows::{self, BackupRows};
 use crate::recover::copy::{self, ClusterCopy};
 use crate::recover::{archived, general, plan};
@@ -174,7 +174,7 @@ fn check_unused(
                 "if the new cluster has no backups and is not in use, add --leave-archive-open",
             ))
         }
-        None if now_ms().saturating_sub(archive.last_write_ms) < RECENT_MS => {
+        None if unix_ms().saturating_sub(archive.last_write_ms) < RECENT_MS => {
             let before = archive.last;
             std::thread::sleep(ARCHIVING_TIME);
             archived::reload(&mut archive)?;

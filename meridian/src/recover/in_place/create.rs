@@ -27,6 +27,7 @@ use meridian_node::settings::Settings;
 use meridian_private_file as private_file;
 use meridian_raft::encoding::initial_membership;
 use meridian_raft::{MemberAddress, offline};
+use meridian_runtime::clock::unix_ms;
 use meridian_storage::machine::{Machine, Raise};
 use serde_json::Value;
 
@@ -34,7 +35,7 @@ use super::copies::{Comparison, still_writes};
 use super::member::Member;
 use super::report::Outcome;
 use crate::archive::block_on;
-use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump, now_ms};
+use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump};
 use crate::partial::remove;
 use crate::recover::{archived, general};
 use crate::snapshot::restore::{begin_log, write_origin};
@@ -181,7 +182,7 @@ fn record_replacement(machine: &mut Machine, lost: u64, lost_epoch: u64) -> Resu
         tenant: TenantId::DEFAULT,
         request_id: None,
         actor: ACTOR.into(),
-        stamp: Stamp { unix_ms: now_ms() },
+        stamp: Stamp { unix_ms: unix_ms() },
         guards: Guards::default(),
         command: Command::Txn(epoch.replacement(lost)),
     };

@@ -7,11 +7,11 @@ mod v1;
 mod v2;
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use meridian_domain::flags::protocol::ErrorCode;
 use meridian_domain::flags::protocol::flagd::{Resolution, ResolutionError};
 use meridian_domain::flags::{Context, FlagSet, Reason};
+use meridian_runtime::clock::unix_s;
 use prost_types::Struct;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
@@ -70,11 +70,6 @@ fn read_context(context: Option<Struct>) -> Result<Context, Status> {
     Context::from_json(attributes).map_err(|error| Status::invalid_argument(error.to_string()))
 }
 
-fn now_s() -> i64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    now.unwrap_or_default().as_secs() as i64
-}
-
 /// The evaluation of one flag.
 struct Query {
     flags: Arc<Flags>,
@@ -100,27 +95,27 @@ impl Query {
     }
 
     fn boolean(&self) -> Result<Answer<bool>, Status> {
-        let found = self.set().resolve_boolean(&self.flag, &self.context, now_s());
+        let found = self.set().resolve_boolean(&self.flag, &self.context, unix_s());
         self.answer(found, |value| value)
     }
 
     fn string(&self) -> Result<Answer<String>, Status> {
-        let found = self.set().resolve_string(&self.flag, &self.context, now_s());
+        let found = self.set().resolve_string(&self.flag, &self.context, unix_s());
         self.answer(found, str::to_owned)
     }
 
     fn float(&self) -> Result<Answer<f64>, Status> {
-        let found = self.set().resolve_float(&self.flag, &self.context, now_s());
+        let found = self.set().resolve_float(&self.flag, &self.context, unix_s());
         self.answer(found, |value| value)
     }
 
     fn int(&self) -> Result<Answer<i64>, Status> {
-        let found = self.set().resolve_int(&self.flag, &self.context, now_s());
+        let found = self.set().resolve_int(&self.flag, &self.context, unix_s());
         self.answer(found, |value| value)
     }
 
     fn object(&self) -> Result<Answer<Struct>, Status> {
-        let found = self.set().resolve_object(&self.flag, &self.context, now_s());
+        let found = self.set().resolve_object(&self.flag, &self.context, unix_s());
         self.answer(found, structs::from_json)
     }
 

@@ -14,9 +14,10 @@ use meridian_proto::flagd::evaluation_v1::{
     ResolveIntRequest, ResolveIntResponse, ResolveObjectRequest, ResolveObjectResponse,
     ResolveStringRequest, ResolveStringResponse, any_flag,
 };
+use meridian_runtime::clock::unix_s;
 use tonic::{Request, Response, Status};
 
-use super::{Answer, Evaluation, now_s, read_context};
+use super::{Answer, Evaluation, read_context};
 use crate::events::events;
 use crate::{Flags, is_page, split, structs};
 
@@ -31,7 +32,7 @@ impl<T> Answer<T> {
 }
 
 fn resolve_all(flags: &Flags, context: &Context) -> ResolveAllResponse {
-    let results = flags.set().resolve_all(context, now_s());
+    let results = flags.set().resolve_all(context, unix_s());
     ResolveAllResponse {
         flags: results.map(|(name, found)| (name.to_owned(), result(&found))).collect(),
         metadata: Some(structs::from_json(flags.set().metadata())),

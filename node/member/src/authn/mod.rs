@@ -37,7 +37,6 @@ pub mod password;
 pub mod shares;
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use futures::future::join_all;
 use meridian_domain::access::compile::{CompiledRights, compile};
@@ -53,6 +52,7 @@ use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View;
+pub use meridian_runtime::clock::unix_ms;
 use meridian_storage::store::Store;
 
 use self::cache::{AuthnCache, Rights};
@@ -398,9 +398,4 @@ fn development_caller(view: &dyn View, name: &str) -> AuthenticatedCaller {
         access_context: AccessContext::default(),
         sign_in: None,
     }
-}
-
-/// The current time of this member's clock, in milliseconds since the Unix epoch. Zero before it.
-pub fn unix_ms() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
 }

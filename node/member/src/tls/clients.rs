@@ -23,8 +23,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
+use meridian_runtime::clock::unix_time;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
@@ -130,8 +130,7 @@ impl ClientVerifier {
         let Some((leaf, rest)) = path.split_first() else {
             return Ok(());
         };
-        let now = SystemTime::now().duration_since(UNIX_EPOCH);
-        let now = UnixTime::since_unix_epoch(now.unwrap_or_default());
+        let now = UnixTime::since_unix_epoch(unix_time());
         self.verify_client_cert(leaf, rest, now).map(drop)
     }
 

@@ -10,9 +10,9 @@ use http::HeaderMap;
 use meridian_domain::alert::Attempt;
 use meridian_domain::alert::notification::NotifiedAlert;
 use meridian_domain::name::TenantName;
+use meridian_domain::time::rfc3339_millis;
 use serde_json::{Value as Json, json};
 
-use super::text::time;
 use super::{Sending, json_headers, judge};
 use crate::Failure;
 use crate::url::Url;
@@ -31,8 +31,8 @@ fn alert(sending: &Sending<'_>, alert: &NotifiedAlert) -> Json {
     json!({
         "labels": labels,
         "annotations": alert.annotations,
-        "startsAt": time(alert.started_ms),
-        "endsAt": time(ends_ms),
+        "startsAt": rfc3339_millis(alert.started_ms),
+        "endsAt": rfc3339_millis(ends_ms),
         "generatorURL": sending.page,
     })
 }

@@ -21,6 +21,7 @@ use std::time::Duration;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use meridian_domain::alert::{Attempt, Id, Notification};
 use meridian_domain::name::TenantName;
+use meridian_domain::text::first_chars;
 use serde_json::Value as Json;
 
 use crate::client::Response;
@@ -127,7 +128,7 @@ fn json_headers() -> HeaderMap {
 fn judge(response: &Response) -> Attempt {
     let status = response.status;
     let text = String::from_utf8_lossy(&response.body);
-    let text: String = text.trim().chars().take(TEXT_CHARS_MAX).collect();
+    let text = first_chars(text.trim(), TEXT_CHARS_MAX);
     if status.is_success() {
         return match response.reported_error() {
             Some(error) => failed(
@@ -137,7 +138,7 @@ fn judge(response: &Response) -> Attempt {
             None => Attempt::Accepted,
         };
     }
-    let problem = match text.as_str() {
+    let problem = match text {
         "" => format!("status {status}"),
         text => format!("status {status}: {text}"),
     };

@@ -1,24 +1,15 @@
 //! Texts for people.
 
-use std::time::{Duration, UNIX_EPOCH};
-
-use chrono::{DateTime, SecondsFormat, Utc};
 use meridian_domain::alert::notification::NotifiedAlert;
 use meridian_domain::alert::{Event, LabelSet, Notification};
+use meridian_domain::time::rfc3339_millis;
 
-/// The time in the format of RFC 3339.
-pub fn time(unix_ms: u64) -> String {
-    let time = UNIX_EPOCH + Duration::from_millis(unix_ms.min(253_402_300_799_000));
-    DateTime::<Utc>::from(time).to_rfc3339_opts(SecondsFormat::Millis, true)
-}
-
-/// The first characters of a text, with a mark if there are more.
+/// Shortens a text to the limit of a service, towards which the ellipsis counts.
 pub fn shorten(text: &str, chars_max: usize) -> String {
     if text.chars().count() <= chars_max {
         return text.to_owned();
     }
-    let kept = text.chars().take(chars_max.saturating_sub(1));
-    kept.chain(['…']).collect()
+    meridian_domain::text::shorten(text, chars_max.saturating_sub(1))
 }
 
 /// The text of an alert on one line: its summary, or its labels.
@@ -46,8 +37,10 @@ pub fn details(alert: &NotifiedAlert) -> Vec<String> {
         }
     }
     lines.push(match alert.ended_ms {
-        None => format!("since {}", time(alert.started_ms)),
-        Some(ended_ms) => format!("{} to {}", time(alert.started_ms), time(ended_ms)),
+        None => format!("since {}", rfc3339_millis(alert.started_ms)),
+        Some(ended_ms) => {
+            format!("{} to {}", rfc3339_millis(alert.started_ms), rfc3339_millis(ended_ms))
+        }
     });
     if !alert.acknowledged_by.is_empty() {
         lines.push(format!("acknowledged by {}", alert.acknowledged_by));
@@ -90,8 +83,8 @@ mod tests {
 
     #[test]
     fn times_and_short_texts() {
-        assert_eq!(time(1_790_000_000_123), "2026-09-21T14:13:20.123Z");
-        assert!(time(u64::MAX).starts_with("9999-12-31"));
+        assert_eq!(rfc3339_millis(1_790_000_000_123), "2026-09-21T14:13:20.123Z");
+        assert!(rfc3339_millis(u64::MAX).starts_with("9999-12-31"));
         assert_eq!(shorten("äöü", 3), "äöü");
         assert_eq!(shorten("äöüß", 3), "äö…");
     }

@@ -7,9 +7,9 @@ use http::StatusCode;
 use meridian_domain::alert::message::ChangeMessage;
 use meridian_domain::alert::notification::NotifiedAlert;
 use meridian_domain::alert::{Attempt, Event, LabelSet};
+use meridian_domain::time::rfc3339_millis;
 use serde_json::{Value as Json, json};
 
-use super::text::time;
 use super::{Sending, failed, judge};
 use crate::{Failure, webhook};
 
@@ -34,9 +34,9 @@ fn alert(sending: &Sending<'_>, alert: &NotifiedAlert) -> Json {
         "status": status,
         "labels": alert.labels,
         "annotations": alert.annotations,
-        "startsAt": time(alert.started_ms),
+        "startsAt": rfc3339_millis(alert.started_ms),
         // Go's zero time means that there is none.
-        "endsAt": alert.ended_ms.map_or_else(|| "0001-01-01T00:00:00Z".into(), time),
+        "endsAt": alert.ended_ms.map_or_else(|| "0001-01-01T00:00:00Z".into(), rfc3339_millis),
         "generatorURL": sending.page,
         "fingerprint": alert.id.to_string(),
         "acknowledgedBy": alert.acknowledged_by,
@@ -69,7 +69,7 @@ fn body(sending: &Sending<'_>) -> Json {
 fn change(sending: &Sending<'_>, message: &ChangeMessage) -> Json {
     json!({
         "type": format!("change.{}", message.event.name()),
-        "timestamp": time(sending.notification.created_ms),
+        "timestamp": rfc3339_millis(sending.notification.created_ms),
         "data": {
             "tenant": sending.tenant,
             "change": message.change,

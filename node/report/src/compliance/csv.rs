@@ -12,10 +12,10 @@ use std::borrow::Cow;
 use meridian_domain::actor;
 use meridian_domain::compliance::facts::{Change, UsedException};
 use meridian_domain::compliance::report::{ControlResult, Report};
+use meridian_domain::time::rfc3339;
 
 use super::facts::{needs, reached, requirements};
 use crate::csv::{line, text};
-use crate::facts::time;
 
 const HEADER: [&str; 24] = [
     "control",
@@ -104,7 +104,7 @@ fn change(change: &Change) -> Cells {
         ("records", format!("revision {}{}", change.revision, record.unwrap_or_default())),
         ("change", change.id.to_string()),
         ("kind", change.kind.name().to_owned()),
-        ("time", time(change.at_ms)),
+        ("time", rfc3339(change.at_ms)),
         ("author", change.author.to_string()),
         ("applied by", change.applied_by.to_string()),
         ("approvers", change.approvers.join("; ")),

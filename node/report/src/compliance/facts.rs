@@ -8,10 +8,10 @@ use meridian_domain::compliance::reference::{Reference, ReferenceKind};
 use meridian_domain::compliance::report::{ControlResult, Report};
 use meridian_domain::compliance::standard::Standard;
 use meridian_domain::hex::hex;
+use meridian_domain::time::rfc3339;
 use serde_json::{Value, json};
 
 use super::{ErasureRecord, ReportSubject};
-use crate::facts::time;
 
 /// The statuses in the order of a summary.
 const STATUSES: [Status; 8] = [
@@ -83,7 +83,7 @@ fn change(report: &Report, subject: &ReportSubject, change: &Change) -> Value {
         "id": change.id,
         "kind": change.kind.name(),
         "revision": change.revision,
-        "time": time(change.at_ms),
+        "time": rfc3339(change.at_ms),
         "environments": change.environments,
         "possible_environments": change.possible,
         "objects": change.objects,
@@ -138,7 +138,7 @@ pub(super) fn report(report: &Report, subject: &ReportSubject) -> Value {
         STATUSES.iter().map(|status| (status.name().to_owned(), report.count(*status).into()));
     let tags = report.tags.iter().map(|(environment, change)| {
         let tags: Vec<&str> = change.tags.iter().map(|tag| tag.name()).collect();
-        let (time, author) = (time(change.at_ms), actor::name(&change.author));
+        let (time, author) = (rfc3339(change.at_ms), actor::name(&change.author));
         json!({"environment": environment, "tags": tags, "time": time, "author_name": author})
     });
     let uncovered = report.uncovered.iter();
@@ -233,7 +233,7 @@ pub(super) fn gdpr(
     let erasures = erasures.iter().map(|erasure| {
         json!({
             "number": erasure.number,
-            "erased": time(erasure.erased_ms),
+            "erased": rfc3339(erasure.erased_ms),
             "certificate": erasure.certificate,
         })
     });

@@ -20,12 +20,12 @@ use meridian_domain::actor;
 use meridian_domain::compliance::check::Status;
 use meridian_domain::compliance::facts::Change;
 use meridian_domain::compliance::report::{ControlResult, Report};
+use meridian_domain::time::rfc3339;
 use serde_json::{Map, Value, json};
 use sha1::{Digest as _, Sha1};
 
 use super::ReportSubject;
 use super::facts::{console, listed, needs, reached, requirements, title};
-use crate::facts::time;
 use crate::markdown;
 
 const OSCAL_VERSION: &str = "1.2.2";
@@ -177,7 +177,7 @@ impl Writer<'_> {
             "description": text(&change.objects.join("; ")),
             "props": properties,
             "methods": ["EXAMINE"],
-            "collected": time(change.at_ms),
+            "collected": rfc3339(change.at_ms),
         })
     }
 

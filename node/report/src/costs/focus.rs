@@ -13,10 +13,10 @@ use std::borrow::Cow;
 
 use meridian_domain::cost::bill::{Item, Line, Quantity, TenantBill};
 use meridian_domain::cost::money::{Price, text as decimal};
+use meridian_domain::time::rfc3339;
 
 use super::{CostFile, day};
 use crate::csv::{line, text};
-use crate::facts::time;
 
 /// What FOCUS demands for a value that does not exist.
 const NULL: &str = "";
@@ -61,8 +61,8 @@ fn columns<'r>(file: &CostFile<'r>, tenant: &'r TenantBill, of: &'r Line) -> Col
         ("BillingAccountId", cluster.clone().into()),
         ("BillingAccountName", format!("Meridian cluster {cluster}").into()),
         ("BillingCurrency", currency.into()),
-        ("BillingPeriodEnd", time(end_ms).into()),
-        ("BillingPeriodStart", time(start_ms).into()),
+        ("BillingPeriodEnd", rfc3339(end_ms).into()),
+        ("BillingPeriodStart", rfc3339(start_ms).into()),
         ("ChargeCategory", kind.category().into()),
         ("ChargeClass", if kind == Kind::Correction { "Correction" } else { NULL }.into()),
         ("ChargeDescription", text(&of.description)),

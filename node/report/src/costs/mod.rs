@@ -8,9 +8,9 @@ use meridian_domain::cost::bill::{Line, Quantity, TenantBill};
 use meridian_domain::cost::money::{Money, minor_digits, text as decimal};
 use meridian_domain::cost::month::DAY_MS;
 use meridian_domain::cost::{Report, Usage};
+use meridian_domain::time::rfc3339;
 
 use crate::csv::{line, text};
-use crate::facts::time;
 
 const COSTS: [&str; 12] = [
     "month",
@@ -95,7 +95,7 @@ impl CostFile<'_> {
 
 /// The beginning of a day.
 fn day(number: u32) -> String {
-    time(u64::from(number) * DAY_MS)
+    rfc3339(u64::from(number) * DAY_MS)
 }
 
 fn usage(file: &CostFile<'_>, tenant: &TenantBill) -> String {

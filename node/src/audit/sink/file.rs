@@ -11,7 +11,9 @@ use std::fs::{self, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
+
+use meridian_runtime::clock::unix_time;
 
 use super::{Batch, DeliveryError};
 use crate::audit::ocsf;
@@ -149,7 +151,7 @@ fn open_at(path: &Path) -> Result<Open, DeliveryError> {
 
 fn rotate(path: &Path, keep: usize) -> Result<(), DeliveryError> {
     let io = |what: &str| DeliveryError::io(format!("{what} {}", path.display()));
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
+    let now = unix_time().as_secs();
     let rotated = |seconds: u64| {
         let mut name = path.as_os_str().to_owned();
         name.push(format!(".{seconds}"));

@@ -18,6 +18,7 @@ use meridian_domain::audit::record::Outcome;
 use meridian_domain::audit::search::OutcomeKind;
 use meridian_domain::audit::tree::leaf_hash;
 use meridian_domain::hex::hex;
+use meridian_domain::time::rfc3339_millis;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UdpSocket;
 
@@ -182,9 +183,7 @@ fn header(positioned: &PositionedRecord<'_>) -> String {
         Outcome::Refused { .. } => 5,
         Outcome::Denied { .. } => 4,
     };
-    let time = std::time::UNIX_EPOCH
-        .checked_add(Duration::from_millis(record.stamp.unix_ms))
-        .map_or_else(|| "-".into(), |at| humantime::format_rfc3339_millis(at).to_string());
+    let time = rfc3339_millis(record.stamp.unix_ms);
     let member = match record.origin.member {
         0 => "-".into(),
         member => format!("{member:x}"),

@@ -18,6 +18,7 @@ use meridian_domain::rollout::request::{
     ChangeRollout, ListRollouts, Operation, ReadRollout, StartRollout,
 };
 use meridian_domain::rollout::{RolloutRejection, Source, StoredRollout};
+use meridian_domain::text::excerpt;
 use meridian_notifier::settings::{Kind, find};
 use meridian_proto::api::rollout as wire;
 use meridian_proto::api::v1::rollout_service_server::RolloutService;
@@ -109,7 +110,7 @@ impl Rollouts {
             };
             let found = find(&self.pipeline.settings.endpoints, tenant, name);
             if found.is_none_or(|found| found.kind != kind) {
-                let endpoint: String = name.chars().take(80).collect();
+                let endpoint = excerpt(name);
                 let what = match kind {
                     Kind::Prometheus => "prometheus",
                     _ => "webhook",

@@ -113,8 +113,3 @@ impl Answer {
 pub(super) fn malformed(why: &str) -> Problem {
     HttpError::Malformed(why.into()).into()
 }
-
-pub(super) fn time(unix_ms: u64) -> String {
-    let at = std::time::UNIX_EPOCH + std::time::Duration::from_millis(unix_ms);
-    humantime::format_rfc3339_millis(at).to_string()
-}

@@ -13,6 +13,7 @@ use meridian_domain::access::principal::{Identity, IdentityKind};
 use meridian_domain::access::query::WhoAmI;
 use meridian_domain::access::{document, key};
 use meridian_domain::intent::Intent;
+use meridian_domain::time::rfc3339;
 use serde_json::{Value as Json, json};
 
 use super::answer::{Answer, malformed};
@@ -169,10 +170,7 @@ impl Vault {
         // Zero would mean that the token never ends.
         let seconds_from =
             |from_ms| until_ms.map_or(0, |until| (until.saturating_sub(from_ms) / 1000).max(1));
-        let expires = until_ms.map(|until| {
-            let at = std::time::UNIX_EPOCH + std::time::Duration::from_millis(until);
-            humantime::format_rfc3339_seconds(at).to_string()
-        });
+        let expires = until_ms.map(rfc3339);
         let roles = me.roles.iter().map(|(_, assignment)| &*assignment.role);
         let bearer =
             || head.headers.get(header::AUTHORIZATION)?.to_str().ok()?.strip_prefix("Bearer ");

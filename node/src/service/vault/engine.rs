@@ -18,9 +18,10 @@ use meridian_domain::secret::object::{
     ListObjects, ObjectKey, ObjectRecord, ObjectVersion, ReadObject, SecretObject, is_missing,
 };
 use meridian_domain::secret::read::ReadValue;
+use meridian_domain::time::rfc3339_millis;
 use serde_json::{Value as Json, json};
 
-use super::answer::{Answer, time};
+use super::answer::Answer;
 use super::{Fields, Target, Vault};
 use crate::pipeline::Consistency;
 use crate::request::RequestContext;
@@ -68,9 +69,9 @@ fn custom_metadata(record: Option<&ObjectRecord>) -> Json {
 /// What the answers to reads and writes say about a version.
 pub(super) fn version_json(version: &ObjectVersion, record: Option<&ObjectRecord>) -> Json {
     json!({
-        "created_time": time(version.created_ms),
+        "created_time": rfc3339_millis(version.created_ms),
         "custom_metadata": custom_metadata(record),
-        "deletion_time": version.deleted_ms.map(time).unwrap_or_default(),
+        "deletion_time": version.deleted_ms.map(rfc3339_millis).unwrap_or_default(),
         "destroyed": false,
         "version": version.number,
     })
@@ -191,21 +192,21 @@ impl Vault {
         let created_ms = record.map_or(first.created_ms, |record| record.created_ms);
         let listed = versions.iter().map(|version| {
             let state = json!({
-                "created_time": time(version.created_ms),
-                "deletion_time": version.deleted_ms.map(time).unwrap_or_default(),
+                "created_time": rfc3339_millis(version.created_ms),
+                "deletion_time": version.deleted_ms.map(rfc3339_millis).unwrap_or_default(),
                 "destroyed": false,
             });
             (version.number.to_string(), state)
         });
         let data = json!({
             "cas_required": record.is_some_and(|record| record.is_cas_required),
-            "created_time": time(created_ms),
+            "created_time": rfc3339_millis(created_ms),
             "current_version": object.version,
             "custom_metadata": custom_metadata(record),
             "delete_version_after": "0s",
             "max_versions": record.map_or(0, |record| record.versions_max),
             "oldest_version": first.number,
-            "updated_time": time(versions.last().map_or(created_ms, |last| last.created_ms)),
+            "updated_time": rfc3339_millis(versions.last().map_or(created_ms, |last| last.created_ms)),
             "versions": listed.collect::<Fields>(),
         });
         Ok(answer(&data, object.hidden))

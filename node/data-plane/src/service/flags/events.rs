@@ -25,11 +25,12 @@ use meridian_domain::flags::protocol::ofrep::{Event, EventEndpoint, EventStream}
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::rejection::Rejection;
 use meridian_flagd::{self as flagd, FlagStream};
+use meridian_runtime::clock::unix_s;
 use tokio::time::timeout;
 
 use super::compiled::SetName;
 use super::feed::follow;
-use super::ofrep::{Flags, Names, failure, now_s, set_name};
+use super::ofrep::{Flags, Names, failure, set_name};
 use super::secrets::Evaluated;
 use super::{Shared, ticket};
 use crate::authn::Requester;
@@ -132,7 +133,7 @@ async fn open(
         flags: follow(&flags.shared, ctx, name, address, Evaluated::None).await?,
         last: None,
         known: known.and_then(|id| EventId::read(id.to_str().ok()?)),
-        checked_s: now_s(),
+        checked_s: unix_s(),
         _place: place,
     };
     let lines = futures::stream::unfold(events, |mut events| async {
@@ -214,7 +215,7 @@ impl Events {
     fn patience(&self) -> Duration {
         let last = self.last.as_ref();
         let next_s = last.and_then(|flags| flags.next_time(self.checked_s));
-        let wait_s = next_s.map(|next_s| next_s.saturating_sub(now_s()));
+        let wait_s = next_s.map(|next_s| next_s.saturating_sub(unix_s()));
         wait_s.map_or(HEARTBEAT, |wait_s| {
             let wait_s = u64::try_from(wait_s).unwrap_or_default();
             Duration::from_secs(wait_s).min(HEARTBEAT)
@@ -223,7 +224,7 @@ impl Events {
 
     fn begin(&mut self, flags: &flagd::Flags) -> Bytes {
         let is_current = self.known.take().is_some_and(|known| {
-            let changes_with_time = flags.next_time(known.at_s).is_some_and(|at| at <= now_s());
+            let changes_with_time = flags.next_time(known.at_s).is_some_and(|at| at <= unix_s());
             known.version == flags.version() && !changes_with_time
         });
         if is_current {
@@ -234,7 +235,7 @@ impl Events {
 
     fn heartbeat(&mut self) -> Bytes {
         if let Some(flags) = self.last.clone()
-            && flags.next_time(self.checked_s).is_some_and(|at| at <= now_s())
+            && flags.next_time(self.checked_s).is_some_and(|at| at <= unix_s())
         {
             return self.event(&flags);
         }
@@ -242,7 +243,7 @@ impl Events {
     }
 
     fn event(&mut self, flags: &flagd::Flags) -> Bytes {
-        self.checked_s = now_s();
+        self.checked_s = unix_s();
         let version = flags.version();
         let event = Event::refetch(Some(version.to_owned()), None);
         // The type has text keys only, so this cannot fail.

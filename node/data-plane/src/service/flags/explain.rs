@@ -13,8 +13,9 @@ use axum::body::Body;
 use axum::extract::{RawPathParams, State};
 use http::{Request, Response, StatusCode};
 use meridian_domain::flags::evaluate::{EvaluationError, Explanation};
+use meridian_runtime::clock::unix_s;
 
-use super::ofrep::{Flags, Names, now_s};
+use super::ofrep::{Flags, Names};
 use super::secrets::Evaluated;
 use crate::pipeline::Consistency;
 use crate::service::rest::answer::{error_response, response};
@@ -51,7 +52,7 @@ impl Flags {
         read.await?;
         let set = call.flags.set();
         let steps = context.steps(set.steps_of(flag).into());
-        let explain = || set.explain(flag, &context, now_s());
+        let explain = || set.explain(flag, &context, unix_s());
         let explained = self.run(&call.ctx, steps, explain).await?;
         explained.map_err(|error| refused(flag, error))
     }

@@ -29,6 +29,7 @@ use meridian_domain::hex::hex;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
 use meridian_flagd::selector::Selector;
+use meridian_runtime::clock::unix_s;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
@@ -38,7 +39,6 @@ use super::secrets::Evaluated;
 use super::source::{complete, selected};
 use super::trial::test;
 use super::{PREFIXES, Shared, events};
-use crate::authn::unix_ms;
 use crate::pipeline::{Consistency, LongWork};
 use crate::request::RequestContext;
 use crate::service::caller::HttpCallers;
@@ -101,7 +101,7 @@ async fn evaluate_all(
     let stream = events::address(&flags.shared, &call.ctx, &call.name).await;
     let set = call.flags.set();
     let evaluate = || {
-        let mut answer = ofrep::evaluate_all(set, &context, now_s());
+        let mut answer = ofrep::evaluate_all(set, &context, unix_s());
         answer.event_streams.extend(stream);
         answer.to_json()
     };
@@ -194,7 +194,7 @@ impl Flags {
         };
         let set = call.flags.set();
         let steps = context.steps(set.steps_of(flag).into());
-        let evaluate = || ofrep::evaluate(set, flag, &context, now_s());
+        let evaluate = || ofrep::evaluate(set, flag, &context, unix_s());
         let result = match self.run(&call.ctx, steps, evaluate).await {
             Ok(result) => result,
             Err(problem) => return failure(&problem, Some(flag)),
@@ -297,10 +297,6 @@ fn read_context(body: &[u8]) -> Result<Context, Problem> {
         missing: None,
         hint: None,
     })
-}
-
-pub fn now_s() -> i64 {
-    (unix_ms() / 1_000) as i64
 }
 
 /// Whether the client already has the answer with this tag.

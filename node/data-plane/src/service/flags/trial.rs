@@ -19,11 +19,12 @@ use meridian_domain::flags::evaluate::Explanation;
 use meridian_domain::flags::{Context, DOCUMENT, FlagSet};
 use meridian_flagd::Flags as Compiled;
 use meridian_proto::api::v1;
+use meridian_runtime::clock::unix_s;
 use prost::Message as _;
 use serde::{Deserialize, Serialize};
 
 use super::compiled::compile_document;
-use super::ofrep::{Call, Flags, Names, now_s};
+use super::ofrep::{Call, Flags, Names};
 use super::secrets::Evaluated;
 use crate::pipeline::Consistency;
 use crate::secrets::change::ReceivedChange;
@@ -62,7 +63,7 @@ enum TrialResult {
 
 impl TrialResult {
     fn of(set: &FlagSet, flag: &str, context: &Context) -> Self {
-        match set.explain(flag, context, now_s()) {
+        match set.explain(flag, context, unix_s()) {
             Ok(explanation) => Self::Explained(explanation),
             Err(error) => Self::Failed { error: error.to_string() },
         }

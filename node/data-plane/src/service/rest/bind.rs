@@ -18,6 +18,7 @@ use super::route::{Body, Route, STALENESS_MAX};
 use super::{media, message};
 use crate::service::gateway::json as wire;
 use crate::status::problem::HttpError;
+use meridian_domain::text::excerpt;
 use meridian_proto::timestamp;
 
 /// Stands for all applications in the place of an application.
@@ -101,7 +102,7 @@ fn bind_query(
             let known: Vec<&str> = known.collect();
             return Err(malformed(format!(
                 "unknown parameter {:?}; the parameters are: {}",
-                truncate(name),
+                excerpt(name),
                 known.join(", ")
             )));
         };
@@ -261,9 +262,4 @@ fn expected_revision(headers: &HeaderMap) -> Result<Option<i64>, HttpError> {
 fn object(of: &MessageDescriptor, headers: &HeaderMap, body: &Bytes) -> Result<Value, HttpError> {
     media::json(headers)?;
     message::read(of, body).map_err(malformed)
-}
-
-/// The first characters of a text, for error messages.
-pub(super) fn truncate(text: &str) -> String {
-    text.chars().take(80).collect()
 }

@@ -14,10 +14,10 @@ use base64::engine::general_purpose::STANDARD;
 use meridian_domain::config::format::{ParserLimits, json};
 use meridian_domain::config::value::{Number, Value};
 use meridian_domain::limits;
+use meridian_domain::text::excerpt;
 use prost_reflect::{EnumValueDescriptor, FieldDescriptor, Kind, MessageDescriptor};
 use serde_json::Value as Json;
 
-use super::bind::truncate;
 use super::readable::value_name;
 use crate::service::MESSAGE_BYTES_MAX;
 
@@ -85,7 +85,7 @@ fn message(value: &Value, of: &MessageDescriptor, at: &str) -> Result<Json, Stri
     };
     let mut found = serde_json::Map::new();
     for (name, value) in members.iter() {
-        let at = format!("{at}/{}", truncate(name));
+        let at = format!("{at}/{}", excerpt(name));
         if TEXTS.contains(&(of.name(), &**name)) {
             let Value::Text(text) = value else {
                 return wrong(&at, "text");
@@ -117,7 +117,7 @@ fn any(value: &Value, field: &FieldDescriptor, at: &str) -> Result<Json, String>
         (Value::Object(members), Kind::Message(entry)) if field.is_map() => {
             let kind = entry.map_entry_value_field().kind();
             let each = members.iter().map(|(name, value)| {
-                let at = format!("{at}/{}", truncate(name));
+                let at = format!("{at}/{}", excerpt(name));
                 Ok((name.to_string(), single(value, &kind, &at)?))
             });
             Ok(Json::Object(each.collect::<Result<_, String>>()?))

@@ -35,6 +35,7 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use meridian_domain::config::format::flat;
 use meridian_domain::config::rejection::ConfigRejection;
+use meridian_domain::text::excerpt;
 use serde_json::json;
 
 use self::environment::{Sources, SourcesError};
@@ -197,7 +198,7 @@ fn file(
     as_bytes: bool,
 ) -> Result<Response<Body>, Problem> {
     let found = body::file(sources, path).ok_or_else(|| {
-        let name = path.chars().take(80).collect();
+        let name = excerpt(path).into();
         let rejection = ConfigRejection::NotFound { what: "file", name };
         Problem::from(RequestError::from(rejection))
     })?;

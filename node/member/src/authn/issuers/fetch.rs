@@ -18,6 +18,7 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use meridian_domain::access::trust::{TrustedIssuer, is_fetchable};
 use meridian_domain::limits::ISSUER_KEYS_BYTES_MAX;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::text::first_chars;
 use meridian_notifier::url::Url;
 use meridian_notifier::{Client, Failure};
 use serde_json::{Map, Value};
@@ -252,7 +253,7 @@ impl Fetch {
         body: Bytes,
     ) -> Result<(HeaderMap, Bytes), FetchError> {
         let allowed = self.allowed(url);
-        let url = allowed.ok_or_else(|| FetchError::Url(url.chars().take(200).collect()))?;
+        let url = allowed.ok_or_else(|| FetchError::Url(first_chars(url, 200).into()))?;
         headers.insert(header::ACCEPT, HeaderValue::from_static(ACCEPTED));
         let response = self.client.request(method, &url, &self.ca_file, headers, body).await?;
         if response.status != StatusCode::OK {
