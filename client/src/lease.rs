@@ -13,6 +13,7 @@ use futures::future::BoxFuture;
 use meridian_api::etcdserverpb as wire;
 use meridian_api::etcdserverpb::lease_client::LeaseClient;
 use meridian_api::etcdserverpb::lease_methods;
+use meridian_runtime::task;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Response, Status};
@@ -164,7 +165,7 @@ impl Lease {
         let (tx, state) = watch::channel(None);
         let lease = self.clone();
         let stopped = stop.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             if let Some(lost) = stopped.run_until_cancelled(renew_until_lost(lease)).await {
                 tx.send_replace(Some(lost));
             }

@@ -3,3 +3,4 @@
 //! The simulator cannot replace these functions. Code that it runs uses `raft/src/runtime`.
 
 pub mod clock;
+pub mod task;

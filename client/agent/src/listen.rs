@@ -9,6 +9,7 @@ use std::time::Duration;
 use meridian_client::Client;
 use meridian_http::{ByteStream, Respond};
 use meridian_notifier::client::{cause, plain_builder};
+use meridian_runtime::task;
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::Semaphore;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -96,10 +97,10 @@ impl Endpoint {
             addresses.push(address);
             let serve =
                 serve(listener, Arc::clone(&router), Arc::clone(&connections), stop.clone());
-            tokio::spawn(serve);
+            task::spawn(serve);
         }
         let (stopped, kept) = (stop.clone(), Arc::clone(&router));
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::select! {
                 () = stopped.cancelled() => {}
                 () = router.feeds.sweep() => {}
@@ -168,7 +169,7 @@ async fn serve(
                 router.complete(response)
             }
         });
-        tokio::spawn(async move {
+        task::spawn(async move {
             let connection =
                 meridian_http::serve(stream, STREAMS_PER_CONNECTION, respond, stop.clone());
             // Event streams have no end of their own.

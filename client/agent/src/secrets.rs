@@ -17,6 +17,7 @@ use http::{Method, StatusCode};
 use meridian_client::config::group::PrivateCache;
 use meridian_client::{Client, Error};
 use meridian_domain::config::name::SecretName;
+use meridian_runtime::task;
 use serde::Deserialize;
 use tokio::sync::Semaphore;
 
@@ -210,7 +211,7 @@ impl Secrets {
         }
         if let Some(cache) = self.cache.clone() {
             let write = move || cache.write(&name, value);
-            if let Ok(Err(reason)) = tokio::task::spawn_blocking(write).await {
+            if let Ok(Err(reason)) = task::spawn_blocking(write).await {
                 tracing::warn!(%reason, "cannot write a secret to the encrypted cache");
             }
         }
@@ -218,7 +219,7 @@ impl Secrets {
 
     async fn read_cache(&self, name: String) -> Option<Bytes> {
         let cache = self.cache.clone()?;
-        match tokio::task::spawn_blocking(move || cache.read(&name)).await.ok()? {
+        match task::spawn_blocking(move || cache.read(&name)).await.ok()? {
             Ok(found) => found,
             Err(reason) => {
                 tracing::warn!(%reason, "a cached secret is not used");

@@ -6,6 +6,7 @@
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use meridian_runtime::task;
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::termios::tcgetpgrp;
 use tokio::process::{Child, Command};
@@ -48,7 +49,7 @@ pub(super) fn forwarded_signals() -> Result<mpsc::Receiver<Signal>, Failure> {
         let mut listener = signal(SignalKind::from_raw(forwarded.as_raw()))
             .map_err(|error| Failure::io("cannot listen for signals", &error))?;
         let sender = sender.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             while listener.recv().await.is_some() {
                 if !(FROM_TERMINAL.contains(&forwarded) && is_in_foreground()) {
                     let _ = sender.try_send(forwarded);

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use meridian_private_file::Unfinished;
+use meridian_runtime::task;
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt as _;
 
@@ -24,7 +25,7 @@ impl Download {
     pub(super) async fn begin(path: &Path) -> Result<Self, Failure> {
         let path = link::target(path).map_err(failed("replace", path))?;
         let destination = path.clone();
-        let begun = tokio::task::spawn_blocking(move || Unfinished::begin(&destination)).await;
+        let begun = task::spawn_blocking(move || Unfinished::begin(&destination)).await;
         let unfinished =
             begun.map_err(io::Error::from).flatten().map_err(failed("create", &path))?;
         let file = unfinished.file().try_clone().map_err(failed("create", &path))?.into();

@@ -10,6 +10,7 @@ use std::time::Duration;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 use meridian_client::{Client, Locality, Login, Options, Policy, Tls};
+use meridian_runtime::task;
 
 use super::clients::Clients;
 use super::credentials::Credentials;
@@ -207,7 +208,7 @@ impl GlobalOptions {
             Some(locality) => client.near(locality),
             None => client,
         };
-        tokio::spawn(renewal::run(self.clone(), client.clone()));
+        task::spawn(renewal::run(self.clone(), client.clone()));
         Ok(client)
     }
 
@@ -256,7 +257,7 @@ impl GlobalOptions {
             (None, None) => client,
         };
         if let Some(job) = &self.found.job {
-            tokio::spawn(Arc::clone(job).renew(client.clone()));
+            task::spawn(Arc::clone(job).renew(client.clone()));
         }
         self.clients.add(&client);
         Ok(client)

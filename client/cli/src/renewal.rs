@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use meridian_client::{Client, Login, Tls};
+use meridian_runtime::task;
 
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
@@ -32,7 +33,7 @@ pub(super) async fn run(options: GlobalOptions, client: Client) {
     loop {
         tokio::time::sleep(INTERVAL).await;
         let reader = options.clone();
-        let read = tokio::task::spawn_blocking(move || Content::read(&reader)).await;
+        let read = task::spawn_blocking(move || Content::read(&reader)).await;
         let Ok(read) = read else {
             return;
         };

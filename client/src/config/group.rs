@@ -23,6 +23,7 @@ use meridian_api::v1::config_service_client::ConfigServiceClient;
 use meridian_flags::DOCUMENT;
 use meridian_instance::ContentDigest;
 use meridian_runtime::clock::unix_ms;
+use meridian_runtime::task;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -205,7 +206,7 @@ impl Client {
             Box::pin(use_fallback(Arc::clone(&shared))),
         ] {
             let stop = stop.clone();
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::select! {
                     () = stop.cancelled() => {}
                     () = task => {}
@@ -463,7 +464,7 @@ impl Shared {
         });
         if has_worked {
             let shared = Arc::downgrade(self);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::time::sleep(pause + REOPEN_TIME).await;
                 let shared = shared.upgrade();
                 let shared = shared.filter(|shared| shared.state.borrow().lost_at == Some(now));
@@ -490,7 +491,7 @@ impl Shared {
             }
         }
         let shared = Arc::clone(self);
-        tokio::spawn(async move {
+        task::spawn(async move {
             loop {
                 let waiting = {
                     let mut writes = shared.writes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -503,7 +504,7 @@ impl Shared {
                 };
                 let cluster = shared.client.cluster_id(CLUSTER_WAIT).await.unwrap_or(0);
                 let writer = Arc::clone(&shared);
-                let written = tokio::task::spawn_blocking(move || {
+                let written = task::spawn_blocking(move || {
                     let each =
                         waiting.iter().map(|(name, event)| writer.write_file(name, event, cluster));
                     each.fold(None, |problem, written| written.err().or(problem))
@@ -762,7 +763,7 @@ async fn restore(shared: Arc<Shared>) {
             let names = missing(&tried);
             tried.extend(names.iter().cloned());
             let reader = Arc::clone(&shared);
-            let read = tokio::task::spawn_blocking(move || {
+            let read = task::spawn_blocking(move || {
                 let read =
                     |name: Arc<str>| (reader.cache_file(&name).map(|file| file.read()), name);
                 names.into_iter().map(read).collect::<Vec<_>>()

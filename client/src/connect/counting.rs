@@ -19,6 +19,7 @@ use meridian_api::v1::{
     CountRequestsRequest, CountRequestsResponse, CountedSpan, RequestCounts, service_level_methods,
 };
 use meridian_instance::latency::{MINUTES_MAX, class_of};
+use meridian_runtime::task;
 use tokio_util::sync::CancellationToken;
 
 use super::call::Destination;
@@ -196,7 +197,7 @@ impl Counting {
         requests.add(latency, self.is_reporting(), Instant::now());
         if !state.is_running {
             state.is_running = true;
-            tokio::spawn(run(client.downgrade(), client.inner().stop.clone()));
+            task::spawn(run(client.downgrade(), client.inner().stop.clone()));
         }
     }
 

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use meridian_runtime::task;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 
@@ -138,7 +139,7 @@ impl Client {
     /// Uses the token in a file from its next change on.
     pub(super) fn follow_token_file(self, file: TokenFile) -> Self {
         if self.inner().token_file.set(Arc::new(file)).is_ok() {
-            tokio::spawn(follow_token_file(self.downgrade(), self.inner().stop.clone()));
+            task::spawn(follow_token_file(self.downgrade(), self.inner().stop.clone()));
         }
         self
     }
@@ -153,7 +154,7 @@ impl Client {
             return Ok(false);
         }
         let reader = Arc::clone(&file);
-        let read = tokio::task::spawn_blocking(move || read_token(&reader.path)).await;
+        let read = task::spawn_blocking(move || read_token(&reader.path)).await;
         let token = read.map_err(|_| Error::lost("connect", "the client was closed"))??;
         // The request can be cancelled while the file is read. Only what is used at once counts as known.
         if !file.note_use(&token) {

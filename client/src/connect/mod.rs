@@ -35,6 +35,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use meridian_api::etcdserverpb::{StatusRequest, maintenance_methods};
+use meridian_runtime::task;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub(crate) use call::{Answered, Call, Destination};
@@ -141,7 +142,7 @@ impl Client {
         let credentials = Credentials { token: options.token.clone(), login };
         let stop = CancellationToken::new();
         if let Some(interval) = options.probe_interval {
-            tokio::spawn(probe::run(pool.clone(), interval, stop.clone()));
+            task::spawn(probe::run(pool.clone(), interval, stop.clone()));
         }
         Ok(Self {
             guard: None,

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 use meridian_api::etcdserverpb::{MemberListRequest, ResponseHeader, cluster_methods};
+use meridian_runtime::task;
 
 use super::hedge::Hedges;
 use super::pool::less_loaded;
@@ -171,7 +172,7 @@ impl Client {
     pub fn near(self, locality: Locality) -> Self {
         let before = self.pool().near.own_locality.swap(Some(Arc::new(locality)));
         if before.is_none() {
-            tokio::spawn(refresh_locations(self.downgrade()));
+            task::spawn(refresh_locations(self.downgrade()));
         }
         self
     }

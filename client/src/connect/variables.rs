@@ -5,6 +5,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use meridian_runtime::task;
+
 use crate::connect::{Client, WeakClient};
 use crate::error::{Error, Result};
 use crate::options::{Options, Tls};
@@ -64,7 +66,7 @@ impl CertificateFiles {
         loop {
             tokio::time::sleep(FILES_INTERVAL).await;
             let files = self.clone();
-            let found = tokio::task::spawn_blocking(move || files.read()).await;
+            let found = task::spawn_blocking(move || files.read()).await;
             let Some(client) = client.upgrade() else {
                 return;
             };
@@ -122,7 +124,7 @@ impl Client {
             cache: path("CACHE"),
         });
         if let Some((files, used)) = followed {
-            tokio::spawn(files.follow(client.downgrade(), used));
+            task::spawn(files.follow(client.downgrade(), used));
         }
         match token_file {
             Some(file) => client.with_token_file(file),

@@ -19,6 +19,7 @@ use meridian_api::v1::{TrackEventsRequest, TrackedEvent};
 use meridian_flags::Context;
 use meridian_flags::context::TARGETING_KEY;
 use meridian_runtime::clock::unix_ms;
+use meridian_runtime::task;
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -90,7 +91,7 @@ impl EventSender {
         let dropped = Arc::<AtomicU64>::default();
         let delivery = Delivery { client, application, environment, dropped: Arc::clone(&dropped) };
         let task = Task { delivery: Arc::new(delivery), idle: vec![], underway: JoinSet::new() };
-        tokio::spawn(task.run(messages));
+        task::spawn(task.run(messages));
         let recent = Recent { hashes: HashSet::new(), since: Instant::now() };
         Self { queue, dropped, recent: Arc::new(Mutex::new(recent)) }
     }

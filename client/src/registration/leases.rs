@@ -11,6 +11,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
+use meridian_runtime::task;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -82,7 +83,7 @@ impl Leases {
         let renewals = Renewals { client: client.clone(), ttl, state: state.clone(), granted };
         // The task also ends with its runtime. Later registrations then get another lease.
         let (stopped, running) = (stop.clone(), stop.clone().drop_guard());
-        tokio::spawn(async move {
+        task::spawn(async move {
             stopped.run_until_cancelled(renewals.run()).await;
             drop(running);
         });

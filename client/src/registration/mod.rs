@@ -139,7 +139,7 @@ impl Registry {
         let channels = Channels { wish, progress };
         keys.insert(key.clone(), channels.clone());
         drop(keys);
-        tokio::spawn(task::run(client.clone(), key, wishes, reports));
+        meridian_runtime::task::spawn(task::run(client.clone(), key, wishes, reports));
         (Registration { number: 1, channels }, None)
     }
 

@@ -32,6 +32,7 @@ use futures::future::BoxFuture;
 use meridian_api::etcdserverpb as wire;
 use meridian_api::etcdserverpb::watch_create_request::FilterType;
 use meridian_core::kv::KeyValue;
+use meridian_runtime::task;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 pub use live::{
@@ -280,7 +281,7 @@ impl Streams {
         let slot = self.mailboxes.iter().min_by_key(watches).expect("a stream");
         slot.get_or_init(|| {
             let mailbox = Arc::new(Mailbox::default());
-            tokio::spawn(stream::run(client.downgrade(), mailbox.clone()));
+            task::spawn(stream::run(client.downgrade(), mailbox.clone()));
             mailbox
         })
         .clone()

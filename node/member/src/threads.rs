@@ -1,4 +1,6 @@
 //! Runs long computations without blocking the threads of the runtime.
+//!
+//! The work is passed on as a trait object, so that the code for threads is compiled once.
 
 use parking_lot::Mutex;
 
@@ -8,40 +10,66 @@ const NICE: i32 = 10;
 /// Runs a long computation on a thread of its own with a low priority, so that it does not slow down other requests. Blocks
 /// until it has ended.
 pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
-    block_in_place(|| on_low_priority_thread(work))
+    let mut job = Job::new(work);
+    run_in_place(&mut || on_low_priority_thread(&mut || job.run()));
+    job.into_result()
 }
 
-#[expect(clippy::expect_used, reason = "either the thread has run it or this one")]
-fn on_low_priority_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+fn on_low_priority_thread(work: &mut (dyn FnMut() + Send)) {
     let span = tracing::Span::current();
-    let work = Mutex::new(Some(work));
-    let run = || {
-        let work = work.lock().take();
-        work.map(|work| span.in_scope(work))
-    };
-    let done = std::thread::scope(|scope| {
+    let work = Mutex::new(work);
+    let run = || span.in_scope(&mut *work.lock());
+    std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().name("plan".into());
         let started = thread.spawn_scoped(scope, || {
             lower_priority(NICE);
-            run()
+            run();
         });
         match started.map(std::thread::ScopedJoinHandle::join) {
-            Ok(Ok(done)) => done,
+            Ok(Ok(())) => {}
             Ok(Err(panic)) => std::panic::resume_unwind(panic),
             // The system has no thread left.
             Err(_) => run(),
         }
     });
-    done.expect("the work is done")
 }
 
 /// Runs work that may take long without delaying the tasks that are queued on this thread: tokio's function of this name,
 /// which fails on other runtimes.
 pub fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
+    let mut job = Job::new(work);
+    run_in_place(&mut || job.run());
+    job.into_result()
+}
+
+fn run_in_place(work: &mut dyn FnMut()) {
     use tokio::runtime::{Handle, RuntimeFlavor};
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
         _ => work(),
+    }
+}
+
+/// Work that runs once, and its result.
+struct Job<F, T> {
+    work: Option<F>,
+    result: Option<T>,
+}
+
+impl<F: FnOnce() -> T, T> Job<F, T> {
+    fn new(work: F) -> Self {
+        Self { work: Some(work), result: None }
+    }
+
+    fn run(&mut self) {
+        if let Some(work) = self.work.take() {
+            self.result = Some(work());
+        }
+    }
+
+    #[expect(clippy::expect_used, reason = "only called after `run`")]
+    fn into_result(self) -> T {
+        self.result.expect("the work is done")
     }
 }
 

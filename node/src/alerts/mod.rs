@@ -39,6 +39,7 @@ use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::view::View as _;
 use meridian_notifier::Client;
 use meridian_notifier::url::Url;
+use meridian_runtime::task;
 use meridian_storage::store::Tenant;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -100,7 +101,7 @@ pub async fn run(pipeline: Arc<Pipeline>, status: Arc<LocalStatus>) {
         pipeline: Arc::clone(&pipeline),
     });
     metrics::register();
-    let emergency = tokio::spawn(emergency::watch(Arc::clone(&shared)));
+    let emergency = task::spawn(emergency::watch(Arc::clone(&shared)));
     let _emergency = AbortOnDropHandle::new(emergency);
     let begin = |_: &Arc<Pipeline>| Tenants {
         shared: Arc::clone(&shared),
@@ -129,7 +130,7 @@ impl LeaderWork for Tenants {
         let shared = &self.shared;
         if self.signals.as_ref().is_none_or(AbortOnDropHandle::is_finished) {
             let watching = signal::watch(Arc::clone(shared), Arc::clone(&self.status));
-            self.signals = Some(AbortOnDropHandle::new(tokio::spawn(watching)));
+            self.signals = Some(AbortOnDropHandle::new(task::spawn(watching)));
         }
         for (id, idle_at) in leader::finished(&mut self.tasks) {
             self.idle.insert(id, idle_at.unwrap_or_default());

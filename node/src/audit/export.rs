@@ -23,6 +23,7 @@ use meridian_domain::level;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::view::ClusterView;
 use meridian_proto::record::audit::decode;
+use meridian_runtime::task;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -172,7 +173,7 @@ impl Exporter {
     /// Delivers a batch. Returns the new cursor.
     async fn deliver(&mut self, tree: Tree, from: u64) -> Result<u64, DeliveryError> {
         let cluster = self.pipeline.ids.cluster;
-        let reading = tokio::task::spawn_blocking(move || read(cluster, tree, from));
+        let reading = task::spawn_blocking(move || read(cluster, tree, from));
         let batch = reading.await.map_err(|error| DeliveryError::Unusable(error.to_string()))??;
         if !batch.records.is_empty() {
             self.sink.deliver(&batch).await?;
@@ -297,7 +298,7 @@ async fn measure(pipeline: Arc<Pipeline>, settings: settings::Sink, progress: Ar
                 .filter(|(tree, cursor)| tree.trail.size() > *cursor)
                 .collect();
             waiting = behind.iter().map(|(tree, cursor)| tree.trail.size() - cursor).sum::<u64>();
-            let stamps = tokio::task::spawn_blocking(move || {
+            let stamps = task::spawn_blocking(move || {
                 let times = behind.iter().take(LAG_TREES).filter_map(stamp_ms);
                 times.min()
             });

@@ -24,6 +24,7 @@ use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::view::ClusterView;
+use meridian_runtime::task;
 use meridian_storage::fault::Fault;
 use tokio::time::Instant;
 
@@ -103,7 +104,7 @@ impl Signer {
             .collect();
         let heads = Arc::clone(&self.heads);
         let existing: BTreeSet<TenantId> = trees.iter().map(|tree| tree.tenant).collect();
-        let stored = tokio::task::spawn_blocking(move || {
+        let stored = task::spawn_blocking(move || {
             heads.retain(|tenant| existing.contains(&tenant));
             heads.store(&newest)
         });
@@ -203,8 +204,7 @@ impl Signer {
         let cluster = self.pipeline.ids.cluster;
         let tenant = tree.tenant;
         let last = self.heads.newest(tenant);
-        let verified =
-            tokio::task::spawn_blocking(move || verified_head(cluster, &tree, last.as_ref()));
+        let verified = task::spawn_blocking(move || verified_head(cluster, &tree, last.as_ref()));
         let checkpoint = match verified.await {
             Ok(Ok(checkpoint)) => checkpoint,
             Ok(Err(not_signed)) => {
@@ -219,7 +219,7 @@ impl Signer {
         let heads = Arc::clone(&self.heads);
         let stored = [(tenant, size, note.clone())];
         // Stored before it is published, so that this member never forgets what it has signed.
-        let storing = tokio::task::spawn_blocking(move || heads.store(&stored));
+        let storing = task::spawn_blocking(move || heads.store(&stored));
         if let Ok(Err(error)) = storing.await {
             tracing::error!(%error, "could not store a checkpoint, so it is not published");
             return;

@@ -29,6 +29,7 @@ use meridian_domain::view::ClusterView;
 use meridian_keyring::error::KeyringError;
 use meridian_keyring::slot::{Method, NewSlot, SLOTS_MAX, Slot, SlotId};
 use meridian_keyring::{Keyring, SlotTable};
+use meridian_runtime::task;
 use meridian_storage::audit_log::AuditLog;
 use meridian_storage::disk::OsDisk;
 use meridian_storage::fault::Fault;
@@ -530,7 +531,7 @@ async fn measure(pipeline: &Arc<Pipeline>, wal: &Wal) -> Result<EncryptionProgre
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, StepError> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = task::spawn_blocking(work).await;
     done.map_err(|_| StepError::Stopping)
 }
 

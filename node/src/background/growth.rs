@@ -8,6 +8,7 @@ use meridian_domain::name::TenantId;
 use meridian_domain::tenant::Retention;
 use meridian_domain::time::rfc3339;
 use meridian_runtime::clock::unix_time;
+use meridian_runtime::task;
 use meridian_storage::audit::Trail;
 use meridian_storage::disk::{Disk as _, OsDisk};
 use meridian_storage::store::Tenant;
@@ -44,7 +45,7 @@ pub async fn measure(pipeline: Arc<Pipeline>) {
     let mut warn_from = began;
     loop {
         let (measured, at) = (Arc::clone(&pipeline), began.elapsed());
-        let round = tokio::task::spawn_blocking(move || {
+        let round = task::spawn_blocking(move || {
             measurements.update(&measured, at);
             measurements
         });

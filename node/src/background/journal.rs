@@ -21,6 +21,7 @@ use meridian_domain::limits::AUDIT_BATCH_RECORDS_MAX;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::ClusterView;
+use meridian_runtime::task;
 use meridian_storage::audit_log::AuditLog;
 use prometheus::{IntGauge, register_int_gauge};
 use tokio::time::Instant;
@@ -109,7 +110,7 @@ async fn batch(pipeline: &Arc<Pipeline>, log: &AuditLog) -> Option<bool> {
         return None;
     }
     let reader = log.clone();
-    let read = tokio::task::spawn_blocking(move || {
+    let read = task::spawn_blocking(move || {
         reader.read(applied + 1, AUDIT_BATCH_RECORDS_MAX, BATCH_BYTES)
     });
     let records = match read.await {

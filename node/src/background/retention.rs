@@ -20,6 +20,7 @@ use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::view::ClusterView;
 use meridian_proto::record::audit::decode;
+use meridian_runtime::task;
 use meridian_storage::audit::Trail;
 use meridian_storage::fault::Fault;
 
@@ -61,7 +62,7 @@ async fn prune(pipeline: &Arc<Pipeline>, tree: Tree, before_ms: u64) {
     let sinks = &pipeline.settings.audit.sinks;
     let (bound, _) = prunable_before(&tree, sinks, &taken);
     let tenant = tree.tenant;
-    let looked = tokio::task::spawn_blocking(move || expired_before(&tree.trail, bound, before_ms));
+    let looked = task::spawn_blocking(move || expired_before(&tree.trail, bound, before_ms));
     let before = match looked.await {
         Ok(Ok(Some(before))) => before,
         Ok(Ok(None)) | Err(_) => return,

@@ -19,6 +19,7 @@ use meridian_domain::view::ClusterView as _;
 use meridian_domain::{level, rejections};
 use meridian_private_file as private_file;
 use meridian_proto::api::v1::UpgradeStatus;
+use meridian_runtime::task;
 
 use super::level::{raise_to, supported};
 use crate::authn::unix_ms;
@@ -95,7 +96,7 @@ pub async fn finish_when_due(pipeline: Arc<Pipeline>) {
         if !is_undecided && next != note.map(|note| note.level) {
             note = next.map(|level| Note { level, since_ms: unix_ms() });
             let path = path.clone();
-            let stored = tokio::task::spawn_blocking(move || Note::store(note, &path)).await;
+            let stored = task::spawn_blocking(move || Note::store(note, &path)).await;
             if let Ok(Err(error)) = stored {
                 tracing::warn!(%error, "could not update the file `{NOTE_FILE}` in the data directory");
             }
@@ -115,8 +116,7 @@ pub async fn finish_when_due(pipeline: Arc<Pipeline>) {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
     let data_dir = pipeline.settings.data_dir();
-    let excluded =
-        tokio::task::spawn_blocking(move || directory::exclude_earlier_versions(&data_dir));
+    let excluded = task::spawn_blocking(move || directory::exclude_earlier_versions(&data_dir));
     if let Ok(Err(error)) = excluded.await {
         tracing::warn!(%error, "could not close the data directory for earlier versions; the next start tries again");
     }

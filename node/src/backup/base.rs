@@ -12,6 +12,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use meridian_runtime::task;
 use meridian_storage::disk::{Disk, EncryptedDisk, OsDisk};
 use meridian_storage::fault::Fault;
 use meridian_storage::history::{self, History};
@@ -38,7 +39,7 @@ pub(super) async fn find(
     let disk: Arc<dyn Disk> = Arc::new(EncryptedDisk::new(Arc::new(OsDisk::new()), seal));
     let (snapshots, scratch) = (snapshots_dir(&pipeline.settings.data_dir()), scratch.to_owned());
     let cluster = pipeline.ids.cluster;
-    let found = tokio::task::spawn_blocking(move || {
+    let found = task::spawn_blocking(move || {
         let oldest_first = snapshot::list(&*disk, &snapshots)?.into_iter().rev();
         let file = match oldest_first.into_iter().find(|file| file.applied.index >= after) {
             None if after == 0 => Some(empty(&*disk, &scratch, cluster)?),

@@ -11,6 +11,7 @@ use meridian_archive::log::{Entries, LogReader, Until};
 use meridian_archive::{Archive, ArchiveError};
 use meridian_domain::revision::LogId;
 use meridian_raft::offline;
+use meridian_runtime::task;
 use meridian_storage::disk::{Disk, EncryptedDisk, OsDisk};
 use meridian_storage::fault::Fault;
 use meridian_storage::history::{self, History};
@@ -102,7 +103,7 @@ fn replay(mut machine: Machine, entries: &Entries) -> Result<Machine, BackupErro
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
 ) -> Result<T, BackupError> {
-    let done = tokio::task::spawn_blocking(|| at_low_priority(work)).await;
+    let done = task::spawn_blocking(|| at_low_priority(work)).await;
     done.map_err(|_| ArchiveError::Interrupted)?
 }
 

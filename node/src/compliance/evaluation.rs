@@ -25,6 +25,7 @@ use meridian_domain::name::TenantId;
 use meridian_domain::revision::Revision;
 use meridian_domain::view::{ClusterView as _, View as _};
 use meridian_raft::Unavailable;
+use meridian_runtime::task;
 use meridian_storage::store::Tenant;
 use tokio::time::Instant;
 
@@ -64,7 +65,7 @@ impl Collector {
         // Otherwise the first evaluation would report that there is none.
         collected.facts.records.runs.entry(day).or_default();
         let level = self.pipeline.store.cluster().level();
-        let evaluated = tokio::task::spawn_blocking(move || {
+        let evaluated = task::spawn_blocking(move || {
             StoreRun::new(&report::run(&collected.facts, &Selection::default()), level)
         });
         Ok(evaluated.await.map_err(|_| Unavailable::Stopped)?)

@@ -27,6 +27,7 @@ use meridian_domain::compliance::report::Selection;
 use meridian_domain::compliance::{Day, collect};
 use meridian_domain::view::View as _;
 use meridian_raft::Unavailable;
+use meridian_runtime::task;
 use meridian_storage::store::Tenant;
 
 use crate::audit::trees::earlier_tree;
@@ -60,9 +61,8 @@ impl Collector {
         let members = members::ask(&self.pipeline).await;
         let subjects = outside::subjects(&self.pipeline, tenant).await;
         let (own, tenant) = (self.clone(), Arc::clone(tenant));
-        let collected = tokio::task::spawn_blocking(move || {
-            at_low_priority(|| own.read(&tenant, today, &selection))
-        });
+        let collected =
+            task::spawn_blocking(move || at_low_priority(|| own.read(&tenant, today, &selection)));
         let mut collected = collected.await.map_err(|_| Unavailable::Stopped)??;
         collected.facts.outside.members = members;
         collected.facts.outside.subjects = subjects;

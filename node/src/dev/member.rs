@@ -6,6 +6,7 @@ use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use meridian_domain::shell;
+use meridian_runtime::task;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
@@ -66,7 +67,7 @@ impl Member {
         let (ready_sender, ready) = watch::channel(false);
         let last = std::sync::Arc::new(parking_lot::Mutex::new(Vec::new()));
         if let Some(lines) = child.stderr.take() {
-            tokio::spawn(copy(lines, log, ready_sender, std::sync::Arc::clone(&last)));
+            task::spawn(copy(lines, log, ready_sender, std::sync::Arc::clone(&last)));
         }
         let process = child.id().unwrap_or_default();
         let program = program.display().to_string();

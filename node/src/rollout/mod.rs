@@ -14,6 +14,7 @@ mod metrics;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::name::TenantName;
 use meridian_domain::rollout::Status;
@@ -38,7 +39,7 @@ pub fn start(pipeline: &Arc<Pipeline>, stop: &CancellationToken, tasks: &TaskTra
         running: JoinMap::new(),
         idle: IdleTenants::default(),
     };
-    let task = Box::pin(leader::work(Arc::clone(pipeline), begin));
+    let task = leader::work(Arc::clone(pipeline), begin).boxed();
     tasks.spawn(stop.clone().run_until_cancelled_owned(task));
 }
 
@@ -80,6 +81,6 @@ impl Conductors {
         }
         let (tenant, change) = key.clone();
         let conductor = Conductor::new(Arc::clone(&self.pipeline), tenant, change, self.since);
-        self.running.spawn(key, conductor.run());
+        self.running.spawn(key, conductor.run().boxed());
     }
 }

@@ -19,6 +19,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::name::TenantName;
 use meridian_domain::rotation::{Due, DueRotations};
@@ -137,7 +138,8 @@ impl Rotations {
                 continue;
             }
             of_tenant += 1;
-            self.running.spawn(key, execute(Arc::clone(&self.pipeline), tenant.clone(), work));
+            self.running
+                .spawn(key, execute(Arc::clone(&self.pipeline), tenant.clone(), work).boxed());
         }
     }
 }

@@ -28,6 +28,7 @@ use meridian_domain::intent::Intent;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_private_file as private_file;
 use meridian_proto::api::v1::OpenResponse;
+use meridian_runtime::task;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::io::AsyncReadExt as _;
@@ -153,7 +154,7 @@ async fn answer_request(pipeline: &Pipeline, directory: &Path) -> io::Result<()>
         Err(error) => json!({"error": error.to_string()}),
     };
     let path = directory.join(ANSWER_FILE);
-    tokio::task::spawn_blocking(move || write_secret(&path, &answer.to_string())).await?
+    task::spawn_blocking(move || write_secret(&path, &answer.to_string())).await?
 }
 
 async fn open(pipeline: &Pipeline, request: Request) -> Result<OpenResponse, RequestError> {

@@ -17,6 +17,7 @@ use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::view::ClusterView;
 use meridian_raft::network::tls::PeerTls;
 use meridian_raft::{Expelled, PeerSockets, Replica};
+use meridian_runtime::task;
 use meridian_storage::fault::Fault;
 use meridian_storage::store::Store;
 use meridian_storage::wal::Wal;
@@ -351,7 +352,7 @@ impl Member {
         self.pipeline.replica.shutdown().await;
         let history = self.pipeline.store.history().clone();
         let wal = self.wal;
-        let closed = tokio::task::spawn_blocking(move || {
+        let closed = task::spawn_blocking(move || {
             wal.close();
             history.flush()
         });
@@ -590,7 +591,7 @@ async fn publish(
     level::raise_once(&pipeline).await;
     administrator::wait_until_created(&pipeline).await;
     pipeline.joining.complete();
-    let unmarked = tokio::task::spawn_blocking(move || joining::unmark(&data_dir)).await;
+    let unmarked = task::spawn_blocking(move || joining::unmark(&data_dir)).await;
     if let Ok(Err(error)) = unmarked {
         // Harmless: the next start waits again until the member has caught up.
         tracing::warn!(%error, "could not remove the mark that this member is joining from the data directory");
@@ -628,7 +629,7 @@ async fn finish_recovery(
     let text = |error: &dyn std::fmt::Display| error.to_string();
     let at = replica.wait_until_durable(deadline).await.map_err(|e| text(&e))?;
     let data_dir = data_dir.to_owned();
-    tokio::task::spawn_blocking(move || recovery::finish(&data_dir))
+    task::spawn_blocking(move || recovery::finish(&data_dir))
         .await
         .map_err(|e| text(&e))?
         .map_err(|e| text(&e))?;

@@ -13,6 +13,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use meridian_raft::Unavailable;
+use meridian_runtime::task;
 use meridian_storage::disk::paced::Pace;
 use meridian_storage::fault::Fault;
 use meridian_storage::wal::Wal;
@@ -69,7 +70,7 @@ impl OwnFiles {
             DIRECTORY_LOST.set(was_lost.into());
             sleep(PLACE_INTERVAL).await;
             let wal = self.wal.clone();
-            if let Ok(Err(fault)) = tokio::task::spawn_blocking(move || wal.check_place()).await {
+            if let Ok(Err(fault)) = task::spawn_blocking(move || wal.check_place()).await {
                 tracing::debug!(%fault, "could not check the log");
             }
             let (is_lost, data_dir) = (self.wal.is_displaced(), self.data_dir.display());
@@ -144,7 +145,7 @@ impl OwnFiles {
                 Ok(())
             }
         });
-        let result = tokio::task::spawn_blocking(move || read(&files, &pace)).await.ok()?;
+        let result = task::spawn_blocking(move || read(&files, &pace)).await.ok()?;
         result
             .inspect_err(|fault| {
                 if !self.stop.is_cancelled() {

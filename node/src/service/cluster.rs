@@ -27,6 +27,7 @@ use meridian_proto::api::v1::{
     Role, StateDigest,
 };
 use meridian_raft::{Location, NewMember, Peer, Unavailable, identity};
+use meridian_runtime::task;
 use meridian_storage::store;
 use tonic::{Request, Response};
 
@@ -93,7 +94,7 @@ impl LocalStatus {
         let members = self.members(&status);
         let recent: Vec<StateDigest> = self.pipeline.store.digests().iter().map(digest).collect();
         let pipeline = Arc::clone(&self.pipeline);
-        let from_files = tokio::task::spawn_blocking(move || status_from_files(&pipeline))
+        let from_files = task::spawn_blocking(move || status_from_files(&pipeline))
             .await
             .map_err(|_| RequestError::from(Unavailable::Stopped))?;
         let mut errors = etcd::maintenance::errors(&self.pipeline, status.leader.is_some());

@@ -25,6 +25,7 @@ use meridian_proto::api::v1::{
 };
 use meridian_raft::Unavailable;
 use meridian_report::{ComplianceFormat, ErasureRecord, ReportSubject, TemplateError};
+use meridian_runtime::task;
 use meridian_storage::store::Tenant;
 use tonic::{Request, Response, Status};
 
@@ -106,9 +107,8 @@ impl Compliance {
             let _turn = turn;
             let Collected { facts, trail } =
                 collector.collect(&own, Day::of(unix_ms()), selection.clone()).await?;
-            let evaluated = tokio::task::spawn_blocking(move || {
-                at_low_priority(|| report::run(&facts, &selection))
-            });
+            let evaluated =
+                task::spawn_blocking(move || at_low_priority(|| report::run(&facts, &selection)));
             let report = evaluated.await.map_err(|_| Unavailable::Stopped)?;
             Ok::<_, RequestError>((report, trail))
         });

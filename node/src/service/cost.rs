@@ -27,6 +27,7 @@ use meridian_proto::peer;
 use meridian_raft::Unavailable;
 use meridian_raft::unavailable::Delay;
 use meridian_report::{CostFile, CostFormat};
+use meridian_runtime::task;
 use prost::Message as _;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -128,7 +129,7 @@ impl Costs {
         let created = Instant::now();
         shared.insert(month, SharedReport { created, report: Arc::clone(&report) });
         let kept = Arc::clone(&self.shared);
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::time::sleep(TENANT_AGE).await;
             // With 10,000 tenants it is large.
             kept.lock().await.retain(|_, known| known.created != created);

@@ -31,6 +31,7 @@ use meridian_proto::api::v1::{
     add_key_slot_request, unseal_request,
 };
 use meridian_raft::Unavailable;
+use meridian_runtime::task;
 use meridian_storage::seal::{Progress, Seal as _};
 use tonic::{Request, Response};
 use zeroize::Zeroizing;
@@ -116,7 +117,7 @@ fn files(progress: Progress) -> Option<EncryptedFiles> {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, RequestError> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = task::spawn_blocking(work).await;
     done.map_err(|_| Unavailable::Stopped.into())
 }
 

@@ -29,6 +29,7 @@ use meridian_proto::api::v1::{
 };
 use meridian_raft::unavailable::Unavailable;
 use meridian_report::Format;
+use meridian_runtime::task;
 use tonic::{Request, Response, Status};
 
 use crate::audit::timeline::add_records;
@@ -75,7 +76,7 @@ impl Incidents {
         }
         let trail = tenant.audit();
         let read = move || at_low_priority(|| add_records(&trail, timeline.audit()));
-        match tokio::task::spawn_blocking(read).await {
+        match task::spawn_blocking(read).await {
             Ok(timeline) => Ok(timeline?),
             Err(_) => Err(Unavailable::Stopped.into()),
         }

@@ -23,6 +23,7 @@ use meridian_proto::api::v1::{
     RotateRootKeyRequest, RotateRootKeyResponse, RotateStorageKeysRequest,
     RotateStorageKeysResponse, UnsealRequest, UnsealResponse,
 };
+use meridian_runtime::task;
 use tokio::sync::{Notify, Semaphore};
 use tonic::service::Routes;
 use tonic::{Request, Response};
@@ -111,7 +112,7 @@ impl EncryptionService for Waiting {
         };
         let handle = self.sealed.handle();
         let sealed = Arc::clone(&self.sealed);
-        let opened = tokio::task::spawn_blocking(move || sealed.unseal(secret)).await;
+        let opened = task::spawn_blocking(move || sealed.unseal(secret)).await;
         let opened = opened.map_err(precondition)?;
         opened.map_err(|error| {
             tracing::warn!(%error, "an attempt to open the keyring failed");

@@ -15,6 +15,7 @@ use axum::body::Body;
 use meridian_data_plane::connection::listen::{Accepted, Encryption, Socket};
 use meridian_data_plane::service::dispatch::is_grpc;
 use meridian_http::{ByteStream, Respond};
+use meridian_runtime::task;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Semaphore;
 use tokio_rustls::TlsAcceptor;
@@ -109,7 +110,7 @@ async fn serve_port(
         };
         match socket.accept().await {
             Ok((accepted, _)) => {
-                tokio::spawn(async move {
+                task::spawn(async move {
                     let _ = tokio::time::timeout(CONNECTION_TIME, serving(accepted)).await;
                     drop(permit);
                 });

@@ -30,6 +30,7 @@ use meridian_client::config::Live;
 use meridian_client::config::live::Usage;
 use meridian_domain::config::format::{Format, encoding};
 use meridian_domain::config::value::Value;
+use meridian_runtime::task;
 use tokio::time::Instant;
 
 use self::file::{AgentConfig, FileEntry, OnEdit};
@@ -249,7 +250,7 @@ impl ManagedFile {
     ) -> Option<R> {
         let written = Arc::clone(&self.written);
         let work = move || work(&mut written.lock().unwrap_or_else(PoisonError::into_inner));
-        tokio::task::spawn_blocking(work).await.ok()
+        task::spawn_blocking(work).await.ok()
     }
 
     /// Updates the file, and reloads its program after a delay if it has changed.

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use meridian_client::{Error, Kind};
+use meridian_runtime::task;
 
 /// How long members may be unreachable without a message.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -83,7 +84,7 @@ impl Problems {
         print(self.edit(|state| state.add(document, &reason)));
         if is_unreachable {
             let (problems, message) = (Arc::clone(self), message.to_owned());
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::time::sleep(PATIENCE).await;
                 print(problems.edit(|state| state.check_unreachable(&message)));
             });

@@ -44,6 +44,7 @@ use bytes::Bytes;
 use meridian_flags::{HashedKeys, StoredKeys};
 use meridian_private_file as private_file;
 use meridian_runtime::clock::unix_ms;
+use meridian_runtime::task;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Notify;
 
@@ -422,7 +423,7 @@ impl CacheWriter {
         let (cache_file, client) = (self.cache_file.clone(), self.client.clone());
         let (slot, on_written) = (Arc::clone(&self.slot), Arc::clone(&self.on_written));
         let done = Arc::clone(&self.done);
-        tokio::spawn(async move {
+        task::spawn(async move {
             loop {
                 let document = {
                     let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
@@ -444,7 +445,7 @@ impl CacheWriter {
                 };
                 let (cache_file, keys) = (cache_file.clone(), LoadedKeys::of(&client));
                 let write = move || cache_file.write_with_keys(&entry, &keys);
-                let written = tokio::task::spawn_blocking(write).await;
+                let written = task::spawn_blocking(write).await;
                 on_written(written.unwrap_or_else(|_| Err("writing was cancelled".into())).err());
             }
         });

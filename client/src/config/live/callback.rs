@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use arc_swap::Guard;
 use futures::future::BoxFuture;
+use meridian_runtime::task;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -29,7 +30,7 @@ pub(super) struct Callback<T> {
 impl<T: Send + Sync + 'static> Callback<T> {
     pub(super) fn start(function: CallbackFn<T>, shared: Weak<Shared<T>>) -> Self {
         let (next, values) = watch::channel(None);
-        Self { next, _task: AbortOnDropHandle::new(tokio::spawn(run(function, values, shared))) }
+        Self { next, _task: AbortOnDropHandle::new(task::spawn(run(function, values, shared))) }
     }
 
     /// Calls the function with this value after the call that is running.

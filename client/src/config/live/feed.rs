@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use meridian_instance::ContentDigest;
-use meridian_runtime::clock;
+use meridian_runtime::{clock, task};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -200,7 +200,7 @@ impl Feeds {
         });
         let source = feed.source.clone();
         let task = follow_while_needed(source, Arc::downgrade(&feed), feed.is_shared.subscribe());
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::select! {
                 () = stop.cancelled() => {}
                 () = task => {}
@@ -330,7 +330,7 @@ impl Feed {
         };
         if kept_back.event.replace(event.clone()).is_none() {
             let feed = Arc::downgrade(self);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::time::sleep_until(until).await;
                 if let Some(feed) = feed.upgrade() {
                     feed.release();

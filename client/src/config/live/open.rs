@@ -10,6 +10,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use futures::FutureExt as _;
 use meridian_instance::ContentDigest;
+use meridian_runtime::task;
 use tokio::sync::Notify;
 
 use crate::config::document::{Address, Document};
@@ -453,7 +454,7 @@ async fn read_cached<T>(
 ) -> Result<Option<(T, EffectiveDocument)>, String> {
     let found = {
         let cache_file = cache_file.clone();
-        let result = tokio::task::spawn_blocking(move || cache_file.read_with_keys()).await;
+        let result = task::spawn_blocking(move || cache_file.read_with_keys()).await;
         result.unwrap_or_else(|_| Err("reading the cache was cancelled".into()))?
     };
     let Some((found, keys)) = found else {

@@ -16,6 +16,7 @@ use meridian_api::v1::instance_service_client::InstanceServiceClient;
 use meridian_instance::{ContentDigest, InstanceName};
 use meridian_instance::{DOCUMENTS_MAX, PLACE_BYTES_MAX};
 use meridian_runtime::clock::unix_time;
+use meridian_runtime::task;
 use tokio::sync::Notify;
 use tonic::metadata::MetadataValue;
 
@@ -142,7 +143,7 @@ impl Reports {
         address.instance.evaluates_flags = false;
         let value = self.insert(&address, document, confirms);
         if !std::mem::replace(&mut self.state().is_running, true) {
-            tokio::spawn(run(client.downgrade(), Arc::clone(self)));
+            task::spawn(run(client.downgrade(), Arc::clone(self)));
         }
         Some(value)
     }

@@ -20,6 +20,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use meridian_flags::DOCUMENT;
+use meridian_runtime::task;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -123,7 +124,7 @@ impl SharedStream {
             drop(documents);
             self.keep_changes_back();
             let running = RunningTask { shared: Arc::clone(self), is_finished: false };
-            tokio::spawn(follow(client.clone(), running, target(&address.instance)));
+            task::spawn(follow(client.clone(), running, target(&address.instance)));
             return;
         }
         feed.keep_changes_back(now + MOVE_TIME);

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use meridian_core::kv::KeyValue;
 use meridian_runtime::clock::unix_ms;
+use meridian_runtime::task;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
@@ -42,7 +43,7 @@ impl KeysCache {
     /// Reads the stored keys; none if there is no file.
     pub(super) async fn read(&self) -> Result<KeySnapshot, String> {
         let file = self.0.clone();
-        let read = tokio::task::spawn_blocking(move || {
+        let read = task::spawn_blocking(move || {
             let Some(entry) = file.read()? else {
                 return Ok(KeySnapshot::default());
             };
@@ -65,10 +66,10 @@ impl KeysCache {
             while stop.run_until_cancelled(writer.shared.unsaved.notified()).await.is_some() {
                 writer.is_due.store(true, Ordering::Relaxed);
                 let writing = Arc::clone(&writer);
-                let _ = tokio::task::spawn_blocking(move || writing.write_if_due()).await;
+                let _ = task::spawn_blocking(move || writing.write_if_due()).await;
                 stop.run_until_cancelled(tokio::time::sleep(WRITE_PAUSE)).await;
             }
-            tokio::task::spawn_blocking(move || drop(writer));
+            task::spawn_blocking(move || drop(writer));
         }
     }
 }

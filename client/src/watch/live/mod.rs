@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use meridian_core::kv::KeyValue;
+use meridian_runtime::task;
 use tokio::sync::Notify;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -93,10 +94,10 @@ impl LiveKeysBuilder {
             if reset.is_none() {
                 shared.unsaved.notify_one();
             }
-            tokio::spawn(cache.keep_current(Arc::clone(&shared), stop.clone()));
+            task::spawn(cache.keep_current(Arc::clone(&shared), stop.clone()));
         }
         let (stopped, followed) = (stop.clone(), Arc::clone(&shared));
-        tokio::spawn(async move {
+        task::spawn(async move {
             stopped.run_until_cancelled(source.follow(&followed, reset)).await;
         });
         let map = LiveKeys { shared, _stop: Arc::new(stop.drop_guard()) };

@@ -40,6 +40,7 @@ use meridian_domain::view::View as _;
 use meridian_raft::replica::Replica;
 use meridian_raft::status::MemberState;
 use meridian_raft::unavailable::{Delay, Unavailable};
+use meridian_runtime::task;
 use meridian_storage::store::{Store, Tenant};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -217,7 +218,7 @@ impl Pipeline {
             tokio::time::sleep(RECLAIM_POLL).await;
         }
         let history = self.store.history().clone();
-        let flushed = tokio::task::spawn_blocking(move || history.flush());
+        let flushed = task::spawn_blocking(move || history.flush());
         match tokio::time::timeout_at(ctx.deadline, flushed).await {
             Ok(Ok(flushed)) => Ok(flushed.map(drop)?),
             Ok(Err(_)) => Err(Unavailable::Stopped.into()),

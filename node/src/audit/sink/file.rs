@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use meridian_runtime::clock::unix_time;
+use meridian_runtime::task;
 
 use super::{Batch, DeliveryError};
 use crate::audit::ocsf;
@@ -54,7 +55,7 @@ impl File {
         let settings = self.settings.clone();
         let open = self.open.take();
         // In a blocking task, because the disk may be slow.
-        let written = tokio::task::spawn_blocking(move || append(&settings, open, &lines));
+        let written = task::spawn_blocking(move || append(&settings, open, &lines));
         let open = written.await.map_err(|error| DeliveryError::Unusable(error.to_string()))??;
         self.open = Some(open);
         Ok(())

@@ -28,6 +28,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use meridian_domain::revision::LogId;
 use meridian_raft::{MemberStorage, Start, recovery};
+use meridian_runtime::task;
 use meridian_storage::fault::Fault;
 use meridian_storage::wal::offline::OfflineLog;
 use meridian_storage::wal::quarantine::Quarantine;
@@ -172,7 +173,7 @@ fn has_segments(wal: &Path) -> io::Result<bool> {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
-    tokio::task::spawn_blocking(work)
+    task::spawn_blocking(work)
         .await
         .map_err(|error| Failure::Start(format!("could not load the state: {error}")))?
 }

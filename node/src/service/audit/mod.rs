@@ -26,6 +26,7 @@ use meridian_domain::view::ClusterView;
 use meridian_proto::api::v1 as api;
 use meridian_proto::api::v1::audit_service_server::AuditService;
 use meridian_raft::unavailable::Unavailable;
+use meridian_runtime::task;
 use meridian_storage::fault::Fault;
 use meridian_storage::store::Tenant;
 use tonic::{Request, Response, Status};
@@ -173,7 +174,7 @@ impl Trails {
 async fn read_blocking<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, Fault> + Send + 'static,
 ) -> Result<T, RequestError> {
-    match tokio::task::spawn_blocking(read).await {
+    match task::spawn_blocking(read).await {
         Ok(found) => Ok(found?),
         Err(_) => Err(Unavailable::Stopped.into()),
     }

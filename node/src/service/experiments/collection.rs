@@ -12,6 +12,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use meridian_data_plane::service::flags::compiled::{CompiledSets, SetName};
 use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::experiment::collect::{
@@ -205,7 +206,7 @@ impl Collection {
             collector.take_due(unix_ms(), pace)
         };
         for flush in due {
-            writes.spawn(Arc::clone(self).write(flush));
+            writes.spawn(Arc::clone(self).write(flush).boxed());
         }
     }
 

@@ -37,6 +37,7 @@ pub use self::collection::Collection;
 use self::collection::{Report, work_on};
 use crate::pipeline::{Consistency, Pipeline};
 use crate::status::RequestError;
+use futures::FutureExt as _;
 use meridian_data_plane::service::Answer;
 
 pub struct Experiments {
@@ -53,7 +54,7 @@ pub fn start(
     metrics::create();
     let events = Arc::new(Collection::new(Arc::clone(pipeline)));
     tasks.spawn(Arc::clone(&events).run(stop.clone()));
-    let guardrails = Box::pin(guardrails::watch(Arc::clone(pipeline)));
+    let guardrails = guardrails::watch(Arc::clone(pipeline)).boxed();
     tasks.spawn(stop.clone().run_until_cancelled_owned(guardrails));
     events
 }

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meridian_domain::view::View as _;
+use meridian_runtime::task;
 use meridian_storage::disk::OsDisk;
 use meridian_storage::fault::Fault;
 use meridian_storage::snapshot;
@@ -179,7 +180,7 @@ async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Fault> + Send + 'static,
 ) -> Result<T, Fault> {
     let stopped = |_| Fault::Poisoned { part: "the member", cause: "it is being stopped".into() };
-    tokio::task::spawn_blocking(work).await.map_err(stopped)?
+    task::spawn_blocking(work).await.map_err(stopped)?
 }
 
 /// Waits for a condition, but not for ever. Returns whether it is met.

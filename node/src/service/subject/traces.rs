@@ -15,6 +15,7 @@ use bytes::Bytes;
 use meridian_data_plane::members::ask_members;
 use meridian_proto::peer::{TracesAnswer, TracesQuestion};
 use meridian_raft::Unavailable;
+use meridian_runtime::task;
 use meridian_storage::disk::OsDisk;
 use meridian_storage::seal::Seal as _;
 use meridian_storage::snapshot;
@@ -69,7 +70,7 @@ impl Traces {
     pub async fn answer(&self, question: Bytes) -> Result<Bytes, Unavailable> {
         let question = TracesQuestion::decode(question).map_err(|_| Unavailable::NotCapable)?;
         let (data_dir, purge) = (self.pipeline.settings.data_dir(), Arc::clone(&self.purge));
-        let listed = tokio::task::spawn_blocking(move || {
+        let listed = task::spawn_blocking(move || {
             if question.purge_before > 0 {
                 purge.request(question.purge_before);
             }

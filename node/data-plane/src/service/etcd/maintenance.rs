@@ -23,6 +23,7 @@ use meridian_proto::etcdserverpb::alarm_request::AlarmAction;
 use meridian_proto::etcdserverpb::downgrade_request::DowngradeAction;
 use meridian_proto::etcdserverpb::maintenance_server;
 use meridian_raft::{Agreement, ClockStatus, Unavailable};
+use meridian_runtime::task;
 use meridian_storage::store::Tenant;
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
@@ -357,7 +358,7 @@ fn omitted(pipeline: &Pipeline, tenant: &Tenant) -> Vec<&'static str> {
 pub(super) async fn blocking<T: Send + 'static>(
     what: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, RequestError> {
-    tokio::task::spawn_blocking(what).await.map_err(|_| Unavailable::Stopped.into())
+    task::spawn_blocking(what).await.map_err(|_| Unavailable::Stopped.into())
 }
 
 fn kind_of(alarm: pb::AlarmType) -> Option<AlarmKind> {
@@ -419,7 +420,7 @@ impl maintenance_server::Maintenance for Maintenance {
         let stopped = || RequestError::from(Unavailable::Stopped);
         let turn = Arc::clone(&self.flush).acquire_owned().await.map_err(|_| stopped())?;
         let history = self.pipeline.store.history().clone();
-        let flushed = tokio::task::spawn_blocking(move || (history.flush(), turn).0);
+        let flushed = task::spawn_blocking(move || (history.flush(), turn).0);
         if let Err(fault) = flushed.await.map_err(|_| stopped())? {
             tracing::warn!(%fault, "could not flush the version store");
             return Err(

@@ -25,6 +25,7 @@ use std::time::{Duration, Instant};
 
 use meridian_domain::access::trust::{Algorithm, TrustedIssuer};
 use meridian_domain::name::TenantId;
+use meridian_runtime::task;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -326,7 +327,7 @@ impl Issuers {
     fn spawn(&self, tenant: TenantId, source: Source) {
         let (fetch, sources) = (self.fetch.clone(), Arc::clone(&self.sources));
         // At most FETCHES_MAX of these tasks run at the same time.
-        tokio::spawn(async move {
+        task::spawn(async move {
             let fetched = fetch.keys(&source).await;
             let outcome = if fetched.is_ok() { "ok" } else { "failed" };
             metrics::KEY_FETCHES.with_label_values(&[outcome]).inc();

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use meridian_runtime::task;
 use meridian_storage::watch::Hub;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
@@ -83,8 +84,8 @@ impl Background {
 pub(super) fn ensure_dispatcher<M: Member>(shared: &Arc<Shared<M>>, hub: &Arc<Hub>) {
     let background = &shared.background;
     if !background.running.swap(true, Ordering::SeqCst) {
-        tokio::spawn(check_leader(Arc::downgrade(shared)));
-        tokio::spawn(check_rules(Arc::downgrade(shared)));
+        task::spawn(check_leader(Arc::downgrade(shared)));
+        task::spawn(check_rules(Arc::downgrade(shared)));
     }
     if hub.has_dispatcher_waker() {
         return;
@@ -98,7 +99,7 @@ pub(super) fn ensure_dispatcher<M: Member>(shared: &Arc<Shared<M>>, hub: &Arc<Hu
     let notify = Arc::new(Notify::new());
     let waker = DispatcherWaker(Arc::clone(&notify));
     hub.set_dispatcher_waker(Box::new(move || waker.0.notify_one()));
-    tokio::spawn(dispatch(Arc::downgrade(hub), notify));
+    task::spawn(dispatch(Arc::downgrade(hub), notify));
 }
 
 /// Wakes the dispatcher a last time when the hub is dropped.

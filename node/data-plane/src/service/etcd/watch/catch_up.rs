@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use meridian_domain::command::Commit;
 use meridian_domain::limits::WATCH_BATCH_REVISIONS_MAX;
 use meridian_domain::revision::Revision;
+use meridian_runtime::task;
 use meridian_storage::fault::Fault;
 use tokio::task::JoinHandle;
 use tokio::time::Sleep;
@@ -94,7 +95,7 @@ impl Reading {
         let slice = tokio::spawn(async move {
             let permit = reads.acquire_owned().await;
             let begun = Instant::now();
-            let read = tokio::task::spawn_blocking(move || {
+            let read = task::spawn_blocking(move || {
                 let _permit = permit;
                 source.commits(from, to, WATCH_BATCH_REVISIONS_MAX, bytes, before)
             });
