@@ -131,7 +131,7 @@ impl DataPlane {
         let callers = self.http_callers(grpc.clone());
         let evaluations = Arc::new(flags::Evaluations::new(self.flags.clone(), callers.clone()));
         let apis = gateway::router(grpc.clone(), sockets)
-            .merge(rest::router(rest))
+            .merge(rest::router(&rest))
             .merge(spring::router(spring::Spring::new(pipeline(), callers.clone())))
             .merge(flags::router(Arc::clone(&evaluations), callers, grpc))
             .merge(apis)

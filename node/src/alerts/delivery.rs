@@ -3,7 +3,7 @@
 //! Notifications about a group are sent in their order. The result of an attempt is stored before the next one. An endpoint that
 //! does not respond gets one notification at a time until it accepts one, so that it does not delay the others.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -102,7 +102,7 @@ pub struct Deliveries {
     tenant: TenantName,
     running: JoinMap<Id, Option<Attempt>>,
     /// The notifications that are sent now, each with its endpoint and the time at which this began.
-    sending: BTreeMap<Id, (Box<str>, Instant)>,
+    sending: HashMap<Id, (Box<str>, Instant)>,
     /// The endpoints whose last attempt has failed.
     failing: BTreeSet<Box<str>>,
     /// Results that are not stored yet.
@@ -117,7 +117,7 @@ impl Deliveries {
             shared,
             tenant,
             running: JoinMap::new(),
-            sending: BTreeMap::new(),
+            sending: HashMap::new(),
             failing: BTreeSet::new(),
             finished: BTreeMap::new(),
             settled: vec![],

@@ -3,7 +3,7 @@
 //! A query without an answer changes no alert: neither does it begin, nor end. If a query has no answer for several minutes,
 //! that is an alert itself, and so is data that disappears ([`meridian_domain::alert::documents::data`]).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use meridian_domain::alert::alert::{ActiveCondition, Delays, Source, State};
@@ -39,7 +39,7 @@ pub struct Evaluations {
     shared: Arc<Shared>,
     tenant: TenantName,
     /// When each rule was evaluated last.
-    started_ms: BTreeMap<Id, u64>,
+    started_ms: HashMap<Id, u64>,
     running: JoinSet<(Rule, Answer)>,
     /// The rules whose query has finished since this member evaluates them.
     evaluated: BTreeSet<Id>,
@@ -54,7 +54,7 @@ impl Evaluations {
         Self {
             shared,
             tenant,
-            started_ms: BTreeMap::new(),
+            started_ms: HashMap::new(),
             running: JoinSet::new(),
             evaluated: BTreeSet::new(),
             problems: BTreeMap::new(),
@@ -83,7 +83,7 @@ impl Evaluations {
         self.report_problems(&rules, tables);
 
         // An alert fires when it is due, and not at the next interval.
-        let mut fires_ms: BTreeMap<Id, u64> = BTreeMap::new();
+        let mut fires_ms: HashMap<Id, u64> = HashMap::new();
         for (_, alert) in tables.alerts.iter() {
             if let (Source::Rule(id), State::Pending) = (alert.source, alert.state)
                 && let Some(rule) = rules.get(&id)

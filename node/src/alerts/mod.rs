@@ -28,7 +28,7 @@ mod service_level;
 mod signal;
 mod tenant;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -108,7 +108,7 @@ pub async fn run(pipeline: Arc<Pipeline>, status: Arc<LocalStatus>) {
         status: Arc::clone(&status),
         signals: None,
         tasks: JoinMap::new(),
-        idle: BTreeMap::new(),
+        idle: HashMap::new(),
     };
     leader::work(pipeline, begin).await;
 }
@@ -121,7 +121,7 @@ struct Tenants {
     /// Each returns the revision at which the tenant had no alerts and no documents for them.
     tasks: JoinMap<TenantId, i64>,
     /// These revisions.
-    idle: BTreeMap<TenantId, i64>,
+    idle: HashMap<TenantId, i64>,
 }
 
 impl LeaderWork for Tenants {
@@ -136,7 +136,7 @@ impl LeaderWork for Tenants {
             self.idle.insert(id, idle_at.unwrap_or_default());
         }
         let all = shared.pipeline.store.tenants();
-        let known: BTreeSet<TenantId> = all.iter().map(|tenant| tenant.id()).collect();
+        let known: HashSet<TenantId> = all.iter().map(|tenant| tenant.id()).collect();
         self.tasks.abort_matching(|id| !known.contains(id));
         self.idle.retain(|id, _| known.contains(id));
         for tenant in &all {

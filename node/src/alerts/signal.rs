@@ -16,7 +16,7 @@
 //!
 //! They are collected by the leader, which first waits until instances and members have reported to it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -196,7 +196,7 @@ const METRICS: &[MetricSignal] = &[
 /// The signals of all tenants. Empty until they were collected for the first time.
 #[derive(Default)]
 pub struct Signals {
-    tenants: BTreeMap<TenantName, Arc<Vec<Observation>>>,
+    tenants: HashMap<TenantName, Arc<Vec<Observation>>>,
 }
 
 /// The signals of a tenant.
@@ -242,14 +242,14 @@ impl Signals {
 #[derive(Default)]
 struct ClusterSurvey {
     members: Vec<MemberOverview>,
-    drift: BTreeMap<TenantName, Vec<ActiveCondition>>,
-    orphans: BTreeMap<TenantName, Vec<ActiveCondition>>,
+    drift: HashMap<TenantName, Vec<ActiveCondition>>,
+    orphans: HashMap<TenantName, Vec<ActiveCondition>>,
 }
 
 impl ClusterSurvey {
     async fn collect(shared: &Shared, status: &LocalStatus) -> Self {
         let members = overview::collect(status).await.members;
-        let mut drift = BTreeMap::new();
+        let mut drift = HashMap::new();
         // Instances report to all members. Without one of them, nothing is known about drift.
         if members.iter().all(|member| member.answered) {
             let tenants = shared.pipeline.store.cluster().tenants();
@@ -283,7 +283,7 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
         if round.is_multiple_of(ROUNDS) {
             survey = ClusterSurvey::collect(&shared, &status).await;
         }
-        let (mut tenants, now_ms) = (BTreeMap::new(), unix_ms());
+        let (mut tenants, now_ms) = (HashMap::new(), unix_ms());
         let budgets = budget::read(&shared.pipeline);
         let all = shared.pipeline.store.cluster().tenants();
         for (record, usage) in all {

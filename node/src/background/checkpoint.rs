@@ -14,7 +14,7 @@
 //! ([`crate::audit::checkpoints`]), so that a new leader does not depend on the replicated state alone. Without a key no
 //! checkpoints are signed, and everything else continues.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -53,9 +53,9 @@ pub struct Signer {
     heads: Arc<CheckpointStore>,
     key: Option<SigningKey>,
     /// For each tree with leaves that no checkpoint covers: since when.
-    unsigned_since: BTreeMap<TenantId, Instant>,
+    unsigned_since: HashMap<TenantId, Instant>,
     /// The trees for which this member has recorded which earlier one they continue.
-    continued: BTreeSet<TenantId>,
+    continued: HashSet<TenantId>,
 }
 
 impl Signer {
@@ -65,8 +65,8 @@ impl Signer {
             pipeline,
             heads,
             key: None,
-            unsigned_since: BTreeMap::new(),
-            continued: BTreeSet::new(),
+            unsigned_since: HashMap::new(),
+            continued: HashSet::new(),
         }
     }
 
@@ -103,7 +103,7 @@ impl Signer {
             })
             .collect();
         let heads = Arc::clone(&self.heads);
-        let existing: BTreeSet<TenantId> = trees.iter().map(|tree| tree.tenant).collect();
+        let existing: HashSet<TenantId> = trees.iter().map(|tree| tree.tenant).collect();
         let stored = task::spawn_blocking(move || {
             heads.retain(|tenant| existing.contains(&tenant));
             heads.store(&newest)
@@ -119,7 +119,7 @@ impl Signer {
             is_unsigned(tree) || earlier_tree(cluster, tree.tenant, &tree.trail).is_some()
         };
         let grown: Vec<Tree> = trees.into_iter().filter(needs_checkpoint).collect();
-        let unsigned: BTreeSet<TenantId> = grown.iter().map(|tree| tree.tenant).collect();
+        let unsigned: HashSet<TenantId> = grown.iter().map(|tree| tree.tenant).collect();
         self.unsigned_since.retain(|tenant, _| unsigned.contains(tenant));
         for tree in &grown {
             let since = self.unsigned_since.entry(tree.tenant);

@@ -7,7 +7,7 @@
 //! [`meridian_domain::incident::run`] decides about each step. The state before a request is replicated, so a new leader continues
 //! where the former one stopped ([`crate::leader`]).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ struct Active {
     client: Arc<Client>,
     running: JoinMap<Name, Instant>,
     /// When the leader may repeat what had no result. Contains only open runs.
-    repeat_at: BTreeMap<Name, Instant>,
+    repeat_at: HashMap<Name, Instant>,
     /// The tenants without open runs.
     idle: IdleTenants,
 }
@@ -65,7 +65,7 @@ pub async fn execute(pipeline: Arc<Pipeline>) {
         pipeline: Arc::clone(pipeline),
         client: Arc::new(Client::new(REQUEST_TIMEOUT)),
         running: JoinMap::new(),
-        repeat_at: BTreeMap::new(),
+        repeat_at: HashMap::new(),
         idle: IdleTenants::default(),
     };
     leader::work(pipeline, begin).await;
@@ -76,7 +76,7 @@ impl LeaderWork for Active {
         for (name, repeat_at) in leader::finished(&mut self.running) {
             self.repeat_at.extend(repeat_at.map(|repeat_at| (name, repeat_at)));
         }
-        let mut open = BTreeSet::new();
+        let mut open = HashSet::new();
         for tenant in self.pipeline.store.tenants() {
             let name = tenant.record().name.clone();
             for stored in self.idle.due(&self.pipeline, &tenant, &OpenRuns).await {

@@ -11,7 +11,7 @@
 //! A due change that does not take effect is a problem: it is logged once for each reason, `meridian change list` shows the
 //! reason, and the leader counts these changes in a metric, on which an alert is based.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -69,7 +69,7 @@ fn last_step_ms(waiting: &WaitingChange) -> u64 {
 struct Schedule {
     pipeline: Arc<Pipeline>,
     /// Contains only changes that are still waiting.
-    refused: BTreeMap<(TenantName, ChangeId), Refusal>,
+    refused: HashMap<(TenantName, ChangeId), Refusal>,
     /// The tenants without waiting changes.
     idle: IdleTenants,
 }
@@ -85,7 +85,7 @@ pub async fn apply(pipeline: Arc<Pipeline>) {
     OVERDUE.set(0);
     let begin = |pipeline: &Arc<Pipeline>| Schedule {
         pipeline: Arc::clone(pipeline),
-        refused: BTreeMap::new(),
+        refused: HashMap::new(),
         idle: IdleTenants::default(),
     };
     leader::work(pipeline, begin).await;
@@ -97,7 +97,7 @@ impl LeaderWork for Schedule {
         let Some(now_ms) = self.pipeline.replica.cluster_unix_ms() else {
             return CHECK_INTERVAL;
         };
-        let mut waiting = BTreeMap::new();
+        let mut waiting = HashMap::new();
         for tenant in self.pipeline.store.tenants() {
             let mut due = self.idle.due(&self.pipeline, &tenant, &AllWaiting).await;
             due.retain(|waiting| (1..=now_ms).contains(&waiting.set.not_before_ms));

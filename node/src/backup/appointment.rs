@@ -3,7 +3,7 @@
 //! The present writer stays as long as it works. Otherwise the leader prefers members that have all entries that are
 //! not archived yet, then followers, because the leader has more to do.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::time::Duration;
 
 use meridian_domain::backup::Appoint;
@@ -28,7 +28,7 @@ const REST: Duration = Duration::from_mins(10);
 /// Members that were replaced, and when; and since when the present writer has a problem.
 #[derive(Default)]
 struct Failures {
-    replaced: BTreeMap<u64, Instant>,
+    replaced: HashMap<u64, Instant>,
     problem_since: Option<Instant>,
 }
 

@@ -9,7 +9,7 @@
 //!
 //! If no other member answers, the leader evaluates by itself. In a muted cluster nothing is evaluated.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -135,14 +135,14 @@ impl Collector {
 /// The evaluations of a leader.
 struct Evaluations {
     collector: Collector,
-    last: BTreeMap<TenantId, Evaluated>,
+    last: HashMap<TenantId, Evaluated>,
 }
 
 /// Runs until the task is aborted.
 pub async fn run(collector: Collector) {
     let pipeline = Arc::clone(&collector.pipeline);
     let begin =
-        |_: &Arc<Pipeline>| Evaluations { collector: collector.clone(), last: BTreeMap::new() };
+        |_: &Arc<Pipeline>| Evaluations { collector: collector.clone(), last: HashMap::new() };
     leader::work(pipeline, begin).await;
 }
 

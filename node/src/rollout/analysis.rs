@@ -4,7 +4,7 @@
 //! only counts for the stage in which it was measured. Each analysis also measures the end of the stage. A query asks about an earlier
 //! moment than the present one ([`Analysis::lag_ms`]), so a stage with metrics lasts that much longer.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ pub struct Analyses {
     change: ChangeId,
     client: Arc<Client>,
     stage: Option<StageStart>,
-    measured: BTreeMap<Box<str>, Measurements>,
+    measured: HashMap<Box<str>, Measurements>,
     running: JoinSet<Measured>,
 }
 
@@ -89,7 +89,7 @@ impl Analyses {
             change,
             client: Arc::new(Client::new(TIME_LIMIT)),
             stage: None,
-            measured: BTreeMap::new(),
+            measured: HashMap::new(),
             running: JoinSet::new(),
         }
     }

@@ -6,7 +6,7 @@
 //! Reports say since when an instance has used its values, so this evidence survives a change of the leader. What a leader has only
 //! seen itself ([`Memory`], [`Counters`]) begins anew.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -62,7 +62,7 @@ pub struct Conductor {
     leader_since_ms: u64,
     reports: BTreeMap<String, LastReport>,
     /// The members that do not answer, and since when.
-    unheard: BTreeMap<String, Instant>,
+    unheard: HashMap<String, Instant>,
     /// The part of the present observation that was spent on waiting for them.
     waited: Duration,
     memory: Memory,
@@ -89,7 +89,7 @@ impl Conductor {
             leader_since,
             leader_since_ms: unix_ms().saturating_sub(age_ms),
             reports: BTreeMap::new(),
-            unheard: BTreeMap::new(),
+            unheard: HashMap::new(),
             waited: Duration::ZERO,
             memory: Memory::default(),
             counters: Counters::default(),

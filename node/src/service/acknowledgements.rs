@@ -17,7 +17,8 @@ use std::time::{Duration, Instant};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, Request, State};
-use axum::routing::post;
+use axum::handler::Handler as _;
+use axum::routing::post_service;
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
 use meridian_data_plane::service::rest;
 use meridian_domain::alert::step::{IncidentEvent, follow_incident};
@@ -72,7 +73,7 @@ pub fn router(pipeline: Arc<Pipeline>) -> Router {
         turns: Arc::new(Semaphore::new(EVENTS_MAX)),
         rates: Arc::default(),
     };
-    Router::new().route("/webhooks/{endpoint}", post(serve)).with_state(acknowledgements)
+    Router::new().route("/webhooks/{endpoint}", post_service(serve.with_state(acknowledgements)))
 }
 
 async fn serve(

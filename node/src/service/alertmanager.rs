@@ -13,7 +13,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::routing::post;
+use axum::handler::Handler as _;
+use axum::routing::post_service;
 use http::{HeaderValue, Response, StatusCode, header};
 use meridian_data_plane::service::caller::HttpCallers;
 use meridian_data_plane::service::rest;
@@ -94,10 +95,10 @@ fn rejected(rejection: AlertRejection) -> RequestError {
 const TOKEN_HEADER: &str = "x-alertmanager-token";
 
 pub fn router(receiver: Receiver) -> Router {
+    let route = post_service(serve.with_state(receiver));
     Router::new()
-        .route("/api/v2/alerts", post(serve))
-        .route("/tenants/{tenant}/api/v2/alerts", post(serve))
-        .with_state(receiver)
+        .route("/api/v2/alerts", route.clone())
+        .route("/tenants/{tenant}/api/v2/alerts", route)
 }
 
 async fn serve(State(receiver): State<Receiver>, request: Request) -> Response<Body> {

@@ -11,7 +11,7 @@
 //!
 //! All checks precede the first change, so a member that is refused leaves nothing in the membership. Every step can be repeated.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,7 +63,7 @@ impl From<RequestError> for Refusal {
 }
 
 /// The first and the last time at which each member was found silent.
-type Silences = BTreeMap<u64, (Instant, Instant)>;
+type Silences = HashMap<u64, (Instant, Instant)>;
 
 /// Answers requests for admission.
 pub struct Admissions {

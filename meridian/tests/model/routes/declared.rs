@@ -95,6 +95,12 @@ fn served(code: &str) -> Vec<&str> {
             found.extend(arguments.filter_map(|all| all.split([' ', ',', ')']).next()));
         }
     }
+    // A function with its state, such as `post_service(serve.with_state(state))`.
+    for verb in ["post", "put", "patch", "delete", "any", " on"] {
+        let call = format!("{verb}_service(");
+        let arguments = code.split(&call).skip(1);
+        found.extend(arguments.filter_map(|all| all.trim_start().split(['.', ',', ')']).next()));
+    }
     found
 }
 

@@ -55,8 +55,9 @@ impl Pipeline {
         read: &R,
         consistency: Consistency,
     ) -> Result<Answer<R::Answer>, RequestError> {
-        let dated = self.read_with_date(ctx, read, consistency).await?;
-        Ok(dated.answer)
+        let mut open = OpenRead { read, answer: None };
+        self.complete_counted(ctx, &mut open, consistency).await?;
+        Ok(open.into_answer())
     }
 
     /// As [`Pipeline::read`], with the time at which the answer was current.
@@ -67,11 +68,21 @@ impl Pipeline {
         consistency: Consistency,
     ) -> Result<DatedAnswer<R::Answer>, RequestError> {
         let mut open = OpenRead { read, answer: None };
-        let counted = self.begin_counting(ctx, Signal::Reads);
-        let completed = self.complete(ctx, &mut open, consistency).await;
-        self.end_counting(ctx, counted.as_ref(), completed.as_ref().err());
-        let current_at = completed?;
+        let current_at = self.complete_counted(ctx, &mut open, consistency).await?;
         Ok(DatedAnswer { answer: open.into_answer(), current_at })
+    }
+
+    /// Like [`Pipeline::complete`], and counts the read for service levels.
+    async fn complete_counted(
+        &self,
+        ctx: &RequestContext,
+        read: &mut dyn Answerable,
+        consistency: Consistency,
+    ) -> Result<Option<CurrentAt>, RequestError> {
+        let counted = self.begin_counting(ctx, Signal::Reads);
+        let completed = self.complete(ctx, read, consistency).await;
+        self.end_counting(ctx, counted.as_ref(), completed.as_ref().err());
+        completed
     }
 
     /// Answers a read of any type, and returns the time at which the answer was current.

@@ -486,6 +486,10 @@ fn explain(error: &toml::de::Error) -> String {
 
 impl Settings {
     /// Reads the file, applies the overrides in `given` (flag, value) in order, and checks the result.
+    ///
+    /// The functions that parse settings are `#[inline]`, which moves their large code from this
+    /// fully optimised crate to their callers.
+    #[inline]
     pub fn load(
         file: Option<&Path>,
         given: &[(&'static str, String)],
@@ -502,9 +506,12 @@ impl Settings {
         for (flag, value) in given {
             table::override_setting(&mut tree, flag, value)?;
         }
-        let mut settings: Self = tree
-            .try_into()
-            .map_err(|error: toml::de::Error| SettingsError::Invalid(error.to_string()))?;
+        // As text, because each further deserializer compiles all settings again.
+        let mut settings: Self = toml::from_str(&tree.to_string()).map_err(|mut error| {
+            // The message then names the key, and not a line of this text.
+            error.set_input(None);
+            SettingsError::Invalid(error.to_string())
+        })?;
         settings.advertise_localhost();
         check::check(&settings)?;
         let is_join_given = given.iter().any(|(flag, _)| *flag == "join");
@@ -513,6 +520,7 @@ impl Settings {
     }
 
     /// The `join` of the next start, if a file has it: that can change while the member runs. Blocks.
+    #[inline]
     pub fn next_join(&self) -> Option<Vec<String>> {
         let text = std::fs::read_to_string(self.cluster.join_file.as_ref()?).ok()?;
         Some(toml::from_str::<Self>(&text).ok()?.cluster.join)

@@ -41,6 +41,7 @@ impl CollectedSettings {
 }
 
 /// Reads the settings from the command line, the environment, and the file that they name.
+#[inline] // See `Settings::load`.
 pub fn load(
     matches: &ArgMatches,
     environment: impl IntoIterator<Item = (String, String)>,

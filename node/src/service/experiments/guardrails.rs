@@ -4,7 +4,7 @@
 //! configuration. If it is rejected, for example because the environment needs approvals, the experiment continues and the
 //! leader tries again later.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ const RETRY_PAUSE: Duration = Duration::from_mins(1);
 struct Guardrails {
     pipeline: Arc<Pipeline>,
     /// Rejected attempts with the time of the next one.
-    rejected: BTreeMap<(TenantName, ExperimentName), Instant>,
+    rejected: HashMap<(TenantName, ExperimentName), Instant>,
     /// The tenants without violated guardrails.
     idle: IdleTenants,
 }
@@ -40,7 +40,7 @@ struct Guardrails {
 pub async fn watch(pipeline: Arc<Pipeline>) {
     let begin = |pipeline: &Arc<Pipeline>| Guardrails {
         pipeline: Arc::clone(pipeline),
-        rejected: BTreeMap::new(),
+        rejected: HashMap::new(),
         idle: IdleTenants::default(),
     };
     leader::work(pipeline, begin).await;
@@ -49,7 +49,7 @@ pub async fn watch(pipeline: Arc<Pipeline>) {
 impl LeaderWork for Guardrails {
     async fn round(&mut self) -> Duration {
         let pipeline = &self.pipeline;
-        let mut waiting = BTreeMap::new();
+        let mut waiting = HashMap::new();
         for tenant in pipeline.store.tenants() {
             let violations = self.idle.due(pipeline, &tenant, &Violations).await;
             let tenant = tenant.record().name.clone();

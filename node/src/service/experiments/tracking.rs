@@ -12,7 +12,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
-use axum::routing::post;
+use axum::handler::Handler as _;
+use axum::routing::post_service;
 use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::{HeaderValue, Request, Response, StatusCode};
 use meridian_data_plane::service::caller::HttpCallers;
@@ -41,9 +42,8 @@ struct Tracking {
 
 pub fn router(events: &Arc<Collection>, callers: &HttpCallers) -> Router {
     const PATH: &str = "/flags/{application}/{environment}/ofrep/v1/track";
-    Router::new()
-        .route(PATH, post(track))
-        .with_state(Tracking { events: Arc::clone(events), callers: callers.clone() })
+    let tracking = Tracking { events: Arc::clone(events), callers: callers.clone() };
+    Router::new().route(PATH, post_service(track.with_state(tracking)))
 }
 
 /// The body of a request: an event, or only a list of them.

@@ -32,7 +32,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::routing::any;
+use axum::handler::Handler as _;
+use axum::routing::any_service;
 use http::request::Parts;
 use http::{Method, Response, StatusCode};
 use meridian_data_plane::service::caller::HttpCallers;
@@ -80,7 +81,7 @@ impl Vault {
 }
 
 pub fn router(vault: Vault) -> Router {
-    Router::new().route("/vault/{*path}", any(serve)).with_state(vault)
+    Router::new().route("/vault/{*path}", any_service(serve.with_state(vault)))
 }
 
 /// Serves the paths of Vault below `/v1` that no route of Meridian has. A request with a token of Vault is answered here whatever its

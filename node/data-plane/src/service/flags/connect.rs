@@ -15,7 +15,8 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{RawPathParams, State};
-use axum::routing::any;
+use axum::handler::Handler as _;
+use axum::routing::any_service;
 use bytes::Bytes;
 use http::header::{ALLOW, CONTENT_ENCODING, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
@@ -49,14 +50,15 @@ pub struct Connect {
 }
 
 pub fn router(state: Connect) -> Router {
+    let route = any_service(serve.with_state(state));
     let mut router = Router::new();
     for prefix in PREFIXES {
         for service in SERVICES {
             let path = format!("{prefix}/{service}/{{method}}");
-            router = router.route(&path, any(serve));
+            router = router.route(&path, route.clone());
         }
     }
-    router.with_state(state)
+    router
 }
 
 async fn serve(

@@ -25,7 +25,8 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
-use axum::routing::any;
+use axum::handler::Handler as _;
+use axum::routing::any_service;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
@@ -48,12 +49,12 @@ const NO_TIMEOUT: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
 /// The routes, served by the gRPC services.
 pub fn router(grpc: Grpc, sockets: Sockets) -> Router {
+    let route = any_service(serve.with_state((grpc, sockets)));
     Router::new()
-        .route("/v3/", any(serve))
-        .route("/v3/{*path}", any(serve))
-        .route("/v3beta/", any(serve))
-        .route("/v3beta/{*path}", any(serve))
-        .with_state((grpc, sockets))
+        .route("/v3/", route.clone())
+        .route("/v3/{*path}", route.clone())
+        .route("/v3beta/", route.clone())
+        .route("/v3beta/{*path}", route)
 }
 
 async fn serve(

@@ -34,7 +34,8 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{RawPathParams, State};
-use axum::routing::{MethodFilter, get, on};
+use axum::handler::Handler as _;
+use axum::routing::{MethodFilter, get, on_service};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
@@ -66,7 +67,7 @@ pub struct RestState {
     pub logins: Arc<SessionCache>,
 }
 
-pub fn router(inside: RestState) -> Router {
+pub fn router(inside: &RestState) -> Router {
     let mut router = Router::new();
     for route in ROUTES {
         let Some(filter) = filter(route.verb) else {
@@ -77,12 +78,11 @@ pub fn router(inside: RestState) -> Router {
                 path.iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect();
             serve(inside, route, &path, request).await
         };
-        router = router.route(route.path, on(filter, serve));
+        router = router.route(route.path, on_service(filter, serve.with_state(inside.clone())));
     }
     router
         .route("/v1/openapi.json", get(async || openapi::show()))
         .method_not_allowed_fallback(async || answer::rejection(HttpError::MethodNotAllowed))
-        .with_state(inside)
 }
 
 fn filter(verb: &str) -> Option<MethodFilter> {

@@ -30,7 +30,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::routing::any;
+use axum::handler::Handler as _;
+use axum::routing::any_service;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use meridian_domain::config::format::flat;
@@ -72,7 +73,7 @@ impl Spring {
 }
 
 pub fn router(spring: Spring) -> Router {
-    Router::new().route("/spring/{*path}", any(serve)).with_state(spring)
+    Router::new().route("/spring/{*path}", any_service(serve.with_state(spring)))
 }
 
 async fn serve(State(spring): State<Spring>, request: Request) -> Response<Body> {
