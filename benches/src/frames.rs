@@ -75,8 +75,8 @@ impl FrameConnection {
             answered: HashSet::new(),
         };
         let stream_window = [&[0, 4][..], &WINDOW.to_be_bytes()].concat();
-        put_frame(&mut connection.unsent, (SETTINGS, 0, 0), &stream_window);
-        put_frame(&mut connection.unsent, (WINDOW_UPDATE, 0, 0), &WINDOW.to_be_bytes());
+        put_frame(&mut connection.unsent, SETTINGS, 0, 0, &stream_window);
+        put_frame(&mut connection.unsent, WINDOW_UPDATE, 0, 0, &WINDOW.to_be_bytes());
         Ok(connection)
     }
 
@@ -87,8 +87,8 @@ impl FrameConnection {
         self.window = self.window.checked_sub(body.len())?;
         let stream = self.next_stream;
         self.next_stream += 2;
-        put_frame(&mut self.unsent, (HEADERS, END_OF_HEADERS, stream), &self.headers);
-        put_frame(&mut self.unsent, (DATA, END, stream), &body);
+        put_frame(&mut self.unsent, HEADERS, END_OF_HEADERS, stream, &self.headers);
+        put_frame(&mut self.unsent, DATA, END, stream, &body);
         self.headers.clone_from(&self.indexed);
         Some(stream)
     }
@@ -96,7 +96,7 @@ impl FrameConnection {
     /// Tells the server that the caller has left.
     pub fn cancel(&mut self, stream: u32) {
         self.answered.remove(&stream);
-        put_frame(&mut self.unsent, (RESET, 0, stream), &CANCEL.to_be_bytes());
+        put_frame(&mut self.unsent, RESET, 0, stream, &CANCEL.to_be_bytes());
     }
 
     /// Sends and receives what is possible now. `ended` gets each call that has ended, and whether it was answered.
@@ -131,8 +131,8 @@ impl FrameConnection {
                     self.answered.insert(stream);
                 }
                 (HEADERS, true) => ended(stream, self.answered.remove(&stream)),
-                (SETTINGS, false) => put_frame(&mut self.unsent, (SETTINGS, END, 0), &[]),
-                (PING, false) => put_frame(&mut self.unsent, (PING, END, 0), payload),
+                (SETTINGS, false) => put_frame(&mut self.unsent, SETTINGS, END, 0, &[]),
+                (PING, false) => put_frame(&mut self.unsent, PING, END, 0, payload),
                 (WINDOW_UPDATE, _) if stream == 0 => {
                     self.window += payload.try_get_u32().unwrap_or(0) as usize;
                 }
@@ -145,13 +145,13 @@ impl FrameConnection {
             self.received.advance(HEAD_BYTES + length);
         }
         if data_bytes > 0 {
-            put_frame(&mut self.unsent, (WINDOW_UPDATE, 0, 0), &data_bytes.to_be_bytes());
+            put_frame(&mut self.unsent, WINDOW_UPDATE, 0, 0, &data_bytes.to_be_bytes());
         }
         Ok(())
     }
 }
 
-fn put_frame(to: &mut BytesMut, (kind, flags, stream): (u8, u8, u32), payload: &[u8]) {
+fn put_frame(to: &mut BytesMut, kind: u8, flags: u8, stream: u32, payload: &[u8]) {
     to.put_uint(payload.len() as u64, 3);
     to.put_slice(&[kind, flags]);
     to.put_u32(stream);

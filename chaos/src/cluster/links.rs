@@ -154,7 +154,7 @@ async fn accept(
         connections.spawn(async move {
             // If no process has the connection any more, it is closed.
             if let Some(from) = shared.sources.find((address.port(), own_port)).await {
-                forward(source, port, (from, to), states, shared).await;
+                forward(source, port, from, to, states, shared).await;
             }
         });
     }
@@ -164,7 +164,8 @@ async fn accept(
 async fn forward(
     source: TcpStream,
     port: u16,
-    (from, to): (usize, usize),
+    from: usize,
+    to: usize,
     mut states: watch::Receiver<LinkStates>,
     shared: Arc<Shared>,
 ) {
@@ -187,8 +188,8 @@ async fn forward(
     let _ = (source.set_nodelay(true), target.set_nodelay(true));
     let ((source_read, source_write), (target_read, target_write)) =
         (source.into_split(), target.into_split());
-    let forward = copy(source_read, target_write, (from, to), states.clone(), &shared);
-    let backward = copy(target_read, source_write, (to, from), states.clone(), &shared);
+    let forward = copy(source_read, target_write, from, to, states.clone(), &shared);
+    let backward = copy(target_read, source_write, to, from, states.clone(), &shared);
     let copying = async { tokio::try_join!(forward, backward) };
     tokio::pin!(copying);
     tokio::select! {
@@ -219,7 +220,8 @@ async fn wait_until(
 async fn copy(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
-    (sender, receiver): (usize, usize),
+    sender: usize,
+    receiver: usize,
     mut states: watch::Receiver<LinkStates>,
     shared: &Shared,
 ) -> io::Result<()> {

@@ -240,8 +240,8 @@ fn start_clients(
     if plan.has_placement {
         clients.spawn(placement::watch(Arc::clone(record), plan.clone()));
     }
-    for (number, options) in WATCHERS.into_iter().enumerate() {
-        let watcher = watcher::run(Arc::clone(record), number, options, rng());
+    for (number, (tenant, options)) in WATCHERS.into_iter().enumerate() {
+        let watcher = watcher::run(Arc::clone(record), number, tenant, options, rng());
         watchers.spawn(watcher);
     }
     (clients, watchers)

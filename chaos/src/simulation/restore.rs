@@ -67,7 +67,7 @@ pub async fn restore(
     let reported = record.violations().len();
     // The new cluster has its own log and revisions, so it needs its own record.
     let new_record = Arc::new(Record::default());
-    if let Err(reason) = restore_and_return(old, record, (plan, &new_record), rng, timeout).await {
+    if let Err(reason) = restore_and_return(old, record, plan, &new_record, rng, timeout).await {
         new_record.violation(format!("after a restore: {reason}"));
     }
     let mut violations = record.violations().split_off(reported);
@@ -79,7 +79,8 @@ pub async fn restore(
 async fn restore_and_return(
     old: &mut Nemesis,
     record: &Record,
-    (plan, new_record): (&Plan, &Arc<Record>),
+    plan: &Plan,
+    new_record: &Arc<Record>,
     mut rng: SeededRng,
     timeout: Duration,
 ) -> Result<(), String> {
@@ -108,7 +109,7 @@ async fn restore_and_return(
         member.removed = member.number == returning;
         if !member.removed {
             let settings = Arc::clone(&cluster.settings);
-            write_backup((member.number, member.id), &member.disk, settings, &backup)
+            write_backup(member.number, member.id, &member.disk, settings, &backup)
                 .await
                 .map_err(|fault| format!("m{} cannot be restored: {fault}", member.number))?;
         }
@@ -192,7 +193,8 @@ fn directory(number: usize) -> PathBuf {
 /// Writes the backup to an empty disk, as `meridian/src/snapshot/restore.rs` does: a snapshot with the new membership,
 /// and a log that begins with a vote.
 async fn write_backup(
-    (number, id): (usize, u64),
+    number: usize,
+    id: u64,
     disk: &SlowDisk,
     settings: Arc<ClusterSettings>,
     backup: &Backup,

@@ -50,7 +50,8 @@ enum SessionStep {
 pub async fn run(
     record: Arc<Record>,
     number: usize,
-    (tenant, options): (usize, WatchOptions),
+    tenant: usize,
+    options: WatchOptions,
     mut rng: SeededRng,
 ) {
     let mut member = number;
@@ -59,8 +60,8 @@ pub async fn run(
     while record.stage() < Stage::Ended {
         if let Some(serving) = record.serving(member) {
             let stay = Duration::from_millis(rng.between(500, 20_000));
-            let source = (serving.clone(), tenant);
-            let (shared, watch) = watch_member(Arc::clone(&record), source, watcher, next);
+            let (shared, watch) =
+                watch_member(Arc::clone(&record), serving.clone(), tenant, watcher, next);
             // The task ends with the member. The events received until then remain in the shared record.
             let task = serving.host.spawn(watch);
             let is_undisturbed = wait_for_change(&record, stay, &task).await;
@@ -112,7 +113,8 @@ type Shared = Arc<parking_lot::Mutex<(WatcherRecord, i64)>>;
 /// Creates the task that watches a tenant on one member, and the record that it shares with the caller.
 fn watch_member(
     record: Arc<Record>,
-    (serving, number): (ServingMember, usize),
+    serving: ServingMember,
+    number: usize,
     watcher: WatcherRecord,
     next: i64,
 ) -> (Shared, impl Future<Output = ()> + Send) {
@@ -145,7 +147,7 @@ fn watch_member(
         if session.add(&watch, 0).is_none() {
             return;
         }
-        watch_on(&record, &serving, (&tenant, number), &mut session, &own).await;
+        watch_on(&record, &serving, &tenant, number, &mut session, &own).await;
     };
     (shared, watch)
 }
@@ -153,7 +155,8 @@ fn watch_member(
 async fn watch_on(
     record: &Record,
     serving: &ServingMember,
-    (tenant, number): (&Arc<Tenant>, usize),
+    tenant: &Arc<Tenant>,
+    number: usize,
     session: &mut Session,
     shared: &Shared,
 ) {

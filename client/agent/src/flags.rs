@@ -114,7 +114,8 @@ impl FlagSets {
     /// Serves an evaluation of one flag or of all flags.
     pub async fn evaluate(
         &self,
-        (application, environment): (&str, &str),
+        application: &str,
+        environment: &str,
         flag: Option<&str>,
         head: &Parts,
         body: &[u8],

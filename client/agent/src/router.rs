@@ -246,8 +246,16 @@ impl Router {
             ["evaluate", "flags", flag @ ..] if flag.len() < 2 => {
                 let flag = flag.first().filter(|flag| !flag.is_empty());
                 let flag = flag.map(|flag| decode(flag)).transpose()?;
-                let (names, body) = ((application, &*environment), read_body(body).await?);
-                Ok(self.flags.evaluate(names, flag.as_deref(), head, &body, &self.refusal).await)
+                let (flag, body) = (flag.as_deref(), read_body(body).await?);
+                let answer = self.flags.evaluate(
+                    application,
+                    &environment,
+                    flag,
+                    head,
+                    &body,
+                    &self.refusal,
+                );
+                Ok(answer.await)
             }
             ["track"] if environment.is_empty() => Err(invalid("events need an environment")),
             ["track"] => {

@@ -228,7 +228,7 @@ impl Verb {
                     ChangeMode::DryRun => ChangeMode::DryRun,
                     _ => ChangeMode::Propose,
                 };
-                let submitted = submit_files(client, out, mode, set, ("", &sources)).await;
+                let submitted = submit_files(client, out, mode, set, "", &sources).await;
                 submitted.map_err(|failure| name_invalid_file(failure, edits.files(), None))?;
             }
             Self::Plan { id } => plan(out, &waiting_plan(client, id).await?)?,
@@ -268,7 +268,7 @@ impl Verb {
             Self::List => list(client, out).await?,
             Self::Exceptions => exceptions::list(client, out).await?,
             Self::Review { ids, all, text } => {
-                exceptions::review(client, out, (ids, all.as_ref()), text).await?;
+                exceptions::review(client, out, ids, all.as_ref(), text).await?;
             }
             Self::Show { id } => show(client, out, id).await?,
             Self::Revert { id, with_settings, options } => {

@@ -49,7 +49,8 @@ pub(crate) async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> 
 pub(crate) async fn review(
     client: &Client,
     out: &mut Out,
-    (ids, all): (&[String], Option<&String>),
+    ids: &[String],
+    all: Option<&String>,
     text: &str,
 ) -> Result<(), Failure> {
     let mut ids = ids.to_vec();

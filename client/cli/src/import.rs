@@ -106,7 +106,7 @@ impl Import {
         };
         crate::config::layer_file::reject_text_over_values(client, &edit).await?;
         let change = self.options.change_set_of(vec![edit]);
-        submit_files(client, out, self.options.mode(), change, ("", &sources)).await?;
+        submit_files(client, out, self.options.mode(), change, "", &sources).await?;
         Ok(ExitCode::SUCCESS)
     }
 

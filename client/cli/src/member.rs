@@ -87,7 +87,7 @@ impl Member {
                 // Callers who may not see the slots start the member with the flags that they know.
                 let slots = client.encryption_status().await.map(|status| status.slots);
                 let slots = slots.unwrap_or_default();
-                added(out, name, peer_urls, (region, zone), &slots, &after)?;
+                added(out, name, peer_urls, region, zone, &slots, &after)?;
             }
             Verb::Remove { member } => {
                 let id = find(&client.members().await?, member)?;
@@ -208,7 +208,8 @@ fn added(
     out: &mut Out,
     name: &str,
     peer_urls: &[String],
-    (region, zone): (&str, &str),
+    region: &str,
+    zone: &str,
     slots: &[KeySlot],
     after: &Membership,
 ) -> Result<(), Failure> {
@@ -352,10 +353,12 @@ mod tests {
     #[test]
     fn adding_a_member_prints_how_to_start_it() {
         let urls = ["http://h11:2380".to_owned()];
-        let text = |place, slots: &[KeySlot]| {
-            printed(OutputFormat::Simple, |out| added(out, "b", &urls, place, slots, &membership()))
+        let text = |region, slots: &[KeySlot]| {
+            printed(OutputFormat::Simple, |out| {
+                added(out, "b", &urls, region, "", slots, &membership())
+            })
         };
-        let placed = text(("eu", ""), &[]);
+        let placed = text("eu", &[]);
         assert!(placed.contains("--name b --region eu --data-dir"), "{placed}");
         let plain = "Member b added to cluster c1\n\n\
              Run its install.sh of `meridian init`. Without one, start it with these flags, and those that all members have:\n\n\
@@ -364,7 +367,7 @@ mod tests {
              --listen-peer-urls http://h11:2380 \\\n  \
              --listen-client-urls http://h11:2379 \\\n  \
              --initial-cluster a=http://h10:2380,b=http://h11:2380";
-        assert_eq!(text(("", ""), &[]), format!("{plain}\n"));
+        assert_eq!(text("", &[]), format!("{plain}\n"));
         // A member without the keys of the others cannot read secrets.
         let slot = |method: &str| KeySlot {
             id: 1,
@@ -373,11 +376,11 @@ mod tests {
             shares: None,
             members: vec![],
         };
-        let encrypted = text(("", ""), &[slot("passphrase"), slot("file")]);
+        let encrypted = text("", &[slot("passphrase"), slot("file")]);
         let expected =
             format!("{plain} \\\n  --encryption-key-file KEY-FILE\n\nKEY-FILE is a copy");
         assert!(encrypted.starts_with(&expected), "{encrypted}");
-        let service = text(("", ""), &[slot("k8s-kms-v2"), slot("shamir")]);
+        let service = text("", &[slot("k8s-kms-v2"), slot("shamir")]);
         assert!(service.contains("--encryption-kms-socket"), "{service}");
     }
 

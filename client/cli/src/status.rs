@@ -94,7 +94,7 @@ impl Status {
         };
         let leader = some_answer.then_some(has_leader);
         let hint =
-            next_step((error.code(), error.connection_problem()), is_without_login(&error), leader);
+            next_step(error.code(), error.connection_problem(), is_without_login(&error), leader);
         let failure = Failure::from(error);
         Err(match hint {
             Some(hint) => failure.hint(hint),
@@ -111,7 +111,8 @@ fn is_without_login(error: &Error) -> bool {
 /// What to do about an endpoint that failed with this code or problem, unless the general hint for the error says it.
 /// `is_without_login`: a password could not be checked. `has_leader` is `None` if no other endpoint answers.
 fn next_step(
-    (code, problem): (Option<&str>, Option<ConnectionProblem>),
+    code: Option<&str>,
+    problem: Option<ConnectionProblem>,
     is_without_login: bool,
     has_leader: Option<bool>,
 ) -> Option<&'static str> {
@@ -353,16 +354,20 @@ mod tests {
     fn a_member_that_runs_is_not_blamed_on_a_majority_or_replaced() {
         let expired = (None, Some(ConnectionProblem::Expired));
         let sealed = (Some("MEMBER_SEALED"), None);
-        for error in [expired, sealed] {
+        for (code, problem) in [expired, sealed] {
             for has_leader in [None, Some(false), Some(true)] {
-                assert_eq!(next_step(error, true, has_leader), None);
-                assert_eq!(next_step(error, false, has_leader), None);
+                assert_eq!(next_step(code, problem, true, has_leader), None);
+                assert_eq!(next_step(code, problem, false, has_leader), None);
             }
         }
-        let down = (None, Some(ConnectionProblem::Unreachable));
-        assert_eq!(next_step(down, true, None), Some(NO_LOGIN));
-        assert_eq!(next_step(down, false, None), None);
-        assert!(next_step(down, false, Some(true)).is_some_and(|hint| hint.contains("replace")));
-        assert!(next_step(down, false, Some(false)).is_some_and(|hint| hint.contains("majority")));
+        let down = Some(ConnectionProblem::Unreachable);
+        assert_eq!(next_step(None, down, true, None), Some(NO_LOGIN));
+        assert_eq!(next_step(None, down, false, None), None);
+        assert!(
+            next_step(None, down, false, Some(true)).is_some_and(|hint| hint.contains("replace"))
+        );
+        assert!(
+            next_step(None, down, false, Some(false)).is_some_and(|hint| hint.contains("majority"))
+        );
     }
 }

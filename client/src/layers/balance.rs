@@ -328,12 +328,13 @@ where
                 !Arc::ptr_eq(&entry.state, &in_flight_guard.0)
                     && !entry.state.record.lock().is_included(now)
             };
-            let others = (set.all.len(), set.all.iter().filter(is_out).count());
+            let excluded = set.all.iter().filter(is_out).count();
             let parameters = live.get();
             in_flight_guard.0.record.lock().record_result(
                 &parameters.outlier_detection,
                 failed,
-                others,
+                set.all.len(),
+                excluded,
                 now,
             );
             answer

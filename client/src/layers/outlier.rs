@@ -27,7 +27,8 @@ impl FailureRecord {
         &mut self,
         parameters: &OutlierDetection,
         failed: bool,
-        (all, excluded): (usize, usize),
+        all: usize,
+        excluded: usize,
         now: Instant,
     ) {
         if !failed {
@@ -80,12 +81,12 @@ mod tests {
         let (mut record, start) = (FailureRecord::default(), Instant::now());
         let at = |seconds| start + Duration::from_secs(seconds);
         for failed in [true, true, false, true, true] {
-            record.record_result(&parameters, failed, (10, 0), start);
+            record.record_result(&parameters, failed, 10, 0, start);
         }
         assert!(record.is_included(start));
-        record.record_result(&parameters, true, (10, 0), start);
+        record.record_result(&parameters, true, 10, 0, start);
         assert!(!record.is_included(at(29)) && record.is_included(at(30)));
-        (0..3).for_each(|_| record.record_result(&parameters, true, (10, 0), at(30)));
+        (0..3).for_each(|_| record.record_result(&parameters, true, 10, 0, at(30)));
         assert!(!record.is_included(at(89)) && record.is_included(at(90)));
     }
 
@@ -95,7 +96,7 @@ mod tests {
         let now = Instant::now();
         let is_out = |all, out| {
             let mut record = FailureRecord::default();
-            (0..5).for_each(|_| record.record_result(&parameters, true, (all, out), now));
+            (0..5).for_each(|_| record.record_result(&parameters, true, all, out, now));
             !record.is_included(now)
         };
         assert!(is_out(3, 0), "one may always be excluded");

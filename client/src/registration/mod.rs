@@ -96,7 +96,7 @@ impl Client {
     ) -> Result<Registration> {
         let registry = self.shared(|_| Registry::default());
         let (registration, before) =
-            registry.add(self, key.into().into(), (value.into().into(), ttl));
+            registry.add(self, key.into().into(), value.into().into(), ttl);
         let first = tokio::time::timeout(START_PATIENCE, registration.result(registration.number));
         match first.await {
             Ok(Err(error)) if error.is_permanent() => {
@@ -120,10 +120,11 @@ impl Registry {
         &self,
         client: &Client,
         key: Bytes,
-        content: (Bytes, Duration),
+        value: Bytes,
+        ttl: Duration,
     ) -> (Registration, Option<Wish>) {
         let mut keys = self.keys();
-        let mut wish = Wish { number: 1, registration: 1, content: Some(content) };
+        let mut wish = Wish { number: 1, registration: 1, content: Some((value, ttl)) };
         // A task also ends with its runtime.
         if let Some(channels) = keys.get(&key).filter(|channels| !channels.wish.is_closed()) {
             let mut number = 0;

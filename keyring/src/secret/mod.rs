@@ -70,7 +70,8 @@ pub fn seal(
 pub fn seal_personal(
     cipher: &TenantCipher,
     name: &SecretName<'_>,
-    (subject, key): (SubjectId, &SubjectKey),
+    subject: SubjectId,
+    key: &SubjectKey,
     value: &[u8],
 ) -> Result<SealedVersion, SealError> {
     if value.len() > VALUE_BYTES_MAX {

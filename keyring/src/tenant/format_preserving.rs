@@ -157,8 +157,7 @@ impl FormatCipher {
         let number =
             |digits: &[u128]| digits.iter().fold(0, |number, digit| number * radix + digit);
         let (mut a, mut b) = (number(left), number(right));
-        let lengths = (u, v);
-        let round = Round::new(self, radix, tweak, lengths)?;
+        let round = Round::new(self, radix, tweak, u, v)?;
         for step in 0..ROUNDS {
             let index = match direction {
                 Direction::Encrypt => step,
@@ -208,7 +207,8 @@ impl<'c> Round<'c> {
         cipher: &'c FormatCipher,
         radix: u128,
         tweak: &'c [u8],
-        (u, v): (usize, usize),
+        u: usize,
+        v: usize,
     ) -> Result<Self, CryptoFailure> {
         let largest = radix.pow(v as u32) - 1;
         let bits = (u128::BITS - largest.leading_zeros()) as usize;

@@ -103,7 +103,7 @@ pub async fn query(
     time_ms: u64,
 ) -> Result<Vec<Sample>, NoAnswer> {
     let parameters = format!("time={}", seconds(time_ms));
-    ask(client, endpoint, ("/api/v1/query", &parameters), expression, parse).await
+    ask(client, endpoint, "/api/v1/query", &parameters, expression, parse).await
 }
 
 /// Evaluates an expression with at most one series at several times: from the first to the last one, in steps. Times without a finite
@@ -112,14 +112,23 @@ pub async fn range(
     client: &Client,
     endpoint: &Endpoint,
     expression: &str,
-    (mut first_ms, last_ms): (u64, u64),
+    mut first_ms: u64,
+    last_ms: u64,
     step_ms: u64,
 ) -> Result<Vec<(u64, f64)>, NoAnswer> {
     let (mut pieces, mut found, step_ms) = (Pieces::default(), vec![], step_ms.max(1));
     while first_ms <= last_ms {
         let next_ms = first_ms.saturating_add(pieces.steps(step_ms) * step_ms);
-        let ends = (first_ms, next_ms.saturating_sub(step_ms).min(last_ms));
-        match piece(client, endpoint, expression, ends, step_ms).await {
+        match piece(
+            client,
+            endpoint,
+            expression,
+            first_ms,
+            next_ms.saturating_sub(step_ms).min(last_ms),
+            step_ms,
+        )
+        .await
+        {
             Ok(values) => found.extend(values),
             Err(why) if pieces.shrink(&why) => continue,
             Err(why) => return Err(why),
@@ -134,12 +143,13 @@ pub async fn piece(
     client: &Client,
     endpoint: &Endpoint,
     expression: &str,
-    (first_ms, last_ms): (u64, u64),
+    first_ms: u64,
+    last_ms: u64,
     step_ms: u64,
 ) -> Result<Vec<(u64, f64)>, NoAnswer> {
     let (first, last) = (seconds(first_ms), seconds(last_ms));
     let parameters = format!("start={first}&end={last}&step={}", seconds(step_ms));
-    ask(client, endpoint, ("/api/v1/query_range", &parameters), expression, parse_range).await
+    ask(client, endpoint, "/api/v1/query_range", &parameters, expression, parse_range).await
 }
 
 fn seconds(ms: u64) -> String {
@@ -149,7 +159,8 @@ fn seconds(ms: u64) -> String {
 async fn ask<T>(
     client: &Client,
     endpoint: &Endpoint,
-    (path, parameters): (&str, &str),
+    path: &str,
+    parameters: &str,
     expression: &str,
     parse: fn(u16, &[u8]) -> Result<T, NoAnswer>,
 ) -> Result<T, NoAnswer> {

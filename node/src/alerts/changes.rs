@@ -30,7 +30,8 @@ impl ChangeFeed {
         &mut self,
         pipeline: &Pipeline,
         tenant: &TenantName,
-        (revision, read): (Revision, &LeaderView),
+        revision: Revision,
+        read: &LeaderView,
     ) -> Option<Messages> {
         let since = read.documents.documents.followed_since()?;
         let after = since.max(announced(&read.tables)).max(self.quiet_until);

@@ -129,7 +129,8 @@ impl Counts {
 
     fn conditions(self) -> Vec<ActiveCondition> {
         let drifted = self.documents.into_iter().filter(|(_, (drifted, _))| *drifted > 0);
-        let drifted = drifted.map(|((place, document), counts)| drift(&place, &document, counts));
+        let drifted = drifted
+            .map(|((place, document), (drifted, all))| drift(&place, &document, drifted, all));
         let silent = self.instances.into_iter();
         let silent = silent.filter(|(_, (silent, others))| silent.len() > others.len());
         let silent = silent.map(|(place, (silent, others))| silence(&place, &silent, others.len()));
@@ -156,7 +157,7 @@ fn condition(
     ActiveCondition::of(scope, &labels, &texts)
 }
 
-fn drift(place: &Place, document: &str, (drifted, all): (usize, usize)) -> ActiveCondition {
+fn drift(place: &Place, document: &str, drifted: usize, all: usize) -> ActiveCondition {
     let summary = format!("{drifted} of {all} instances do not use the declared {document}");
     let hint = "`meridian drift` lists the instances and the reasons.";
     condition(place, "ConfigurationDrift", document, &summary, hint)
@@ -196,7 +197,7 @@ mod tests {
             fire(silence(&place("shop"), &names, 0)),
             // Somebody reports again, or has replaced the instances.
             fire(silence(&place("search"), &names, 0)),
-            fire(drift(&place("shop"), "limits", (1, 1))),
+            fire(drift(&place("shop"), "limits", 1, 1)),
         ];
         let mut counts = Counts::default();
         counts.instances.entry(place("search")).or_default();

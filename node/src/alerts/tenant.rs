@@ -133,7 +133,7 @@ impl TenantAlerts {
             return Ok(false);
         };
         let messages =
-            self.changes.next(&self.shared.pipeline, &self.name, (*revision, &*read)).await;
+            self.changes.next(&self.shared.pipeline, &self.name, *revision, &*read).await;
         let has_more_news = messages.as_ref().is_some_and(|messages| messages.has_more);
         let now_ms = unix_ms();
         let documents = &read.documents.documents;

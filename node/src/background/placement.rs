@@ -220,8 +220,9 @@ impl Controller {
         };
         let what = format!("placement: {}, because {}", decision.step, decision.reason);
         tracing::info!(step = %decision.step, reason = %decision.reason, "placement: next step");
-        let operation = (AuditAction::Member, Verb::ClusterMember, what);
-        self.pipeline.audited_operation(&ctx, operation, work).await
+        self.pipeline
+            .audited_operation(&ctx, AuditAction::Member, Verb::ClusterMember, what, work)
+            .await
     }
 
     /// Records a step in the cluster.

@@ -106,7 +106,9 @@ pub(super) async fn run(
 /// Whether a full backup is due at `now_ms`. `newest` has its log index, until when it was up to date, its version and level.
 fn is_due(
     newest: Option<(u64, u64, &str, u32)>,
-    present: (u64, &str, u32),
+    applied: u64,
+    present_version: &str,
+    present_level: u32,
     requested: u64,
     full_at_minute: u32,
     now_ms: u64,
@@ -118,7 +120,6 @@ fn is_due(
     // A time in the future is from a clock that was wrong.
     let is_outdated = |scheduled_ms| time_ms < scheduled_ms || time_ms > now_ms + FUTURE_MS;
     let scheduled_ms = now_ms.saturating_sub(at_ms) / DAY_MS * DAY_MS + at_ms;
-    let (applied, present_version, present_level) = present;
     // Nothing has changed since, so another one would be equal.
     applied > index
         && (index < requested
@@ -162,9 +163,10 @@ impl Upkeep<'_> {
             }
             (index, self.valid_ms, &*manifest.version, manifest.level)
         });
-        let present = (applied, version::MERIDIAN, level);
         let at = self.setting.full_at_minute;
-        if !self.is_damaged && !is_due(newest, present, requested, at, unix_ms()) {
+        if !self.is_damaged
+            && !is_due(newest, applied, version::MERIDIAN, level, requested, at, unix_ms())
+        {
             // The newest full backup contains the request.
             self.answer_requests(requested);
             return;
@@ -396,7 +398,7 @@ mod tests {
         let two = 20_000 * DAY_MS + 120 * MINUTE_MS;
         let due = |newest, applied, requested, now_ms| {
             let newest = Some((100, newest, "1", 2));
-            is_due(newest, (applied, "1", 2), requested, 120, now_ms)
+            is_due(newest, applied, "1", 2, requested, 120, now_ms)
         };
         assert!(!due(two - DAY_MS, 200, 0, two - 1));
         assert!(due(two - DAY_MS, 200, 0, two));
@@ -407,9 +409,9 @@ mod tests {
         assert!(!due(two + 900, 200, 0, two), "from a clock that differs a little");
         assert!(due(two, 200, 101, two));
         assert!(!due(two, 200, 100, two), "it contains the request already");
-        assert!(is_due(None, (0, "1", 2), 0, 120, two));
+        assert!(is_due(None, 0, "1", 2, 0, 120, two));
         let newest = Some((100, two, "1", 2));
-        assert!(is_due(newest, (200, "2", 2), 0, 120, two), "a new version");
-        assert!(is_due(newest, (200, "1", 3), 0, 120, two), "a new level");
+        assert!(is_due(newest, 200, "2", 2, 0, 120, two), "a new version");
+        assert!(is_due(newest, 200, "1", 3, 0, 120, two), "a new level");
     }
 }

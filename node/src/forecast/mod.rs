@@ -86,12 +86,12 @@ pub async fn history(
     let endpoint = endpoint.map_err(|why| why.to_string())?;
     let last_ms = now_ms - now_ms % SLOT_MS;
     let first_ms = last_ms.saturating_sub((scaling.history_days + COMPARED_DAYS) * DAY_MS);
-    let span = (first_ms, last_ms);
-    let mut found = range(client, endpoint, &highest(&scaling.query), span, SLOT_MS).await;
+    let mut found =
+        range(client, endpoint, &highest(&scaling.query), first_ms, last_ms, SLOT_MS).await;
     // Subqueries need a vector.
     if matches!(&found, Err(NoAnswer::Refused { text, .. }) if text.contains("got scalar")) {
         let query = highest(&format!("vector({}\n)", scaling.query));
-        found = range(client, endpoint, &query, span, SLOT_MS).await;
+        found = range(client, endpoint, &query, first_ms, last_ms, SLOT_MS).await;
     }
     let mut samples = found.map_err(|why| why.to_string())?;
     samples.retain(|(end_ms, _)| (first_ms..=last_ms).contains(end_ms));

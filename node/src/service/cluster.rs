@@ -251,8 +251,15 @@ impl ClusterService for Cluster {
         self.pipeline.barrier(&ctx).await?;
         let raised = upgrade::check(&self.pipeline)?;
         if raised {
-            let what = (AuditAction::Level, Verb::ClusterMaintain, "finish the upgrade".into());
-            self.pipeline.audited_operation(&ctx, what, upgrade::finish(&self.pipeline)).await?;
+            self.pipeline
+                .audited_operation(
+                    &ctx,
+                    AuditAction::Level,
+                    Verb::ClusterMaintain,
+                    "finish the upgrade".into(),
+                    upgrade::finish(&self.pipeline),
+                )
+                .await?;
         }
         Ok(Response::new(FinishUpgradeResponse { level: level::NEWEST, raised }))
     }
@@ -272,11 +279,12 @@ impl ClusterService for Cluster {
         let name = etcd::cluster::planned_name(&self.pipeline, &ctx, name).await?;
         let id = identity::random_id();
         let what = format!("add {id:x} at {} for {location}", peer_urls.join(","));
-        let what = (AuditAction::Member, Verb::ClusterMember, what);
         let replica = &self.pipeline.replica;
         let new = NewMember { id, name, peer_urls, learner, location };
         let added = async { replica.add(new, ctx.deadline).await.map_err(RequestError::from) };
-        self.pipeline.audited_operation(&ctx, what, added).await?;
+        self.pipeline
+            .audited_operation(&ctx, AuditAction::Member, Verb::ClusterMember, what, added)
+            .await?;
         let status = replica.status();
         Ok(Response::new(AddMemberResponse {
             cluster_id: status.cluster_id,

@@ -135,10 +135,11 @@ impl Admissions {
         };
         let (id, urls) = (new.id, member.peer_urls.join(","));
         let what = format!("add {id:x} at {urls}: {} asked to join", member.name);
-        let what = (AuditAction::Member, Verb::ClusterMember, what);
         let added =
             async { pipeline.replica.admit(new, deadline).await.map_err(RequestError::from) };
-        pipeline.audited_operation(&ctx, what, added).await?;
+        pipeline
+            .audited_operation(&ctx, AuditAction::Member, Verb::ClusterMember, what, added)
+            .await?;
         tracing::info!(member = member.name, id = format!("{id:x}"), urls, "admitted a new member");
         Ok(id)
     }
@@ -259,10 +260,11 @@ impl Admissions {
     ) -> Result<(), RequestError> {
         let (pipeline, id) = (&self.pipeline, peer.id);
         let what = format!("remove {id:x}: {} returned with an empty data directory", member.name);
-        let what = (AuditAction::Member, Verb::ClusterMember, what);
         let removed =
             async { pipeline.replica.remove(id, ctx.deadline).await.map_err(RequestError::from) };
-        pipeline.audited_operation(ctx, what, removed).await?;
+        pipeline
+            .audited_operation(ctx, AuditAction::Member, Verb::ClusterMember, what, removed)
+            .await?;
         tracing::warn!(
             member = member.name,
             id = format!("{id:x}"),

@@ -70,10 +70,10 @@ impl Secrets {
         ctx: &RequestContext,
         request: &PutSecretRequest,
     ) -> Result<PutSecretResponse, RequestError> {
-        let (name, value) = (name(&request.name)?, (&*request.value, request.subject.as_str()));
+        let (name, value, subject) = (name(&request.name)?, &request.value, &request.subject);
         let written = self
             .pipeline
-            .write_sealed(ctx, &name, value, |sealed| wire::put(request, sealed))
+            .write_sealed(ctx, &name, value, subject, |sealed| wire::put(request, sealed))
             .await?;
         let environments = self.served_environments(ctx, &name);
         Ok(PutSecretResponse { version: written.content, revision: written.revision, environments })

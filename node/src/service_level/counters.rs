@@ -56,7 +56,8 @@ impl<'a> Counters<'a> {
     /// Continues a reading until it reaches the present, and says whether it has. What was read before a failure or the deadline stays.
     pub async fn read(
         &self,
-        (reading, pieces): (&mut Reading, &mut Pieces),
+        reading: &mut Reading,
+        pieces: &mut Pieces,
         announced: &[Announcement],
         now_ms: u64,
         deadline: Instant,
@@ -126,10 +127,16 @@ impl<'a> Counters<'a> {
     /// The results for a window at the end of each interval.
     async fn at_ends(&self, intervals: Intervals, window_ms: u64) -> Result<Vec<Sums>, NoAnswer> {
         let Intervals { from_ms, step_ms, count } = intervals;
-        let ends = (from_ms + step_ms, intervals.end_ms());
         let ask = async |counter: &Query| {
-            let found =
-                piece(self.client, self.endpoint, &counter.within(window_ms), ends, step_ms).await;
+            let found = piece(
+                self.client,
+                self.endpoint,
+                &counter.within(window_ms),
+                from_ms + step_ms,
+                intervals.end_ms(),
+                step_ms,
+            )
+            .await;
             found.map(|values| values.into_iter().collect::<BTreeMap<u64, f64>>())
         };
         let (total, part) = (ask(&self.queries.total).await?, ask(&self.queries.part).await?);

@@ -79,7 +79,7 @@ async fn measure(
     for start_ms in [period_ms.max(now_ms - DAY_MS), period_ms] {
         let mut reading = Reading::since(start_ms);
         let (_, wrong) = reading.judge_windows(queries, &windows);
-        match counters.read((&mut reading, &mut Pieces::default()), &[], now_ms, deadline).await {
+        match counters.read(&mut reading, &mut Pieces::default(), &[], now_ms, deadline).await {
             Ok(true) => {}
             Ok(false) | Err(NoAnswer::Timeout(_)) => return wrong.map_or(found, Err),
             Err(why) => return Err(format!("the history cannot be read: {why}")),

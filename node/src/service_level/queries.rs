@@ -126,7 +126,7 @@ impl Queries {
                 if let Source::Queries(queries) = &objective.source {
                     let asked = match Counters::find(&client, endpoints, &name, queries) {
                         Ok(counters) => {
-                            ask(&counters, (&objective, &state), &mut progress, &mut answer).await
+                            ask(&counters, &objective, &state, &mut progress, &mut answer).await
                         }
                         Err(why) => Err(why),
                     };
@@ -141,7 +141,8 @@ impl Queries {
 /// Asks for the windows, and then for the history. A failure of the history leaves the answer for the windows.
 async fn ask(
     counters: &Counters<'_>,
-    (objective, state): (&Objective, &ObjectiveState),
+    objective: &Objective,
+    state: &ObjectiveState,
     Progress { reading, pieces }: &mut Progress,
     answer: &mut QueryAnswer,
 ) -> Result<(), String> {
@@ -150,7 +151,7 @@ async fn ask(
     let found = counters.windows(&windows(objective), now_ms).await?;
     (answer.windows, answer.problem) = reading.judge_windows(counters.queries, &found);
     let deadline = tokio::time::Instant::now() + HISTORY_TIME;
-    let read = counters.read((&mut *reading, pieces), &state.announced, now_ms, deadline).await;
+    let read = counters.read(&mut *reading, pieces, &state.announced, now_ms, deadline).await;
     answer.history = reading.history(counters.queries, now_ms)?;
     read.map(drop).map_err(|why| format!("the history cannot be read: {why}"))
 }

@@ -120,7 +120,9 @@ impl Pipeline {
     pub async fn audited_operation<T>(
         &self,
         _: &RequestContext,
-        _: (AuditAction, Verb, String),
+        _: AuditAction,
+        _: Verb,
+        _: String,
         work: impl Future<Output = Result<T, RequestError>>,
     ) -> Result<T, RequestError> {
         work.await

@@ -17,7 +17,8 @@ pub(super) async fn run(
     global: &GlobalOptions,
     out: &mut Out,
     path: &Path,
-    (from, to): (u64, u64),
+    from: u64,
+    to: u64,
     cluster: bool,
 ) -> Result<(), Failure> {
     let client = global.client()?;

@@ -131,7 +131,7 @@ impl Audit {
             }
             Verb::Search(search) => search.run(global, out).await?,
             Verb::Export { file, from, to, tree } => {
-                export::run(global, out, file, (*from, *to), tree.cluster).await?;
+                export::run(global, out, file, *from, *to, tree.cluster).await?;
             }
             Verb::Verify(verify) => return verify.run(global, out).await,
             Verb::Prove { index, size, keys, tree } => {

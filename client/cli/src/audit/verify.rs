@@ -116,7 +116,7 @@ impl Verify {
             progress_bar.inc(1);
         }
         progress_bar.finish_and_clear();
-        report_trail(out, &trail, signed, (held.len(), notes.len()), own_keys, &continues)?;
+        report_trail(out, &trail, signed, held.len(), notes.len(), own_keys, &continues)?;
         Ok(ExitCode::SUCCESS)
     }
 
@@ -225,16 +225,16 @@ fn signed_up_to(
     Ok(signed)
 }
 
-/// `counts`: the numbers of external checkpoints and of those of the cluster.
+/// `external`, `own`: the numbers of external checkpoints and of those of the cluster.
 fn report_trail(
     out: &mut Out,
     trail: &TrailState,
     signed: Option<u64>,
-    counts: (usize, usize),
+    external: usize,
+    own: usize,
     own_keys: bool,
     continues: &[(String, Option<u64>)],
 ) -> Result<(), Failure> {
-    let (external, own) = counts;
     let json = json!({
         "verified": true,
         "origin": trail.origin,

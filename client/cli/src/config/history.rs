@@ -21,8 +21,10 @@ const AT_ONCE: usize = 8;
 pub(super) async fn run(
     client: &Client,
     out: &mut Out,
-    (of, find): (&str, &str),
-    (limit, before): (u32, i64),
+    of: &str,
+    find: &str,
+    limit: u32,
+    before: i64,
 ) -> Result<(), Failure> {
     let (application, document) = of.split_once('/').unwrap_or((of, ""));
     // One more shows whether there are older ones; zero is no limit.
@@ -63,7 +65,7 @@ pub(super) async fn run(
     out.show(&json, |out| {
         show_changes(out, &changes)?;
         if let Some(next) = next {
-            let command = next_command((of, find), next);
+            let command = next_command(of, find, next);
             eprintln!("meridian: there are older changes: `{command}` shows the next {limit}, --limit 0 all");
         }
         Ok(())
@@ -71,7 +73,7 @@ pub(super) async fn run(
 }
 
 /// The command that continues with older changes.
-fn next_command((of, find): (&str, &str), before: i64) -> String {
+fn next_command(of: &str, find: &str, before: i64) -> String {
     let mut command = "meridian config history".to_owned();
     if !of.is_empty() {
         command += &format!(" {}", shell::quote(of));
@@ -125,9 +127,9 @@ mod tests {
 
     #[test]
     fn the_next_command_can_be_copied_into_a_shell() {
-        assert_eq!(next_command(("", ""), 7), "meridian config history --before 7");
+        assert_eq!(next_command("", "", 7), "meridian config history --before 7");
         assert_eq!(
-            next_command(("shop/limits", "$(reboot) it's"), 7),
+            next_command("shop/limits", "$(reboot) it's", 7),
             r"meridian config history shop/limits --find '$(reboot) it'\''s' --before 7"
         );
     }

@@ -236,7 +236,7 @@ impl Config {
                 set.check_input(client, &edit).await?;
                 let change = set.options.change_set_of(vec![edit]);
                 let submitted =
-                    submit_files(client, out, set.options.mode(), change, ("", &sources)).await;
+                    submit_files(client, out, set.options.mode(), change, "", &sources).await;
                 submitted.map_err(|failure| set.name_file(failure))?;
             }
             Verb::Unset(unset) => {
@@ -260,7 +260,7 @@ impl Config {
                 compare(client, out, requests).await?;
             }
             Verb::History { of, limit, before, find } => {
-                history::run(client, out, (of, find), (*limit, *before)).await?;
+                history::run(client, out, of, find, *limit, *before).await?;
             }
             Verb::Copy(named) => named.run(client, out, "document", Operation::Copy).await?,
             Verb::Rename(named) => named.run(client, out, "document", Operation::Rename).await?,

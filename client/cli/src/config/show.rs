@@ -273,7 +273,7 @@ pub(crate) async fn submit_change(
     set: api::ChangeSet,
     more: &str,
 ) -> Result<(), Failure> {
-    submit_files(client, out, mode, set, (more, &Sources::default())).await
+    submit_files(client, out, mode, set, more, &Sources::default()).await
 }
 
 /// As [`submit_change`], for contents of files. Errors name the files and lines.
@@ -282,9 +282,10 @@ pub(crate) async fn submit_files(
     out: &mut Out,
     mode: ChangeMode,
     set: api::ChangeSet,
-    (more, sources): (&str, &Sources),
+    more: &str,
+    sources: &Sources,
 ) -> Result<(), Failure> {
-    let submitted = submit(client, out, mode, set, (more, sources)).await;
+    let submitted = submit(client, out, mode, set, more, sources).await;
     submitted.map_err(|failure| sources.name_in_error(failure))
 }
 
@@ -309,7 +310,8 @@ async fn submit(
     out: &mut Out,
     mode: ChangeMode,
     set: api::ChangeSet,
-    (more, sources): (&str, &Sources),
+    more: &str,
+    sources: &Sources,
 ) -> Result<(), Failure> {
     let is_property = |edit: &api::Edit| {
         matches!(edit, api::Edit::Owner(_) | api::Edit::Reviewed(_) | api::Edit::AppliedFile(_))

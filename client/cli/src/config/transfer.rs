@@ -98,7 +98,7 @@ impl Named {
             let failure = Failure::usage(format!("{name:?} has an environment in its name"));
             return Err(failure.hint("name environments with --from-env and --to-env"));
         }
-        self.places.submit(client, out, (kind, operation), names).await
+        self.places.submit(client, out, kind, operation, names).await
     }
 }
 
@@ -113,7 +113,7 @@ impl NamedFlag {
         let name = self.name.as_ref().unwrap_or(&self.flag);
         let names =
             [format!("{}/{}", self.application, self.flag), format!("{application}/{name}")];
-        self.places.submit(client, out, ("flag", operation), names).await
+        self.places.submit(client, out, "flag", operation, names).await
     }
 }
 
@@ -122,7 +122,8 @@ impl Places {
         &self,
         client: &Client,
         out: &mut Out,
-        (kind, operation): (&str, Operation),
+        kind: &str,
+        operation: Operation,
         [from, to]: [String; 2],
     ) -> Result<(), Failure> {
         let item = api::CopyItem {

@@ -97,8 +97,8 @@ impl Files {
             current
                 .fetch_more(client, |key| key.1 == FLAGS || self.prune && is_recorded(key))
                 .await?;
-            let bases = base::find(client, (&self.file, &owner), &current, &recorded).await;
-            let switches = &Switches::find(client, &mut current, (&self.owner, &owner)).await?;
+            let bases = base::find(client, &self.file, &owner, &current, &recorded).await;
+            let switches = &Switches::find(client, &mut current, &self.owner, &owner).await?;
             let (current, bases, recorded) = (&current, &bases, &recorded);
             let mut found =
                 Reconciliation { files, current, bases, recorded, switches, options }.outcome();
@@ -294,7 +294,7 @@ impl Apply {
         }
         let is_committed = matches!(mode, ChangeMode::Commit);
         let more = format!(", {edits} edit{}", if edits == 1 { "" } else { "s" });
-        submit_files(client, out, mode, set, (&more, &files.sources)).await?;
+        submit_files(client, out, mode, set, &more, &files.sources).await?;
         if is_committed {
             self.files.record_rest(client, found).await;
         }

@@ -97,7 +97,8 @@ pub(super) struct Base {
 /// The bases of the objects that have one. `prefix` is that of the names of the owner's changes.
 pub(super) async fn find(
     client: &Client,
-    (folder, prefix): (&Path, &str),
+    folder: &Path,
+    prefix: &str,
     current: &ClusterState,
     recorded: &Recorded,
 ) -> BTreeMap<ConfigObject, Base> {

@@ -48,12 +48,12 @@ impl Reconciliation<'_> {
             let kept_before = outcome.kept.len();
             match (&object, stored.get(&object)) {
                 (ConfigObject::Document(key), Some(_)) => {
-                    self.merge_layer((key, &digest), &mut wanted, &mut outcome);
+                    self.merge_layer(key, &digest, &mut wanted, &mut outcome);
                 }
                 (_, None) if self.stays_deleted(&object, &digest) => {
                     outcome.kept.push(format!("{object} stays deleted"));
                 }
-                (_, Some(found)) if !self.replaces(&object, (&digest, found), &mut outcome) => {}
+                (_, Some(found)) if !self.replaces(&object, &digest, found, &mut outcome) => {}
                 _ => wanted.copy(&object, self.files),
             }
             let is_known = self.recorded.of(&object).is_some_and(|(known, _)| *known == digest)
@@ -102,7 +102,8 @@ impl Reconciliation<'_> {
     fn replaces(
         &self,
         object: &ConfigObject,
-        (file, stored): (&Digest, &Digest),
+        file: &Digest,
+        stored: &Digest,
         outcome: &mut Outcome,
     ) -> bool {
         let base = self.base(object);
@@ -121,7 +122,8 @@ impl Reconciliation<'_> {
     /// Adds the merged content of a layer that both have to `wanted`, unless the store's stays as it is.
     fn merge_layer(
         &self,
-        (key, digest): (&LayerKey, &Digest),
+        key: &LayerKey,
+        digest: &Digest,
         wanted: &mut Tree,
         outcome: &mut Outcome,
     ) {

@@ -32,7 +32,8 @@ impl Switches {
     pub(super) async fn find(
         client: &Client,
         current: &mut ClusterState,
-        (owner, prefix): (&str, &str),
+        owner: &str,
+        prefix: &str,
     ) -> Result<Self, Failure> {
         let layers = current.tree.documents.iter().filter(|(key, _)| key.1 == FLAGS);
         let each =

@@ -65,8 +65,9 @@ impl FlagQuery {
         let context = self.context.context()?;
         let at = self.at.as_deref();
         let definitions = read(client, &self.application, &self.target, at).await?;
-        let owner = (self.application.as_str(), &self.target);
-        let set = compile(client, owner, at, &definitions, &context).await?;
+        let set =
+            compile(client, self.application.as_str(), &self.target, at, &definitions, &context)
+                .await?;
         let time_s = match at.map(parse_when) {
             None => unix_s(),
             Some(api::When::UnixMs(unix_ms)) => unix_ms as i64 / 1_000,
@@ -82,7 +83,8 @@ impl FlagQuery {
 /// Compiles definitions for one context. Members check which of its attributes are stored keys, so that these need not be loaded.
 pub(super) async fn compile(
     client: &Client,
-    (application, target): (&str, &Target),
+    application: &str,
+    target: &Target,
     at: Option<&str>,
     definitions: &Definitions,
     context: &Context,

@@ -175,7 +175,7 @@ impl SegmentCommand {
             }
             Self::Add { path, keys, options } => {
                 let keys = keys.read()?;
-                edit(client, out, path, (&keys, &[]), options).await
+                edit(client, out, path, &keys, &[], options).await
             }
             Self::Remove { path, keys, options } => {
                 let keys = keys.read()?;
@@ -186,7 +186,7 @@ impl SegmentCommand {
                         "`meridian config set` changes the lists `include` and `exclude` of a segment",
                     ));
                 }
-                segment.edit(client, out, (&[], &keys), options).await
+                segment.edit(client, out, &[], &keys, options).await
             }
             Self::Show { application, segment, target } => {
                 let definitions = read(client, application, target, None).await?;
@@ -198,7 +198,7 @@ impl SegmentCommand {
                 show(out, &definitions, segment.as_deref())
             }
             Self::Check { application, segment, keys, target } => {
-                check(client, out, (application, target), segment, keys).await
+                check(client, out, application, target, segment, keys).await
             }
         }
     }
@@ -210,13 +210,14 @@ async fn edit(
     client: &Client,
     out: &mut Out,
     path: &SegmentPath,
-    keys: (&[String], &[String]),
+    add: &[String],
+    remove: &[String],
     options: &ChangeOptions,
 ) -> Result<(), Failure> {
     let mut attempt = 1;
     loop {
         let segment = Segment::read(client, path).await?;
-        match segment.edit(client, out, keys, options).await {
+        match segment.edit(client, out, add, remove, options).await {
             Err(failure)
                 if failure.error_code() == Some("CONFIG_MOVED") && attempt < ATTEMPTS_MAX =>
             {
@@ -300,7 +301,8 @@ impl<'p> Segment<'p> {
         mut self,
         client: &Client,
         out: &mut Out,
-        (add, remove): (&[String], &[String]),
+        add: &[String],
+        remove: &[String],
         options: &ChangeOptions,
     ) -> Result<(), Failure> {
         if matches!(options.mode(), ChangeMode::DryRun) {
@@ -428,7 +430,8 @@ fn show(out: &mut Out, definitions: &Definitions, only: Option<&str>) -> Result<
 async fn check(
     client: &Client,
     out: &mut Out,
-    (application, target): (&str, &Target),
+    application: &str,
+    target: &Target,
     segment: &str,
     keys: &[String],
 ) -> Result<(), Failure> {
@@ -450,7 +453,7 @@ async fn check(
     let mut found = vec![];
     for key in keys {
         let context = context(&by, key);
-        let set = compile(client, (application, target), None, &definitions, &context).await?;
+        let set = compile(client, application, target, None, &definitions, &context).await?;
         let result = set.evaluate(&name, &context, unix_s());
         let result = result.map_err(|error| Failure::general(error.to_string()))?;
         found.push((key, result.value() == Some(&Value::Bool(true))));

@@ -24,7 +24,8 @@ impl Name {
 pub(super) async fn delete(
     client: &Client,
     out: &mut Out,
-    (name, guard): (&Name, &DirectOptions),
+    name: &Name,
+    guard: &DirectOptions,
     yes: bool,
 ) -> Result<(), Failure> {
     let full = name.full();
@@ -73,7 +74,8 @@ pub(super) async fn delete(
 pub(super) async fn destroy(
     client: &Client,
     out: &mut Out,
-    (name, guard): (&Name, &DirectOptions),
+    name: &Name,
+    guard: &DirectOptions,
     yes: bool,
 ) -> Result<(), Failure> {
     let full = name.full();
@@ -90,7 +92,8 @@ pub(super) async fn destroy(
 pub(super) async fn restore(
     client: &Client,
     out: &mut Out,
-    (name, guard): (&Name, &DirectOptions),
+    name: &Name,
+    guard: &DirectOptions,
 ) -> Result<(), Failure> {
     let full = name.full();
     let restored = guard.client(client).await?.secret_undelete(&full).await?;

@@ -235,7 +235,7 @@ impl Secrets {
                 if request.value.is_empty() && !allow_empty {
                     reject_if_present(client, &request.name).await?;
                 }
-                if replace(client, out, (name, guard), Replacement::Put(request)).await? == 1 {
+                if replace(client, out, name, guard, Replacement::Put(request)).await? == 1 {
                     warn_of_unknown_application(client, &name.secret).await;
                 }
             }
@@ -253,19 +253,19 @@ impl Secrets {
             }
             Verb::Rotate { name, length, guard } => {
                 let how = Replacement::Rotate { name: name.full(), length: *length };
-                replace(client, out, (name, guard), how).await?;
+                replace(client, out, name, guard, how).await?;
             }
             Verb::Rollback { name, version, guard } => {
                 let how = Replacement::Rollback { name: name.full(), version: *version };
-                replace(client, out, (name, guard), how).await?;
+                replace(client, out, name, guard, how).await?;
             }
             Verb::Delete { name, yes, permanently: false, guard } => {
-                deletion::delete(client, out, (name, guard), *yes).await?;
+                deletion::delete(client, out, name, guard, *yes).await?;
             }
             Verb::Delete { name, yes, permanently: true, guard } => {
-                deletion::destroy(client, out, (name, guard), *yes).await?;
+                deletion::destroy(client, out, name, guard, *yes).await?;
             }
-            Verb::Restore { name, guard } => deletion::restore(client, out, (name, guard)).await?,
+            Verb::Restore { name, guard } => deletion::restore(client, out, name, guard).await?,
             Verb::List { application, deleted: true } => {
                 deletion::show_list(out, &client.secrets_deleted(application).await?)?;
             }
@@ -291,7 +291,7 @@ impl Secrets {
                 show_cleaned(out, changes, &documents)?;
             }
             Verb::Detection { mode, env, guard } => {
-                detection(client, out, (mode.as_deref(), env), guard).await?;
+                detection(client, out, mode.as_deref(), env, guard).await?;
             }
             Verb::Key(verb) => verb.run(client, out).await?,
         }
@@ -360,7 +360,8 @@ async fn warn_of_unknown_application(client: &Client, secret: &str) {
 async fn replace(
     client: &Client,
     out: &mut Out,
-    (name, guard): (&Name, &DirectOptions),
+    name: &Name,
+    guard: &DirectOptions,
     how: Replacement,
 ) -> Result<u32, Failure> {
     let (written, environments) = guard.client(client).await?.secret_replace(how).await?;
@@ -382,7 +383,8 @@ async fn replace(
 async fn detection(
     client: &Client,
     out: &mut Out,
-    (mode, environment): (Option<&str>, &str),
+    mode: Option<&str>,
+    environment: &str,
     guard: &DirectOptions,
 ) -> Result<(), Failure> {
     if let Some(mode) = mode {

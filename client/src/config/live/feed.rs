@@ -532,7 +532,8 @@ fn time_until(unix_ms: u64) -> Duration {
 /// The event of a response, and how long to wait before it is published. `restores` and `generation` are those of the cluster.
 pub(super) fn event(
     mut answer: api::WatchConfigResponse,
-    (restores, generation): (u32, u64),
+    restores: u32,
+    generation: u64,
 ) -> (FeedEvent, Duration) {
     let is_prepared = is_prepared(&answer);
     let Some(body) = answer.body.take() else {
@@ -669,7 +670,7 @@ async fn follow(mut watch: ConfigWatch, source: &(Client, Address), feed: &Weak<
             }
             Some(Ok(Some(answer))) => {
                 source_problem = source_problem_of(&answer);
-                let (event, wait) = event(answer, (watch.restores(), watch.generation()));
+                let (event, wait) = event(answer, watch.restores(), watch.generation());
                 // A newer document replaces the scheduled one, for example because the rollout was aborted.
                 scheduled = None;
                 if !wait.is_zero() {

@@ -488,7 +488,8 @@ fn event_of(
 ) -> (FeedEvent, Duration) {
     let state = found.state.clone().unwrap_or_default();
     if state.body.is_some() {
-        return event(api::WatchConfigResponse { read_revision, ..state }, cluster);
+        let (restores, generation) = cluster;
+        return event(api::WatchConfigResponse { read_revision, ..state }, restores, generation);
     }
     let kind = if found.denied { Kind::Denied } else { Kind::NotFound };
     let why = Error::of(kind, OPERATION, &*found.message).with_code(Some(state.problem));
@@ -597,7 +598,7 @@ mod tests {
             read_revision: 4,
             ..Default::default()
         };
-        feeds[2].publish(event(restored, (1, 1)).0);
+        feeds[2].publish(event(restored, 1, 1).0);
         let mut reader = Reader::new(&shared);
         reader.publish(&state(&NAMES, None));
         assert_eq!([feeds[0].last_read(), feeds[2].last_read()], [(0, 5), (1, 4)]);

@@ -91,7 +91,8 @@ pub fn exceeded_share(
     of: TenantSpace,
     tenants: usize,
     cost: u64,
-    (limit, free): (u64, u64),
+    limit: u64,
+    free: u64,
 ) -> Option<u64> {
     if tenants < 2 {
         return None;
@@ -158,7 +159,7 @@ mod tests {
         assert!(needs_reserve(800, 100, limit));
         let share = |stored, quota, tenants| {
             let space = TenantSpace { stored, live: stored, quota, can_compact: true };
-            exceeded_share(space, tenants, 10, (limit, 50))
+            exceeded_share(space, tenants, 10, limit, 50)
         };
         assert_eq!(share(950, 0, 1), None, "alone, as in etcd");
         assert_eq!(share(890, 0, 2), Some(500));

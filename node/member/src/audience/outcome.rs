@@ -159,7 +159,8 @@ impl CachedOutcome {
         &self,
         topic: &Topic,
         view: &TenantView,
-        (change, proposed): (&ChangeId, Revision),
+        change: &ChangeId,
+        proposed: Revision,
     ) -> Result<Arc<SharedOutcome>, RequestError> {
         let (application, document, target) = (&topic.application, &topic.document, &topic.target);
         self.resolve_by(view, || {

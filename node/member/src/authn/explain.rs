@@ -31,7 +31,7 @@ impl Authn {
         let issuers = document::trusted_issuers(view)?;
         let mut reasons = vec![];
         for issuer in issuers.iter().filter(|one| jwt.issuer() == Some(&*one.issuer)) {
-            match self.verify_with(view, &jwt, (issuer, &policy), unix_ms()) {
+            match self.verify_with(view, &jwt, issuer, &policy, unix_ms()) {
                 Ok((claims, until_ms)) => {
                     let from = AccessContext::default();
                     let caller = caller_of_jwt(view, issuer, &claims, until_ms, from);

@@ -136,7 +136,7 @@ impl Authn {
         let policy = document::policy(view).map_err(|_| JwtError::Issuer)?;
         let mut error = JwtError::Issuer;
         for issuer in issuers.into_iter().filter(|one| jwt.issuer() == Some(&*one.issuer)) {
-            match self.verify_with(view, &jwt, (&issuer, &policy), now_ms) {
+            match self.verify_with(view, &jwt, &issuer, &policy, now_ms) {
                 Ok((claims, until_ms)) => return Ok((issuer, claims, until_ms)),
                 Err(found) => error = found,
             }
@@ -149,7 +149,8 @@ impl Authn {
         &self,
         view: &dyn View,
         jwt: &Jwt<'_>,
-        (issuer, policy): (&TrustedIssuer, &Policy),
+        issuer: &TrustedIssuer,
+        policy: &Policy,
         now_ms: u64,
     ) -> Result<(Claims, u64), JwtError> {
         let keys = self.issuers.keys(view.tenant().id, issuer).ok_or(JwtError::Signature)?;

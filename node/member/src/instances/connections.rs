@@ -36,7 +36,7 @@ impl Connections {
         limit: usize,
     ) -> (Vec<ProcessKey>, bool) {
         let all = self.0.lock();
-        let found = all.get(&tenant).map(|own| page(own, (prefix, after, limit), |_| true));
+        let found = all.get(&tenant).map(|own| page(own, prefix, after, limit, |_| true));
         let (found, more) = found.unwrap_or_default();
         (found.into_iter().map(|(place, _)| place).collect(), more)
     }

@@ -153,14 +153,16 @@ impl Registry {
         let Some(TenantInstances { entries, .. }) = content.tenants.get(&tenant) else {
             return (vec![], false);
         };
-        page(entries, (prefix, after, limit), |entry| !entry.is_expired(now))
+        page(entries, prefix, after, limit, |entry| !entry.is_expired(now))
     }
 }
 
 /// A page with `limit` processes, or more to complete the last instance. The flag says whether others follow.
 fn page<T: Clone>(
     all: &BTreeMap<ProcessKey, T>,
-    (prefix, after, limit): (&str, &str, usize),
+    prefix: &str,
+    after: &str,
+    limit: usize,
     is_wanted: impl Fn(&T) -> bool,
 ) -> (Vec<(ProcessKey, T)>, bool) {
     let range = all.range((Box::<str>::from(after.max(prefix)), 0)..);

@@ -38,7 +38,8 @@ impl ReadSummaries {
     pub(crate) fn count(
         &self,
         kind: (TenantId, &str, AuditAction),
-        (space, prefix): (Space, &Bytes),
+        space: Space,
+        prefix: &Bytes,
         now: Instant,
         record: impl FnOnce() -> Record,
     ) -> bool {
@@ -101,7 +102,7 @@ mod tests {
         let count = |actor, prefix: &'static str| {
             let kind = (TenantId(1), actor, AuditAction::Read);
             let prefix = Bytes::from_static(prefix.as_bytes());
-            reads.count(kind, (Space::RAW, &prefix), start, || denial(actor))
+            reads.count(kind, Space::RAW, &prefix, start, || denial(actor))
         };
         for _ in 0..10 {
             assert!(count("ann", "a/") && count("bob", "a/"));
@@ -125,7 +126,7 @@ mod tests {
                 rows: vec![row(space, &Bytes::new())],
                 ..denial("ann")
             };
-            reads.count(kind, (space, &Bytes::new()), start, record)
+            reads.count(kind, space, &Bytes::new(), start, record)
         };
         let counts = |now| {
             let mut sums = reads.take_finished(now, true);
@@ -150,8 +151,7 @@ mod tests {
         let count_of = |tenant: u32, n: usize| {
             let actor = n.to_string();
             let kind = (TenantId(tenant), actor.as_str(), AuditAction::Read);
-            let keys = (Space::RAW, &Bytes::new());
-            reads.count(kind, keys, start, || denial("x"))
+            reads.count(kind, Space::RAW, &Bytes::new(), start, || denial("x"))
         };
         let count = |n| count_of(1, n);
         assert!((0..SUMS_MAX).all(count));

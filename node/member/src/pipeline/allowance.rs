@@ -88,7 +88,8 @@ impl Allowance {
     pub(super) async fn reserve(
         memory: &Arc<Memory>,
         tenant: TenantId,
-        (caller, deadline): (Caller, Option<Instant>),
+        caller: Caller,
+        deadline: Option<Instant>,
         mebibytes: u32,
     ) -> Self {
         // The result of an earlier computation of the request must not make it wait for itself.
@@ -227,8 +228,8 @@ mod tests {
     const MIB: usize = 1 << 20;
 
     fn reserve(memory: &Arc<Memory>, tenant: u32, mebibytes: u32) -> Option<Allowance> {
-        let caller = (Caller::default(), None);
-        Allowance::reserve(memory, TenantId(tenant), caller, mebibytes).now_or_never()
+        Allowance::reserve(memory, TenantId(tenant), Caller::default(), None, mebibytes)
+            .now_or_never()
     }
 
     #[test]
@@ -259,8 +260,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_computation_ends_at_the_deadline_of_its_caller() {
         let memory = Arc::new(Memory::under(120 << 20));
-        let caller = (Caller::default(), Some(Instant::now() + Duration::from_secs(1)));
-        let allowance = Allowance::reserve(&memory, TenantId(1), caller, 0).await;
+        let allowance = Allowance::reserve(
+            &memory,
+            TenantId(1),
+            Caller::default(),
+            Some(Instant::now() + Duration::from_secs(1)),
+            0,
+        )
+        .await;
         assert!(allowance.spend(0).is_ok());
         tokio::time::advance(Duration::from_secs(1)).await;
         assert!(allowance.spend(0).is_err());

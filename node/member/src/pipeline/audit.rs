@@ -267,7 +267,9 @@ impl Pipeline {
     pub async fn audited_operation<T>(
         &self,
         ctx: &RequestContext,
-        operation: (AuditAction, Verb, String),
+        deed: AuditAction,
+        verb: Verb,
+        object: String,
         work: impl Future<Output = Result<T, RequestError>>,
     ) -> Result<T, RequestError> {
         // The tenant `default` has the rules for the cluster, and also determines whether the cluster is audited.
@@ -275,7 +277,6 @@ impl Pipeline {
         let Some(tenant) = tenant.filter(|tenant| tenant.is_audited()) else {
             return work.await;
         };
-        let (deed, verb, object) = operation;
         let mut object = object.into_boxed_str();
         truncate(&mut object, TEXT_BYTES_MAX);
         let record = |outcome| Record {
@@ -347,8 +348,7 @@ impl Pipeline {
         let caller = self.caller(tenant, &ctx.requester);
         let kind = (tenant.id(), &*caller.name, deed);
         let prefix = prefix(&range.start);
-        let keys = (space, &prefix);
-        let counted = self.journal.reads.count(kind, keys, Instant::now(), || {
+        let counted = self.journal.reads.count(kind, space, &prefix, Instant::now(), || {
             let mut record = self.read_record(tenant, ctx, deed, space, range);
             for row in &mut record.rows {
                 row.key = prefix.clone();

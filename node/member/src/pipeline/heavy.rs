@@ -145,8 +145,9 @@ impl Pipeline {
         mebibytes: u32,
     ) -> Result<Option<Allowance>, RequestError> {
         let Some(tenant) = self.limited_tenant(ctx) else { return Ok(None) };
-        let caller = (watch_caller().await, ctx.callers_deadline);
-        let reserved = Allowance::reserve(&self.long_turns.memory, tenant, caller, mebibytes);
+        let (caller, deadline) = (watch_caller().await, ctx.callers_deadline);
+        let reserved =
+            Allowance::reserve(&self.long_turns.memory, tenant, caller, deadline, mebibytes);
         let reserved = tokio::time::timeout_at(self.end_of_waiting(ctx, work), reserved).await;
         reserved.map(Some).map_err(|_| {
             let what = format!(

@@ -228,9 +228,9 @@ impl Write for Request<'_> {
             Lane::of(&principal, tenant.id())
         };
         let is_urgent = lane == Lane::Priority || plan.command.frees_space();
-        let cost = (quota::cost(&plan), quota::has_reserve(&plan));
-        let record = self.pipeline.encode(&self.ctx, tenant, (&principal, self.intent), plan)?;
-        let reservation = self.pipeline.reserve_quota(&self.ctx, tenant, cost).await?;
+        let (cost, has_reserve) = (quota::cost(&plan), quota::has_reserve(&plan));
+        let record = self.pipeline.encode(&self.ctx, tenant, &principal, self.intent, plan)?;
+        let reservation = self.pipeline.reserve_quota(&self.ctx, tenant, cost, has_reserve).await?;
         self.pipeline.propose(&self.ctx, lane, record, is_urgent, reservation).await
     }
 
@@ -343,7 +343,8 @@ impl Pipeline {
         &self,
         ctx: &RequestContext,
         tenant: &Arc<Tenant>,
-        (principal, intent): (&Principal, &Intent),
+        principal: &Principal,
+        intent: &Intent,
         plan: Plan,
     ) -> Result<Bytes, RequestError> {
         // Only audit records need the people behind the credential.
@@ -382,7 +383,8 @@ impl Pipeline {
         &self,
         ctx: &RequestContext,
         tenant: &Tenant,
-        (cost, has_reserve): (u64, bool),
+        cost: u64,
+        has_reserve: bool,
     ) -> Result<Option<QuotaReservation>, RequestError> {
         if cost == 0 {
             return Ok(None);
@@ -391,7 +393,7 @@ impl Pipeline {
         let mut is_final = false;
         loop {
             let stored = self.store.stored_bytes();
-            let exceeded = self.exceeded_space(ctx, tenant, (cost, has_reserve), limit);
+            let exceeded = self.exceeded_space(ctx, tenant, cost, has_reserve, limit);
             if exceeded.is_none()
                 && let Some(reservation) = Quota::reserve(&self.quota, stored, cost, limit)
             {
@@ -425,7 +427,8 @@ impl Pipeline {
         &self,
         ctx: &RequestContext,
         tenant: &Tenant,
-        (cost, has_reserve): (u64, bool),
+        cost: u64,
+        has_reserve: bool,
         limit: u64,
     ) -> Option<Rejection> {
         if matches!(ctx.requester, Requester::Cluster) {
@@ -442,7 +445,7 @@ impl Pipeline {
             space.quota
         } else if quota::needs_reserve(stored, cost, limit) {
             let free = limit.saturating_sub(stored);
-            quota::exceeded_share(space, self.store.tenants().len(), cost, (limit, free))?
+            quota::exceeded_share(space, self.store.tenants().len(), cost, limit, free)?
         } else {
             return None;
         };

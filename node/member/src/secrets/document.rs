@@ -139,10 +139,10 @@ impl Pipeline {
         ctx: &RequestContext,
         masked: &Value,
         secrets: &DocumentSecrets,
-        (visible, recipient): (&VisibleSecrets, Recipient),
+        visible: &VisibleSecrets,
+        recipient: Recipient,
     ) -> Result<RevealedDocument, RequestError> {
-        let shown = (visible, recipient);
-        let revealed = self.reveal_unrecorded(tenant, masked, secrets, shown).await?;
+        let revealed = self.reveal_unrecorded(tenant, masked, secrets, visible, recipient).await?;
         let names = revealed_names(secrets, visible, |_| true);
         self.audit_revealed_secrets(tenant, ctx, &names).await?;
         Ok(revealed)
@@ -154,7 +154,8 @@ impl Pipeline {
         tenant: &Arc<Tenant>,
         masked: &Value,
         secrets: &DocumentSecrets,
-        (visible, recipient): (&VisibleSecrets, Recipient),
+        visible: &VisibleSecrets,
+        recipient: Recipient,
     ) -> Result<RevealedDocument, RequestError> {
         self.until_keys_are_ready().await;
         let (values, binary) = self.open_secrets(tenant, secrets, &visible.versions, recipient)?;
@@ -262,8 +263,8 @@ impl Pipeline {
             return Ok(SecretPlaces { binary: vec![], masked: all_places(secrets) });
         };
         let tenant = self.known_tenant(ctx)?;
-        let shown = (&*visible, recipient);
-        let revealed = self.reveal_secrets(&tenant, ctx, document, secrets, shown).await?;
+        let revealed =
+            self.reveal_secrets(&tenant, ctx, document, secrets, &visible, recipient).await?;
         *document = Arc::new(revealed.value);
         Ok(SecretPlaces { binary: revealed.binary, masked: revealed.masked })
     }

@@ -192,7 +192,8 @@ impl Pipeline {
         &self,
         ctx: &RequestContext,
         name: &SecretName,
-        (value, subject): (&[u8], &str),
+        value: &[u8],
+        subject: &str,
         operation: impl Fn(SealedWith) -> SecretOperation,
     ) -> Result<Answer<u32>, RequestError> {
         let tenant = self.tenant(ctx).await?;

@@ -89,16 +89,16 @@ impl Pipeline {
             };
             let Some(ids) = id_key(&view, &cipher)? else {
                 let lost = rows::subject_row(&view, ID_KEY)?.map_or(0, |(_, revision)| revision);
-                self.create_subject(&tenant, &cipher, (ID_KEY, ""), (keys, lost)).await?;
+                self.create_subject(&tenant, &cipher, ID_KEY, "", keys, lost).await?;
                 continue;
             };
             let id = ids.id_of(subject).map_err(failed)?;
             let Some((row, revision)) = rows::subject_row(&view, id)? else {
-                self.create_subject(&tenant, &cipher, (id, subject), (keys, 0)).await?;
+                self.create_subject(&tenant, &cipher, id, subject, keys, 0).await?;
                 continue;
             };
             let (key, _) = cipher.open_subject(id, &row).map_err(failed)?;
-            let version = seal_personal(&cipher, &place(name), (id, &key), value);
+            let version = seal_personal(&cipher, &place(name), id, &key, value);
             return Ok(super::SealedWith {
                 version: version.map_err(|error| unreadable(name, error))?,
                 keys,
@@ -138,8 +138,10 @@ impl Pipeline {
         &self,
         tenant: &Arc<Tenant>,
         cipher: &TenantCipher,
-        (id, name): (SubjectId, &str),
-        (keys, replaces): (Revision, Revision),
+        id: SubjectId,
+        name: &str,
+        keys: Revision,
+        replaces: Revision,
     ) -> Result<(), RequestError> {
         let key = SubjectKey::random().map_err(failed)?;
         let sealed = cipher.seal_subject(id, &key, name).map_err(failed)?;

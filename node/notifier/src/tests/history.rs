@@ -39,7 +39,7 @@ async fn a_history_is_read_in_pieces_that_shrink() {
         );
         let endpoint: Endpoint = toml::from_str(&text).unwrap();
         assert!(!format!("{endpoint:?}").contains("hidden"));
-        let found = range(&client, &endpoint, "up", (HOUR_MS, 200 * HOUR_MS), HOUR_MS).await;
+        let found = range(&client, &endpoint, "up", HOUR_MS, 200 * HOUR_MS, HOUR_MS).await;
         found.map_err(|why| why.to_string())
     };
     let expected: Vec<_> = (1..=200).map(|hour| (hour * HOUR_MS, 1.0)).collect();

@@ -70,7 +70,8 @@ impl Segments {
         &self,
         ctx: &RequestContext,
         layer: &Layer,
-        (base, keys): (&HashedKeys, &HashedKeys),
+        base: &HashedKeys,
+        keys: &HashedKeys,
         obsolete: Option<StoredKeys>,
     ) -> Result<(), RequestError> {
         let mut known: HashSet<Sum> = base.chunks().map(|chunk| chunk.sum).collect();
@@ -155,8 +156,7 @@ impl SegmentService for Segments {
             RequestError::from(rejection)
         })?;
         let stored = edited.keys.stored();
-        let both = (&base, &edited.keys);
-        self.store(&ctx, &layer, both, request.obsolete).await?;
+        self.store(&ctx, &layer, &base, &edited.keys, request.obsolete).await?;
         Ok(Response::new(EditSegmentKeysResponse {
             keys: stored.to_string(),
             count: stored.count,

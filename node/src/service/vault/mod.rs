@@ -153,7 +153,7 @@ impl Vault {
         let answer = if let Some(operation) = path.strip_prefix("auth/token/") {
             self.answer_token(&ctx, head, operation, body).await
         } else if let Some((mount, rest)) = self.mounts.find(&path) {
-            self.answer_engine(&ctx, (head, body), (mount, rest), &parameters).await
+            self.answer_engine(&ctx, head, body, mount, rest, &parameters).await
         } else {
             self.answer_system(&ctx, head, &path).await
         };
@@ -164,8 +164,10 @@ impl Vault {
     async fn answer_engine(
         &self,
         ctx: &RequestContext,
-        (head, body): (&Parts, Body),
-        (mount, path): (&Mount, &str),
+        head: &Parts,
+        body: Body,
+        mount: &Mount,
+        path: &str,
         parameters: &Parameters,
     ) -> Result<Answer, Problem> {
         let (operation, path) = path.split_once('/').unwrap_or((path, ""));
@@ -173,7 +175,7 @@ impl Vault {
         if is_write(head) {
             self.authenticate(ctx).await?;
             let fields = fields(&read_body(body).await?)?;
-            return self.write(ctx, target, (&head.method, operation), fields).await;
+            return self.write(ctx, target, &head.method, operation, fields).await;
         }
         let lists = head.method.as_str() == "LIST" || parameters.is_true("list")?;
         match (operation, lists) {

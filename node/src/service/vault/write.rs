@@ -20,7 +20,8 @@ impl Vault {
         &self,
         ctx: &RequestContext,
         target: Target,
-        (method, kind): (&Method, &str),
+        method: &Method,
+        kind: &str,
         fields: Fields,
     ) -> Result<Answer, Problem> {
         let (operation, data) = match (kind, method.as_str()) {

@@ -221,7 +221,7 @@ impl GroupedDocument {
                 }
             }
             Observed::Secret(secret) => {
-                secret.check_for_change((view, principal), caller, known).await
+                secret.check_for_change(view, principal, caller, known).await
             }
         };
         match checked {

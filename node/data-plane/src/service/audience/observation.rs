@@ -325,8 +325,7 @@ impl ObservedDocument {
             Delivery::Use { from_ms } => rollout.from_unix_ms = from_ms,
         }
         let cache = observed.rollout.candidate(&stored.change);
-        let after = (&stored.change, stored.proposed);
-        let found = cache.resolve_after(topic, view, after).await?;
+        let found = cache.resolve_after(topic, view, &stored.change, stored.proposed).await?;
         // A change that does not fit the present rows any more is about to be aborted.
         let is_usable = matches!(found.state(false)?, ObservedState::Document(_));
         if !is_usable || found.has_value_of(committed) {
@@ -385,8 +384,14 @@ impl ObservedDocument {
         answer.masked = all_places(secrets).iter().map(ToString::to_string).collect();
         if let ObservedState::Revealed(value, visible) = now {
             let ObservingCaller { lock_queue, ctx, tenant, .. } = &*self.caller;
-            let shown = (&**visible, self.recipient());
-            let revealed = lock_queue.pipeline.reveal_secrets(tenant, ctx, value, secrets, shown);
+            let revealed = lock_queue.pipeline.reveal_secrets(
+                tenant,
+                ctx,
+                value,
+                secrets,
+                visible,
+                self.recipient(),
+            );
             let revealed = revealed.await?;
             add_secrets(&mut answer, &revealed, secrets, visible, last, &self.form)?;
         }

@@ -64,7 +64,8 @@ impl ObservedSecret {
     /// Returns a message if the client does not have the current version. `known`: what it had when it connected.
     pub async fn check_for_change(
         &mut self,
-        (view, principal): (&TenantView, &Principal),
+        view: &TenantView,
+        principal: &Principal,
         caller: &ObservingCaller,
         known: Option<EventId>,
     ) -> Result<Option<WatchConfigResponse>, RequestError> {

@@ -57,9 +57,14 @@ impl Cluster {
         what: String,
         work: BoxFuture<'a, Result<(), MembershipError>>,
     ) -> BoxFuture<'a, Result<(), RequestError>> {
-        let what = (AuditAction::Member, Verb::ClusterMember, what);
         let work = async { work.await.map_err(RequestError::from) };
-        Box::pin(self.pipeline.audited_operation(ctx, what, work))
+        Box::pin(self.pipeline.audited_operation(
+            ctx,
+            AuditAction::Member,
+            Verb::ClusterMember,
+            what,
+            work,
+        ))
     }
 }
 

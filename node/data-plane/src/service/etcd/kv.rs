@@ -81,11 +81,18 @@ impl kv_server::Kv for Kv {
         let is_filtered = is_filtered(request.metadata().as_ref());
         let headers = request.metadata().as_ref();
         let consistency = consistency(headers, request.get_ref().serializable)?;
-        let request = (request.into_inner(), consistency);
         let (stream, current_at) = if is_filtered {
-            range_stream::open(&self.pipeline, ctx, request, query::Filtered).await?
+            range_stream::open(
+                &self.pipeline,
+                ctx,
+                request.into_inner(),
+                consistency,
+                query::Filtered,
+            )
+            .await?
         } else {
-            range_stream::open(&self.pipeline, ctx, request, query::Range).await?
+            range_stream::open(&self.pipeline, ctx, request.into_inner(), consistency, query::Range)
+                .await?
         };
         let mut response = Response::new(stream);
         add_staleness(response.metadata_mut(), consistency, current_at);

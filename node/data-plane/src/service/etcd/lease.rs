@@ -108,7 +108,8 @@ impl Lease {
         &self,
         method: u16,
         tenant: &Arc<Tenant>,
-        (id, more_ids): (i64, &[i64]),
+        id: i64,
+        more_ids: &[i64],
         deadline: Instant,
     ) -> Result<LeaseAnswer, RequestError> {
         let question = LeaseQuestion { tenant: tenant.id().0, id, more_ids: more_ids.to_vec() };
@@ -177,7 +178,7 @@ impl Lease {
             return Ok(vec![]);
         };
         let deadline = || Instant::now() + self.pipeline.settings.request_timeout();
-        let answer = self.ask(ASK_RENEW, tenant, (*first, more), deadline()).await?;
+        let answer = self.ask(ASK_RENEW, tenant, *first, more, deadline()).await?;
         let mut seconds = vec![answer.granted_seconds];
         if answer.more_granted_seconds.len() == more.len() {
             seconds.extend(answer.more_granted_seconds);
@@ -187,7 +188,7 @@ impl Lease {
         for part in more.chunks(SINGLE_RENEWALS_AT_ONCE) {
             let mut asked = vec![];
             for id in part {
-                asked.push(self.ask(ASK_RENEW, tenant, (*id, &[]), deadline()));
+                asked.push(self.ask(ASK_RENEW, tenant, *id, &[], deadline()));
             }
             seconds.extend(try_join_all(asked).await?.iter().map(|answer| answer.granted_seconds));
         }
@@ -361,7 +362,7 @@ impl lease_server::Lease for Lease {
             return Ok(Response::new(wire::time_to_live(header, id, None)));
         };
         let tenant = self.pipeline.known_tenant(&ctx)?;
-        let left = self.ask(ASK_REMAINING_TIME, &tenant, (id, &[]), ctx.deadline).await?;
+        let left = self.ask(ASK_REMAINING_TIME, &tenant, id, &[], ctx.deadline).await?;
         let remaining = left.found.then_some(wire::Remaining {
             seconds: left.left_seconds,
             granted_seconds: left.granted_seconds,

@@ -105,9 +105,10 @@ impl Maintenance {
         if format == Format::Meridian {
             let tenant = self.tenant(request, Operation::Snapshot).await?;
             let what = "a snapshot of everything".to_owned();
-            let what = (AuditAction::Read, Verb::BackupCreate, what);
             let taken = self.create_snapshot(tenant, format);
-            return pipeline.audited_operation(&ctx, what, taken).await;
+            return pipeline
+                .audited_operation(&ctx, AuditAction::Read, Verb::BackupCreate, what, taken)
+                .await;
         }
         let tenant = pipeline.tenant(&ctx).await?;
         let copy = Action::Operate(Operation::Copy);
@@ -468,8 +469,9 @@ impl maintenance_server::Maintenance for Maintenance {
             let moved = self.pipeline.replica.transfer_leader(target, ctx.deadline);
             let moved = async { moved.await.map_err(RequestError::from) };
             let what = format!("leadership to {target:x}");
-            let what = (AuditAction::Member, Verb::ClusterMember, what);
-            self.pipeline.audited_operation(&ctx, what, moved).await?;
+            self.pipeline
+                .audited_operation(&ctx, AuditAction::Member, Verb::ClusterMember, what, moved)
+                .await?;
         }
         Ok(Response::new(pb::MoveLeaderResponse { header: None }))
     }

@@ -57,7 +57,8 @@ struct StreamState<R> {
 pub async fn open<R: Read<Answer = RangeReply> + 'static>(
     pipeline: &Arc<Pipeline>,
     ctx: RequestContext,
-    (request, fresh): (RangeRequest, Consistency),
+    request: RangeRequest,
+    fresh: Consistency,
     as_read: fn(Range) -> R,
 ) -> Result<(RangeStream, Option<CurrentAt>), Status> {
     let range = etcd::kv::range(request).map_err(RequestError::from)?;

@@ -126,8 +126,8 @@ impl CompiledSets {
         let flags = match known.and_then(|at| sets.remove(at)) {
             Some(set) => set.flags,
             None => {
-                let shown = (&*visible, recipient);
-                let revealed = self.pipeline.reveal_unrecorded(&tenant, value, secrets, shown);
+                let revealed =
+                    self.pipeline.reveal_unrecorded(&tenant, value, secrets, &visible, recipient);
                 self.compile_value(tenant.id(), name, &revealed.await?.value)?
             }
         };

@@ -66,7 +66,7 @@ pub fn bind(
         let given = path.iter().find(|(given, _)| given == name);
         let text = given.map_or("", |(_, text)| text.as_str());
         if (*name, text) != ("application", ALL) {
-            set_parameter(&mut message, of, (name, steps), text)?;
+            set_parameter(&mut message, of, name, steps, text)?;
         }
     }
     bind_query(route, of, query, &mut message)?;
@@ -109,10 +109,11 @@ fn bind_query(
         if text.is_empty() {
             return Err(malformed(format!("the parameter {name} has no value")));
         }
-        if !seen.insert(parameter.0) {
+        let (parameter, steps) = parameter;
+        if !seen.insert(parameter) {
             return Err(malformed(format!("the parameter {name} is given twice")));
         }
-        set_parameter(message, of, parameter, text)?;
+        set_parameter(message, of, parameter, steps, text)?;
     }
     Ok(())
 }
@@ -150,7 +151,8 @@ pub fn take_staleness(
 fn set_parameter(
     message: &mut Value,
     of: &MessageDescriptor,
-    (name, steps): (&str, &str),
+    name: &str,
+    steps: &str,
     text: &str,
 ) -> Result<(), HttpError> {
     let wrong = |wanted: &str| malformed(format!("the parameter {name} must be {wanted}"));

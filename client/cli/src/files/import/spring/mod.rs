@@ -99,7 +99,7 @@ pub(super) fn convert(
     add_layers(&all, &document, &mut found);
     let applications: BTreeSet<&str> =
         all.iter().map(|document| document.owner.application.as_str()).collect();
-    add_texts(&others, &hints, (&applications, to.as_deref()), &mut found);
+    add_texts(&others, &hints, &applications, to.as_deref(), &mut found);
     if found.documents.is_empty() && found.skipped.is_empty() {
         return Err(Failure::not_found(format!(
             "{} has no .yml, .yaml or .properties file with values",
@@ -130,7 +130,8 @@ fn add_layers(all: &[Document], document: &str, found: &mut Converted) {
 fn add_texts(
     files: &[File],
     hints: &Hints,
-    (applications, to): (&BTreeSet<&str>, Option<&str>),
+    applications: &BTreeSet<&str>,
+    to: Option<&str>,
     found: &mut Converted,
 ) {
     for file in files {
