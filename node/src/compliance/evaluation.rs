@@ -68,7 +68,7 @@ impl Collector {
         let evaluated = task::spawn_blocking(move || {
             StoreRun::new(&report::run(&collected.facts, &Selection::default()), level)
         });
-        Ok(evaluated.await.map_err(|_| Unavailable::Stopped)?)
+        Ok(evaluated.await?)
     }
 
     /// Answers the leader.

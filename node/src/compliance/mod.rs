@@ -26,7 +26,6 @@ use meridian_domain::compliance::facts::Facts;
 use meridian_domain::compliance::report::Selection;
 use meridian_domain::compliance::{Day, collect};
 use meridian_domain::view::View as _;
-use meridian_raft::Unavailable;
 use meridian_runtime::task;
 use meridian_storage::store::Tenant;
 
@@ -63,7 +62,7 @@ impl Collector {
         let (own, tenant) = (self.clone(), Arc::clone(tenant));
         let collected =
             task::spawn_blocking(move || at_low_priority(|| own.read(&tenant, today, &selection)));
-        let mut collected = collected.await.map_err(|_| Unavailable::Stopped)??;
+        let mut collected = collected.await??;
         collected.facts.outside.members = members;
         collected.facts.outside.subjects = subjects;
         Ok(collected)

@@ -94,9 +94,7 @@ impl LocalStatus {
         let members = self.members(&status);
         let recent: Vec<StateDigest> = self.pipeline.store.digests().iter().map(digest).collect();
         let pipeline = Arc::clone(&self.pipeline);
-        let from_files = task::spawn_blocking(move || status_from_files(&pipeline))
-            .await
-            .map_err(|_| RequestError::from(Unavailable::Stopped))?;
+        let from_files = task::spawn_blocking(move || status_from_files(&pipeline)).await?;
         let mut errors = etcd::maintenance::errors(&self.pipeline, status.leader.is_some());
         if status.has_lost_writes {
             errors.push(Unavailable::LostWrites.hint().into());

@@ -23,7 +23,6 @@ use meridian_proto::api::v1::{
     RunControlsRequest, RunControlsResponse, ScopeTags, SetScopeTagsRequest, SetScopeTagsResponse,
     WithdrawControlRecordRequest, WithdrawControlRecordResponse,
 };
-use meridian_raft::Unavailable;
 use meridian_report::{ComplianceFormat, ErasureRecord, ReportSubject, TemplateError};
 use meridian_runtime::task;
 use meridian_storage::store::Tenant;
@@ -109,10 +108,10 @@ impl Compliance {
                 collector.collect(&own, Day::of(unix_ms()), selection.clone()).await?;
             let evaluated =
                 task::spawn_blocking(move || at_low_priority(|| report::run(&facts, &selection)));
-            let report = evaluated.await.map_err(|_| Unavailable::Stopped)?;
+            let report = evaluated.await?;
             Ok::<_, RequestError>((report, trail))
         });
-        let (report, trail) = evaluated.await.map_err(|_| Unavailable::Stopped)??;
+        let (report, trail) = evaluated.await??;
         let subject = ReportSubject {
             cluster: self.pipeline.ids.cluster,
             tenant: tenant.record().name.clone(),

@@ -30,7 +30,6 @@ use meridian_proto::api::v1::{
     RotateStorageKeysRequest, RotateStorageKeysResponse, UnsealRequest, UnsealResponse,
     add_key_slot_request, unseal_request,
 };
-use meridian_raft::Unavailable;
 use meridian_runtime::task;
 use meridian_storage::seal::{Progress, Seal as _};
 use tonic::{Request, Response};
@@ -113,14 +112,6 @@ fn files(progress: Progress) -> Option<EncryptedFiles> {
     Some(EncryptedFiles { encrypted, plain })
 }
 
-/// Runs work that needs much time or memory.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, RequestError> {
-    let done = task::spawn_blocking(work).await;
-    done.map_err(|_| Unavailable::Stopped.into())
-}
-
 impl Encryption {
     pub fn new(pipeline: Arc<Pipeline>) -> Self {
         Self { pipeline }
@@ -197,7 +188,8 @@ impl Encryption {
                 passphrase::check(&text).map_err(invalid)?;
                 let keyring = self.pipeline.keyring();
                 let slots = keyring.with_own(|keyring| keyring.table().slots().to_vec())?;
-                let slot = blocking(move || new_passphrase(&slots, &text, Cost::DEFAULT));
+                let slot =
+                    task::spawn_blocking(move || new_passphrase(&slots, &text, Cost::DEFAULT));
                 slot.await?.map_err(precondition)?
             }
             Some(add_key_slot_request::Secret::Shares(numbers)) => {
@@ -368,7 +360,7 @@ impl EncryptionService for Encryption {
         let (mut keys, _) = KeySources::of(&self.pipeline.settings).keys(&table).await;
         for secret in given {
             let (secret, table) = (secret_of(secret.secret)?, table.clone());
-            let key = blocking(move || secret.slot_key(&table)).await?;
+            let key = task::spawn_blocking(move || secret.slot_key(&table)).await?;
             keys.push(key.map_err(invalid)?);
         }
         ctx.restart(self.pipeline.settings.request_timeout());
@@ -390,7 +382,7 @@ impl EncryptionService for Encryption {
         let secret = secret_of(request.into_inner().secret)?;
         let owner = keyring.owner();
         // This copy of the cluster's keyring is used only to add a slot.
-        let opened = blocking(move || {
+        let opened = task::spawn_blocking(move || {
             let key = secret.slot_key(&table)?;
             Ok(Keyring::join(owner, table, key, unix_ms())?)
         });

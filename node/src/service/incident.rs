@@ -27,7 +27,6 @@ use meridian_proto::api::v1::{
     OpenIncidentRequest, OpenIncidentResponse, ResumeRequest, ResumeResponse, SetHaltRequest,
     SetHaltResponse, UpdateIncidentRequest, UpdateIncidentResponse,
 };
-use meridian_raft::unavailable::Unavailable;
 use meridian_report::Format;
 use meridian_runtime::task;
 use tonic::{Request, Response, Status};
@@ -76,10 +75,7 @@ impl Incidents {
         }
         let trail = tenant.audit();
         let read = move || at_low_priority(|| add_records(&trail, timeline.audit()));
-        match task::spawn_blocking(read).await {
-            Ok(timeline) => Ok(timeline?),
-            Err(_) => Err(Unavailable::Stopped.into()),
-        }
+        Ok(task::spawn_blocking(read).await??)
     }
 
     /// Changes a halt. Returns the revision.

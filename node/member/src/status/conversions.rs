@@ -1,6 +1,8 @@
 //! Lets a service pass on every error with `?`.
 
 use meridian_domain as domain;
+use meridian_raft::unavailable::Unavailable;
+use tokio::task::JoinError;
 use tonic::Status;
 
 use super::RequestError;
@@ -31,6 +33,13 @@ impl From<Status> for Failure {
 impl From<Failure> for Status {
     fn from(failure: Failure) -> Self {
         failure.0
+    }
+}
+
+/// A task of the request was cancelled because the member stops, or has panicked.
+impl From<JoinError> for RequestError {
+    fn from(_: JoinError) -> Self {
+        Unavailable::Stopped.into()
     }
 }
 

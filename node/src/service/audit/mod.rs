@@ -174,10 +174,7 @@ impl Trails {
 async fn read_blocking<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, Fault> + Send + 'static,
 ) -> Result<T, RequestError> {
-    match task::spawn_blocking(read).await {
-        Ok(found) => Ok(found?),
-        Err(_) => Err(Unavailable::Stopped.into()),
-    }
+    Ok(task::spawn_blocking(read).await??)
 }
 
 /// The error for a number outside the valid range.

@@ -245,7 +245,8 @@ impl Maintenance {
     ) -> Result<(u32, i64, i64), RequestError> {
         // The semaphore is never closed.
         let _turn = self.hashes.acquire().await;
-        let (hash, compacted, revision) = blocking(move || tenant.hash_kv(revision)).await??;
+        let (hash, compacted, revision) =
+            task::spawn_blocking(move || tenant.hash_kv(revision)).await??;
         // In etcd -1 means that the store was never compacted.
         let compacted = if compacted == 0 { -1 } else { compacted };
         Ok((hash, compacted, revision))
@@ -353,13 +354,6 @@ fn omitted(pipeline: &Pipeline, tenant: &Tenant) -> Vec<&'static str> {
     let parts = PARTS.iter().filter(|(space, _)| has(*space)).map(|(_, name)| *name);
     let others = (pipeline.store.tenants().len() > 1).then_some("other tenants");
     parts.chain(others).collect()
-}
-
-/// Runs blocking work on a thread for it.
-pub(super) async fn blocking<T: Send + 'static>(
-    what: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, RequestError> {
-    task::spawn_blocking(what).await.map_err(|_| Unavailable::Stopped.into())
 }
 
 fn kind_of(alarm: pb::AlarmType) -> Option<AlarmKind> {

@@ -21,6 +21,7 @@ use futures::{Stream, StreamExt as _};
 use meridian_domain::name::TenantId;
 use meridian_proto::etcdserverpb as pb;
 use meridian_raft::Unavailable;
+use meridian_runtime::task;
 use meridian_storage::disk::{Disk, EncryptedDisk, OsDisk};
 use meridian_storage::export;
 use meridian_storage::fault::Fault;
@@ -34,7 +35,6 @@ use tonic::metadata::{MetadataMap, MetadataValue};
 
 use crate::directory;
 use crate::pipeline::Pipeline;
-use crate::service::etcd::maintenance::blocking;
 use crate::status::{EtcdError, RequestError};
 use crate::turns::Turn;
 
@@ -106,7 +106,7 @@ impl OutgoingSnapshot {
         let applied = pipeline.replica.snapshot().await?;
         let dir = directory::snapshots_dir(&pipeline.settings.data_dir());
         let seal = pipeline.keyring().seal();
-        let outgoing = blocking(move || {
+        let outgoing = task::spawn_blocking(move || {
             // Snapshots and temporary files are encrypted; what is sent to the client is not.
             let disk = EncryptedDisk::new(Arc::new(OsDisk::new()), seal);
             // The new snapshot, or a later one.
@@ -197,7 +197,7 @@ impl OutgoingSnapshot {
             return Ok(Some(self.piece(hash)));
         }
         let (outgoing, at) = (Arc::clone(&self.outgoing), self.sent);
-        let read = blocking(move || outgoing.read(at, PIECE_BYTES)).await??;
+        let read = task::spawn_blocking(move || outgoing.read(at, PIECE_BYTES)).await??;
         let full = usize::try_from(self.size - at).unwrap_or(usize::MAX).min(PIECE_BYTES);
         let blob = if read.len() < full {
             let mut padded = BytesMut::from(read);
