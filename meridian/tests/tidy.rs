@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The crates other than those below `domain/` and `node/`.
-const CRATES: [&str; 12] = [
+const CRATES: [&str; 13] = [
     "domain",
     "proto",
     "storage",
@@ -24,6 +24,7 @@ const CRATES: [&str; 12] = [
     "chaos",
     "benches",
     "private-file",
+    "runtime",
 ];
 
 /// Folders of crates that a feature may add to without an entry here.
@@ -34,10 +35,11 @@ const CRATE_FOLDERS: [&str; 4] = ["domain", "proto", "node", "client"];
 const FEATURE_DEPENDENCIES: &[&str] = &["core", "schema", "access"];
 
 /// The same for crates below `node/` and `client/`.
-const PART_DEPENDENCIES: &[&str] = &["domain"];
+const PART_DEPENDENCIES: &[&str] = &["domain", "runtime"];
 
 /// Allowed dependencies between crates. No crate depends on chaos and benches. `domain` may depend on all crates below it.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
+    ("runtime", &[]),
     ("domain/core", &[]),
     ("domain/schema", &["core"]),
     ("domain/access", &["core"]),
@@ -83,6 +85,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "client",
         &[
+            "runtime",
             "core",
             "access",
             "audit",
@@ -97,9 +100,12 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     // The notifier has the HTTP client for other systems.
-    ("client/cli", &["domain", "proto", "client", "agent", "notifier", "private-file"]),
+    ("client/cli", &["runtime", "domain", "proto", "client", "agent", "notifier", "private-file"]),
     // It serves programs like a member.
-    ("client/agent", &["domain", "proto", "client", "http", "document-http"]),
+    (
+        "client/agent",
+        &["runtime", "domain", "proto", "client", "notifier", "http", "document-http"],
+    ),
     ("client/openfeature", &["client"]),
     ("private-file", &[]),
     ("node/http", &[]),
@@ -108,6 +114,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "node/member",
         &[
+            "runtime",
             "domain",
             "proto",
             "storage",
@@ -123,6 +130,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "node/data-plane",
         &[
+            "runtime",
             "domain",
             "proto",
             "storage",
@@ -135,12 +143,18 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "report",
         ],
     ),
-    ("node/rotator", &["domain", "notifier"]),
-    ("node/flagd", &["domain", "proto"]),
-    ("node", &["domain", "proto", "storage", "archive", "keyring", "raft", "private-file"]),
-    ("meridian", &["domain", "storage", "archive", "raft", "node", "cli", "private-file"]),
+    ("node/rotator", &["runtime", "domain", "notifier"]),
+    ("node/flagd", &["runtime", "domain", "proto"]),
+    (
+        "node",
+        &["runtime", "domain", "proto", "storage", "archive", "keyring", "raft", "private-file"],
+    ),
+    (
+        "meridian",
+        &["runtime", "domain", "storage", "archive", "raft", "node", "cli", "private-file"],
+    ),
     ("chaos", &["domain", "proto", "client"]),
-    ("benches", &["domain", "proto", "client", "storage"]),
+    ("benches", &["runtime", "domain", "proto", "client", "storage"]),
 ];
 
 /// External crates that only one of our crates may use.

@@ -22,6 +22,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use meridian_api::v1::config_service_client::ConfigServiceClient;
 use meridian_flags::DOCUMENT;
 use meridian_instance::ContentDigest;
+use meridian_runtime::clock::unix_ms;
+use meridian_runtime::task;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -204,7 +206,7 @@ impl Client {
             Box::pin(use_fallback(Arc::clone(&shared))),
         ] {
             let stop = stop.clone();
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::select! {
                     () = stop.cancelled() => {}
                     () = task => {}
@@ -365,7 +367,7 @@ impl Shared {
                 service.max_decoding_message_size(usize::MAX).watch_documents(request).await
             }
         };
-        let opened = self.client.call_with_details(Call::stream(OPERATION), request, send).await;
+        let opened = self.client.call_with(Call::stream(OPERATION), request, send).await;
         opened.map_err(explain_old_version)
     }
 
@@ -462,7 +464,7 @@ impl Shared {
         });
         if has_worked {
             let shared = Arc::downgrade(self);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::time::sleep(pause + REOPEN_TIME).await;
                 let shared = shared.upgrade();
                 let shared = shared.filter(|shared| shared.state.borrow().lost_at == Some(now));
@@ -489,7 +491,7 @@ impl Shared {
             }
         }
         let shared = Arc::clone(self);
-        tokio::spawn(async move {
+        task::spawn(async move {
             loop {
                 let waiting = {
                     let mut writes = shared.writes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -502,7 +504,7 @@ impl Shared {
                 };
                 let cluster = shared.client.cluster_id(CLUSTER_WAIT).await.unwrap_or(0);
                 let writer = Arc::clone(&shared);
-                let written = tokio::task::spawn_blocking(move || {
+                let written = task::spawn_blocking(move || {
                     let each =
                         waiting.iter().map(|(name, event)| writer.write_file(name, event, cluster));
                     each.fold(None, |problem, written| written.err().or(problem))
@@ -530,12 +532,11 @@ impl Shared {
         if event.denied {
             return file.remove();
         }
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         file.write(&CacheEntry {
             cluster,
             revision: state.revision,
             read_revision: state.read_revision,
-            written_ms: now.as_millis() as u64,
+            written_ms: unix_ms(),
             body: state.body.clone().unwrap_or_default(),
             binary: state.binary.clone().into(),
         })
@@ -762,7 +763,7 @@ async fn restore(shared: Arc<Shared>) {
             let names = missing(&tried);
             tried.extend(names.iter().cloned());
             let reader = Arc::clone(&shared);
-            let read = tokio::task::spawn_blocking(move || {
+            let read = task::spawn_blocking(move || {
                 let read =
                     |name: Arc<str>| (reader.cache_file(&name).map(|file| file.read()), name);
                 names.into_iter().map(read).collect::<Vec<_>>()

@@ -17,8 +17,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
-use meridian_api::etcdserverpb::cluster_client::ClusterClient;
-use meridian_api::etcdserverpb::{MemberListRequest, ResponseHeader};
+use meridian_api::etcdserverpb::{MemberListRequest, ResponseHeader, cluster_methods};
+use meridian_runtime::task;
 
 use super::hedge::Hedges;
 use super::pool::less_loaded;
@@ -172,7 +172,7 @@ impl Client {
     pub fn near(self, locality: Locality) -> Self {
         let before = self.pool().near.own_locality.swap(Some(Arc::new(locality)));
         if before.is_none() {
-            tokio::spawn(refresh_locations(self.downgrade()));
+            task::spawn(refresh_locations(self.downgrade()));
         }
         self
     }
@@ -199,13 +199,10 @@ impl Client {
 
     /// Reads the regions and zones of the members at the client's endpoints.
     async fn load_locations(&self) -> Result<()> {
-        let send = |channel, request| async move {
-            ClusterClient::new(channel).member_list(request).await
-        };
         // Learners reject this request.
         let call = Call::read("member list").to(Destination::Voter);
         let request = MemberListRequest { linearizable: false };
-        let answer = self.call(call, request, send).await?;
+        let answer = self.call(call, request, cluster_methods::MEMBER_LIST).await?;
         for member in self.pool().members() {
             let url = &**member.url();
             let listed = answer.members.iter().find(|listed| {

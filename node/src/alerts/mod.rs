@@ -28,7 +28,7 @@ mod service_level;
 mod signal;
 mod tenant;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,6 +39,7 @@ use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::view::View as _;
 use meridian_notifier::Client;
 use meridian_notifier::url::Url;
+use meridian_runtime::task;
 use meridian_storage::store::Tenant;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -100,14 +101,14 @@ pub async fn run(pipeline: Arc<Pipeline>, status: Arc<LocalStatus>) {
         pipeline: Arc::clone(&pipeline),
     });
     metrics::register();
-    let emergency = tokio::spawn(emergency::watch(Arc::clone(&shared)));
+    let emergency = task::spawn(emergency::watch(Arc::clone(&shared)));
     let _emergency = AbortOnDropHandle::new(emergency);
     let begin = |_: &Arc<Pipeline>| Tenants {
         shared: Arc::clone(&shared),
         status: Arc::clone(&status),
         signals: None,
         tasks: JoinMap::new(),
-        idle: BTreeMap::new(),
+        idle: HashMap::new(),
     };
     leader::work(pipeline, begin).await;
 }
@@ -120,7 +121,7 @@ struct Tenants {
     /// Each returns the revision at which the tenant had no alerts and no documents for them.
     tasks: JoinMap<TenantId, i64>,
     /// These revisions.
-    idle: BTreeMap<TenantId, i64>,
+    idle: HashMap<TenantId, i64>,
 }
 
 impl LeaderWork for Tenants {
@@ -129,13 +130,13 @@ impl LeaderWork for Tenants {
         let shared = &self.shared;
         if self.signals.as_ref().is_none_or(AbortOnDropHandle::is_finished) {
             let watching = signal::watch(Arc::clone(shared), Arc::clone(&self.status));
-            self.signals = Some(AbortOnDropHandle::new(tokio::spawn(watching)));
+            self.signals = Some(AbortOnDropHandle::new(task::spawn(watching)));
         }
         for (id, idle_at) in leader::finished(&mut self.tasks) {
             self.idle.insert(id, idle_at.unwrap_or_default());
         }
         let all = shared.pipeline.store.tenants();
-        let known: BTreeSet<TenantId> = all.iter().map(|tenant| tenant.id()).collect();
+        let known: HashSet<TenantId> = all.iter().map(|tenant| tenant.id()).collect();
         self.tasks.abort_matching(|id| !known.contains(id));
         self.idle.retain(|id, _| known.contains(id));
         for tenant in &all {

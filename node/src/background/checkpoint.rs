@@ -14,7 +14,7 @@
 //! ([`crate::audit::checkpoints`]), so that a new leader does not depend on the replicated state alone. Without a key no
 //! checkpoints are signed, and everything else continues.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +24,7 @@ use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::view::ClusterView;
+use meridian_runtime::task;
 use meridian_storage::fault::Fault;
 use tokio::time::Instant;
 
@@ -52,9 +53,9 @@ pub struct Signer {
     heads: Arc<CheckpointStore>,
     key: Option<SigningKey>,
     /// For each tree with leaves that no checkpoint covers: since when.
-    unsigned_since: BTreeMap<TenantId, Instant>,
+    unsigned_since: HashMap<TenantId, Instant>,
     /// The trees for which this member has recorded which earlier one they continue.
-    continued: BTreeSet<TenantId>,
+    continued: HashSet<TenantId>,
 }
 
 impl Signer {
@@ -64,8 +65,8 @@ impl Signer {
             pipeline,
             heads,
             key: None,
-            unsigned_since: BTreeMap::new(),
-            continued: BTreeSet::new(),
+            unsigned_since: HashMap::new(),
+            continued: HashSet::new(),
         }
     }
 
@@ -102,8 +103,8 @@ impl Signer {
             })
             .collect();
         let heads = Arc::clone(&self.heads);
-        let existing: BTreeSet<TenantId> = trees.iter().map(|tree| tree.tenant).collect();
-        let stored = tokio::task::spawn_blocking(move || {
+        let existing: HashSet<TenantId> = trees.iter().map(|tree| tree.tenant).collect();
+        let stored = task::spawn_blocking(move || {
             heads.retain(|tenant| existing.contains(&tenant));
             heads.store(&newest)
         });
@@ -118,7 +119,7 @@ impl Signer {
             is_unsigned(tree) || earlier_tree(cluster, tree.tenant, &tree.trail).is_some()
         };
         let grown: Vec<Tree> = trees.into_iter().filter(needs_checkpoint).collect();
-        let unsigned: BTreeSet<TenantId> = grown.iter().map(|tree| tree.tenant).collect();
+        let unsigned: HashSet<TenantId> = grown.iter().map(|tree| tree.tenant).collect();
         self.unsigned_since.retain(|tenant, _| unsigned.contains(tenant));
         for tree in &grown {
             let since = self.unsigned_since.entry(tree.tenant);
@@ -203,8 +204,7 @@ impl Signer {
         let cluster = self.pipeline.ids.cluster;
         let tenant = tree.tenant;
         let last = self.heads.newest(tenant);
-        let verified =
-            tokio::task::spawn_blocking(move || verified_head(cluster, &tree, last.as_ref()));
+        let verified = task::spawn_blocking(move || verified_head(cluster, &tree, last.as_ref()));
         let checkpoint = match verified.await {
             Ok(Ok(checkpoint)) => checkpoint,
             Ok(Err(not_signed)) => {
@@ -219,7 +219,7 @@ impl Signer {
         let heads = Arc::clone(&self.heads);
         let stored = [(tenant, size, note.clone())];
         // Stored before it is published, so that this member never forgets what it has signed.
-        let storing = tokio::task::spawn_blocking(move || heads.store(&stored));
+        let storing = task::spawn_blocking(move || heads.store(&stored));
         if let Ok(Err(error)) = storing.await {
             tracing::error!(%error, "could not store a checkpoint, so it is not published");
             return;

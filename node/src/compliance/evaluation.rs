@@ -9,7 +9,7 @@
 //!
 //! If no other member answers, the leader evaluates by itself. In a muted cluster nothing is evaluated.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +25,7 @@ use meridian_domain::name::TenantId;
 use meridian_domain::revision::Revision;
 use meridian_domain::view::{ClusterView as _, View as _};
 use meridian_raft::Unavailable;
+use meridian_runtime::task;
 use meridian_storage::store::Tenant;
 use tokio::time::Instant;
 
@@ -64,10 +65,10 @@ impl Collector {
         // Otherwise the first evaluation would report that there is none.
         collected.facts.records.runs.entry(day).or_default();
         let level = self.pipeline.store.cluster().level();
-        let evaluated = tokio::task::spawn_blocking(move || {
+        let evaluated = task::spawn_blocking(move || {
             StoreRun::new(&report::run(&collected.facts, &Selection::default()), level)
         });
-        Ok(evaluated.await.map_err(|_| Unavailable::Stopped)?)
+        Ok(evaluated.await?)
     }
 
     /// Answers the leader.
@@ -134,14 +135,14 @@ impl Collector {
 /// The evaluations of a leader.
 struct Evaluations {
     collector: Collector,
-    last: BTreeMap<TenantId, Evaluated>,
+    last: HashMap<TenantId, Evaluated>,
 }
 
 /// Runs until the task is aborted.
 pub async fn run(collector: Collector) {
     let pipeline = Arc::clone(&collector.pipeline);
     let begin =
-        |_: &Arc<Pipeline>| Evaluations { collector: collector.clone(), last: BTreeMap::new() };
+        |_: &Arc<Pipeline>| Evaluations { collector: collector.clone(), last: HashMap::new() };
     leader::work(pipeline, begin).await;
 }
 

@@ -17,6 +17,7 @@ use meridian_domain::name::TenantName;
 use meridian_domain::placement::{self, PlacementRejection};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::replacement::ReplaceCluster;
+use meridian_domain::text::excerpt;
 use meridian_domain::view::ClusterView;
 use meridian_proto::api::v1::cluster_service_server::ClusterService;
 use meridian_proto::api::v1::{
@@ -26,6 +27,7 @@ use meridian_proto::api::v1::{
     Role, StateDigest,
 };
 use meridian_raft::{Location, NewMember, Peer, Unavailable, identity};
+use meridian_runtime::task;
 use meridian_storage::store;
 use tonic::{Request, Response};
 
@@ -92,9 +94,7 @@ impl LocalStatus {
         let members = self.members(&status);
         let recent: Vec<StateDigest> = self.pipeline.store.digests().iter().map(digest).collect();
         let pipeline = Arc::clone(&self.pipeline);
-        let from_files = tokio::task::spawn_blocking(move || status_from_files(&pipeline))
-            .await
-            .map_err(|_| RequestError::from(Unavailable::Stopped))?;
+        let from_files = task::spawn_blocking(move || status_from_files(&pipeline)).await?;
         let mut errors = etcd::maintenance::errors(&self.pipeline, status.leader.is_some());
         if status.has_lost_writes {
             errors.push(Unavailable::LostWrites.hint().into());
@@ -182,7 +182,7 @@ fn check_location(cluster: &dyn ClusterView, location: &Location) -> Result<(), 
     let names = [&location.region, &location.zone];
     let mut names = names.into_iter().filter(|name| !name.is_empty());
     if let Some(name) = names.find(|name| !placement::is_name(name)) {
-        let given = name.chars().take(80).collect();
+        let given = excerpt(name).into();
         return Err(PlacementRejection::InvalidName { given }.into());
     }
     let (level, needed) = (cluster.level(), level::LOCATIONS);
@@ -249,8 +249,15 @@ impl ClusterService for Cluster {
         self.pipeline.barrier(&ctx).await?;
         let raised = upgrade::check(&self.pipeline)?;
         if raised {
-            let what = (AuditAction::Level, Verb::ClusterMaintain, "finish the upgrade".into());
-            self.pipeline.audited_operation(&ctx, what, upgrade::finish(&self.pipeline)).await?;
+            self.pipeline
+                .audited_operation(
+                    &ctx,
+                    AuditAction::Level,
+                    Verb::ClusterMaintain,
+                    "finish the upgrade".into(),
+                    upgrade::finish(&self.pipeline),
+                )
+                .await?;
         }
         Ok(Response::new(FinishUpgradeResponse { level: level::NEWEST, raised }))
     }
@@ -270,11 +277,12 @@ impl ClusterService for Cluster {
         let name = etcd::cluster::planned_name(&self.pipeline, &ctx, name).await?;
         let id = identity::random_id();
         let what = format!("add {id:x} at {} for {location}", peer_urls.join(","));
-        let what = (AuditAction::Member, Verb::ClusterMember, what);
         let replica = &self.pipeline.replica;
         let new = NewMember { id, name, peer_urls, learner, location };
         let added = async { replica.add(new, ctx.deadline).await.map_err(RequestError::from) };
-        self.pipeline.audited_operation(&ctx, what, added).await?;
+        self.pipeline
+            .audited_operation(&ctx, AuditAction::Member, Verb::ClusterMember, what, added)
+            .await?;
         let status = replica.status();
         Ok(Response::new(AddMemberResponse {
             cluster_id: status.cluster_id,

@@ -16,6 +16,7 @@ use meridian_domain::cost::{
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::text::first_chars;
 use meridian_domain::time::HOUR_MS;
 use meridian_proto::api::cost::{self as wire, Selection};
 use meridian_proto::api::v1::cost_service_server::CostService;
@@ -26,6 +27,7 @@ use meridian_proto::peer;
 use meridian_raft::Unavailable;
 use meridian_raft::unavailable::Delay;
 use meridian_report::{CostFile, CostFormat};
+use meridian_runtime::task;
 use prost::Message as _;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -127,7 +129,7 @@ impl Costs {
         let created = Instant::now();
         shared.insert(month, SharedReport { created, report: Arc::clone(&report) });
         let kept = Arc::clone(&self.shared);
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::time::sleep(TENANT_AGE).await;
             // With 10,000 tenants it is large.
             kept.lock().await.retain(|_, known| known.created != created);
@@ -162,7 +164,7 @@ impl CostService for Costs {
         let format = match format.as_str() {
             "" => None,
             name => Some(CostFormat::named(name).ok_or_else(|| {
-                let given = name.chars().take(GIVEN_CHARS_MAX).collect();
+                let given = first_chars(name, GIVEN_CHARS_MAX).into();
                 RequestError::from(CostRejection::InvalidFormat { given })
             })?),
         };

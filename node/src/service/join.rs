@@ -11,7 +11,7 @@
 //!
 //! All checks precede the first change, so a member that is refused leaves nothing in the membership. Every step can be repeated.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -62,7 +62,7 @@ impl From<RequestError> for Refusal {
 }
 
 /// The first and the last time at which each member was found silent.
-type Silences = BTreeMap<u64, (Instant, Instant)>;
+type Silences = HashMap<u64, (Instant, Instant)>;
 
 /// Answers requests for admission.
 pub struct Admissions {
@@ -134,10 +134,11 @@ impl Admissions {
         };
         let (id, urls) = (new.id, member.peer_urls.join(","));
         let what = format!("add {id:x} at {urls}: {} asked to join", member.name);
-        let what = (AuditAction::Member, Verb::ClusterMember, what);
         let added =
             async { pipeline.replica.admit(new, deadline).await.map_err(RequestError::from) };
-        pipeline.audited_operation(&ctx, what, added).await?;
+        pipeline
+            .audited_operation(&ctx, AuditAction::Member, Verb::ClusterMember, what, added)
+            .await?;
         tracing::info!(member = member.name, id = format!("{id:x}"), urls, "admitted a new member");
         Ok(id)
     }
@@ -258,10 +259,11 @@ impl Admissions {
     ) -> Result<(), RequestError> {
         let (pipeline, id) = (&self.pipeline, peer.id);
         let what = format!("remove {id:x}: {} returned with an empty data directory", member.name);
-        let what = (AuditAction::Member, Verb::ClusterMember, what);
         let removed =
             async { pipeline.replica.remove(id, ctx.deadline).await.map_err(RequestError::from) };
-        pipeline.audited_operation(ctx, what, removed).await?;
+        pipeline
+            .audited_operation(ctx, AuditAction::Member, Verb::ClusterMember, what, removed)
+            .await?;
         tracing::warn!(
             member = member.name,
             id = format!("{id:x}"),

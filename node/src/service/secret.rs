@@ -18,6 +18,7 @@ use meridian_domain::secret::write::{DELETED_MS, SecretOperation, SetDetection};
 use meridian_domain::secret::{
     KeyNumber, Label, Mask, SecretName, SecretRejection, Selector, rows,
 };
+use meridian_domain::text::excerpt;
 use meridian_keyring::Key;
 use meridian_keyring::tenant::Purpose;
 use meridian_proto::api::secret as wire;
@@ -69,10 +70,10 @@ impl Secrets {
         ctx: &RequestContext,
         request: &PutSecretRequest,
     ) -> Result<PutSecretResponse, RequestError> {
-        let (name, value) = (name(&request.name)?, (&*request.value, request.subject.as_str()));
+        let (name, value, subject) = (name(&request.name)?, &request.value, &request.subject);
         let written = self
             .pipeline
-            .write_sealed(ctx, &name, value, |sealed| wire::put(request, sealed))
+            .write_sealed(ctx, &name, value, subject, |sealed| wire::put(request, sealed))
             .await?;
         let environments = self.served_environments(ctx, &name);
         Ok(PutSecretResponse { version: written.content, revision: written.revision, environments })
@@ -377,9 +378,8 @@ impl SecretService for Secrets {
         request: Request<SetSecretMaskRequest>,
     ) -> Answer<SetSecretMaskResponse> {
         let given = request.get_ref().mask.clone().unwrap_or_default();
-        let unknown = || {
-            rejected(SecretRejection::UnknownMask { mask: given.mask.chars().take(80).collect() })
-        };
+        let unknown =
+            || rejected(SecretRejection::UnknownMask { mask: excerpt(&given.mask).into() });
         let set = SetMask {
             of: if given.tokens { MaskedValues::Tokens } else { MaskedValues::Secret },
             name: kind(&given.name)?,

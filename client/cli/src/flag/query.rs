@@ -1,7 +1,6 @@
 //! Reading definitions, and the context for which a flag is evaluated.
 
 use std::collections::HashMap;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use meridian_client::Client;
@@ -11,6 +10,7 @@ use meridian_domain::flags::evaluate::Explanation;
 use meridian_domain::flags::{
     Context, DOCUMENT, Definitions, FlagSet, HashedKeys, Problems, StoredKeys,
 };
+use meridian_runtime::clock::unix_s;
 use serde_json::Value;
 
 use crate::config::{Target, api_when, check_when, failure_at, parse_when};
@@ -65,10 +65,11 @@ impl FlagQuery {
         let context = self.context.context()?;
         let at = self.at.as_deref();
         let definitions = read(client, &self.application, &self.target, at).await?;
-        let owner = (self.application.as_str(), &self.target);
-        let set = compile(client, owner, at, &definitions, &context).await?;
+        let set =
+            compile(client, self.application.as_str(), &self.target, at, &definitions, &context)
+                .await?;
         let time_s = match at.map(parse_when) {
-            None => now_s(),
+            None => unix_s(),
             Some(api::When::UnixMs(unix_ms)) => unix_ms as i64 / 1_000,
             Some(when) => time_of(client, when).await?,
         };
@@ -82,7 +83,8 @@ impl FlagQuery {
 /// Compiles definitions for one context. Members check which of its attributes are stored keys, so that these need not be loaded.
 pub(super) async fn compile(
     client: &Client,
-    (application, target): (&str, &Target),
+    application: &str,
+    target: &Target,
     at: Option<&str>,
     definitions: &Definitions,
     context: &Context,
@@ -133,7 +135,7 @@ async fn time_of(client: &Client, when: api::When) -> Result<i64, Failure> {
     };
     let found = client.change_history_page(request).await;
     let last = found.ok().and_then(|found| found.changes.into_iter().next());
-    Ok(last.map_or_else(now_s, |change| change.unix_ms as i64 / 1_000))
+    Ok(last.map_or_else(unix_s, |change| change.unix_ms as i64 / 1_000))
 }
 
 /// What all applications share becomes effective in each of them.
@@ -227,11 +229,6 @@ pub(super) fn invalid(problems: &Problems) -> Failure {
         text += &format!("\n  and {} more", problems.omitted());
     }
     Failure::general(text)
-}
-
-pub(super) fn now_s() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_secs() as i64)
 }
 
 /// Splits NAME=VALUE.

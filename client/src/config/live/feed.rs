@@ -10,10 +10,11 @@
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::Bytes;
 use meridian_instance::ContentDigest;
+use meridian_runtime::{clock, task};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -199,7 +200,7 @@ impl Feeds {
         });
         let source = feed.source.clone();
         let task = follow_while_needed(source, Arc::downgrade(&feed), feed.is_shared.subscribe());
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::select! {
                 () = stop.cancelled() => {}
                 () = task => {}
@@ -329,7 +330,7 @@ impl Feed {
         };
         if kept_back.event.replace(event.clone()).is_none() {
             let feed = Arc::downgrade(self);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::time::sleep_until(until).await;
                 if let Some(feed) = feed.upgrade() {
                     feed.release();
@@ -525,15 +526,14 @@ type Scheduled = Option<(Instant, FeedEvent)>;
 
 /// The time until an event that is due at `unix_ms`, by the clock of this host. Members announce it only seconds before.
 fn time_until(unix_ms: u64) -> Duration {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let now_ms = now.map_or(0, |now| now.as_millis() as u64);
-    Duration::from_millis(unix_ms.saturating_sub(now_ms)).min(SWITCH_WAIT_MAX)
+    Duration::from_millis(unix_ms.saturating_sub(clock::unix_ms())).min(SWITCH_WAIT_MAX)
 }
 
 /// The event of a response, and how long to wait before it is published. `restores` and `generation` are those of the cluster.
 pub(super) fn event(
     mut answer: api::WatchConfigResponse,
-    (restores, generation): (u32, u64),
+    restores: u32,
+    generation: u64,
 ) -> (FeedEvent, Duration) {
     let is_prepared = is_prepared(&answer);
     let Some(body) = answer.body.take() else {
@@ -670,7 +670,7 @@ async fn follow(mut watch: ConfigWatch, source: &(Client, Address), feed: &Weak<
             }
             Some(Ok(Some(answer))) => {
                 source_problem = source_problem_of(&answer);
-                let (event, wait) = event(answer, (watch.restores(), watch.generation()));
+                let (event, wait) = event(answer, watch.restores(), watch.generation());
                 // A newer document replaces the scheduled one, for example because the rollout was aborted.
                 scheduled = None;
                 if !wait.is_zero() {

@@ -10,11 +10,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use meridian_api::v1::instance_service_client::InstanceServiceClient;
 use meridian_instance::{ContentDigest, InstanceName};
 use meridian_instance::{DOCUMENTS_MAX, PLACE_BYTES_MAX};
+use meridian_runtime::clock::unix_time;
+use meridian_runtime::task;
 use tokio::sync::Notify;
 use tonic::metadata::MetadataValue;
 
@@ -116,8 +118,7 @@ pub(super) struct ReportedValue {
 }
 
 fn unix_us() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_micros() as u64)
+    unix_time().as_micros() as u64
 }
 
 impl Reports {
@@ -142,7 +143,7 @@ impl Reports {
         address.instance.evaluates_flags = false;
         let value = self.insert(&address, document, confirms);
         if !std::mem::replace(&mut self.state().is_running, true) {
-            tokio::spawn(run(client.downgrade(), Arc::clone(self)));
+            task::spawn(run(client.downgrade(), Arc::clone(self)));
         }
         Some(value)
     }
@@ -503,7 +504,7 @@ impl Client {
             }
             async move { InstanceServiceClient::new(channel).report(request).await }
         };
-        self.call(Call::read("instances report"), request, send).await
+        Ok(self.call_with(Call::read("instances report"), request, send).await?.message)
     }
 
     /// Sends the reports about live values now, instead of soon in the background. For programs that end, or are replaced by

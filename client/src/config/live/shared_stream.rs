@@ -20,6 +20,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use meridian_flags::DOCUMENT;
+use meridian_runtime::task;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -123,7 +124,7 @@ impl SharedStream {
             drop(documents);
             self.keep_changes_back();
             let running = RunningTask { shared: Arc::clone(self), is_finished: false };
-            tokio::spawn(follow(client.clone(), running, target(&address.instance)));
+            task::spawn(follow(client.clone(), running, target(&address.instance)));
             return;
         }
         feed.keep_changes_back(now + MOVE_TIME);
@@ -487,7 +488,8 @@ fn event_of(
 ) -> (FeedEvent, Duration) {
     let state = found.state.clone().unwrap_or_default();
     if state.body.is_some() {
-        return event(api::WatchConfigResponse { read_revision, ..state }, cluster);
+        let (restores, generation) = cluster;
+        return event(api::WatchConfigResponse { read_revision, ..state }, restores, generation);
     }
     let kind = if found.denied { Kind::Denied } else { Kind::NotFound };
     let why = Error::of(kind, OPERATION, &*found.message).with_code(Some(state.problem));
@@ -596,7 +598,7 @@ mod tests {
             read_revision: 4,
             ..Default::default()
         };
-        feeds[2].publish(event(restored, (1, 1)).0);
+        feeds[2].publish(event(restored, 1, 1).0);
         let mut reader = Reader::new(&shared);
         reader.publish(&state(&NAMES, None));
         assert_eq!([feeds[0].last_read(), feeds[2].last_read()], [(0, 5), (1, 4)]);

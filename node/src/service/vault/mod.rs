@@ -32,7 +32,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::routing::any;
+use axum::handler::Handler as _;
+use axum::routing::any_service;
 use http::request::Parts;
 use http::{Method, Response, StatusCode};
 use meridian_data_plane::service::caller::HttpCallers;
@@ -80,7 +81,7 @@ impl Vault {
 }
 
 pub fn router(vault: Vault) -> Router {
-    Router::new().route("/vault/{*path}", any(serve)).with_state(vault)
+    Router::new().route("/vault/{*path}", any_service(serve.with_state(vault)))
 }
 
 /// Serves the paths of Vault below `/v1` that no route of Meridian has. A request with a token of Vault is answered here whatever its
@@ -152,7 +153,7 @@ impl Vault {
         let answer = if let Some(operation) = path.strip_prefix("auth/token/") {
             self.answer_token(&ctx, head, operation, body).await
         } else if let Some((mount, rest)) = self.mounts.find(&path) {
-            self.answer_engine(&ctx, (head, body), (mount, rest), &parameters).await
+            self.answer_engine(&ctx, head, body, mount, rest, &parameters).await
         } else {
             self.answer_system(&ctx, head, &path).await
         };
@@ -163,8 +164,10 @@ impl Vault {
     async fn answer_engine(
         &self,
         ctx: &RequestContext,
-        (head, body): (&Parts, Body),
-        (mount, path): (&Mount, &str),
+        head: &Parts,
+        body: Body,
+        mount: &Mount,
+        path: &str,
         parameters: &Parameters,
     ) -> Result<Answer, Problem> {
         let (operation, path) = path.split_once('/').unwrap_or((path, ""));
@@ -172,7 +175,7 @@ impl Vault {
         if is_write(head) {
             self.authenticate(ctx).await?;
             let fields = fields(&read_body(body).await?)?;
-            return self.write(ctx, target, (&head.method, operation), fields).await;
+            return self.write(ctx, target, &head.method, operation, fields).await;
         }
         let lists = head.method.as_str() == "LIST" || parameters.is_true("list")?;
         match (operation, lists) {

@@ -23,6 +23,7 @@ use meridian_proto::etcdserverpb::alarm_request::AlarmAction;
 use meridian_proto::etcdserverpb::downgrade_request::DowngradeAction;
 use meridian_proto::etcdserverpb::maintenance_server;
 use meridian_raft::{Agreement, ClockStatus, Unavailable};
+use meridian_runtime::task;
 use meridian_storage::store::Tenant;
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
@@ -104,9 +105,10 @@ impl Maintenance {
         if format == Format::Meridian {
             let tenant = self.tenant(request, Operation::Snapshot).await?;
             let what = "a snapshot of everything".to_owned();
-            let what = (AuditAction::Read, Verb::BackupCreate, what);
             let taken = self.create_snapshot(tenant, format);
-            return pipeline.audited_operation(&ctx, what, taken).await;
+            return pipeline
+                .audited_operation(&ctx, AuditAction::Read, Verb::BackupCreate, what, taken)
+                .await;
         }
         let tenant = pipeline.tenant(&ctx).await?;
         let copy = Action::Operate(Operation::Copy);
@@ -243,7 +245,8 @@ impl Maintenance {
     ) -> Result<(u32, i64, i64), RequestError> {
         // The semaphore is never closed.
         let _turn = self.hashes.acquire().await;
-        let (hash, compacted, revision) = blocking(move || tenant.hash_kv(revision)).await??;
+        let (hash, compacted, revision) =
+            task::spawn_blocking(move || tenant.hash_kv(revision)).await??;
         // In etcd -1 means that the store was never compacted.
         let compacted = if compacted == 0 { -1 } else { compacted };
         Ok((hash, compacted, revision))
@@ -353,13 +356,6 @@ fn omitted(pipeline: &Pipeline, tenant: &Tenant) -> Vec<&'static str> {
     parts.chain(others).collect()
 }
 
-/// Runs blocking work on a thread for it.
-pub(super) async fn blocking<T: Send + 'static>(
-    what: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, RequestError> {
-    tokio::task::spawn_blocking(what).await.map_err(|_| Unavailable::Stopped.into())
-}
-
 fn kind_of(alarm: pb::AlarmType) -> Option<AlarmKind> {
     match alarm {
         pb::AlarmType::None => None,
@@ -419,7 +415,7 @@ impl maintenance_server::Maintenance for Maintenance {
         let stopped = || RequestError::from(Unavailable::Stopped);
         let turn = Arc::clone(&self.flush).acquire_owned().await.map_err(|_| stopped())?;
         let history = self.pipeline.store.history().clone();
-        let flushed = tokio::task::spawn_blocking(move || (history.flush(), turn).0);
+        let flushed = task::spawn_blocking(move || (history.flush(), turn).0);
         if let Err(fault) = flushed.await.map_err(|_| stopped())? {
             tracing::warn!(%fault, "could not flush the version store");
             return Err(
@@ -467,8 +463,9 @@ impl maintenance_server::Maintenance for Maintenance {
             let moved = self.pipeline.replica.transfer_leader(target, ctx.deadline);
             let moved = async { moved.await.map_err(RequestError::from) };
             let what = format!("leadership to {target:x}");
-            let what = (AuditAction::Member, Verb::ClusterMember, what);
-            self.pipeline.audited_operation(&ctx, what, moved).await?;
+            self.pipeline
+                .audited_operation(&ctx, AuditAction::Member, Verb::ClusterMember, what, moved)
+                .await?;
         }
         Ok(Response::new(pb::MoveLeaderResponse { header: None }))
     }

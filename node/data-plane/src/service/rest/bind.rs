@@ -18,6 +18,7 @@ use super::route::{Body, Route, STALENESS_MAX};
 use super::{media, message};
 use crate::service::gateway::json as wire;
 use crate::status::problem::HttpError;
+use meridian_domain::text::excerpt;
 use meridian_proto::timestamp;
 
 /// Stands for all applications in the place of an application.
@@ -65,7 +66,7 @@ pub fn bind(
         let given = path.iter().find(|(given, _)| given == name);
         let text = given.map_or("", |(_, text)| text.as_str());
         if (*name, text) != ("application", ALL) {
-            set_parameter(&mut message, of, (name, steps), text)?;
+            set_parameter(&mut message, of, name, steps, text)?;
         }
     }
     bind_query(route, of, query, &mut message)?;
@@ -101,17 +102,18 @@ fn bind_query(
             let known: Vec<&str> = known.collect();
             return Err(malformed(format!(
                 "unknown parameter {:?}; the parameters are: {}",
-                truncate(name),
+                excerpt(name),
                 known.join(", ")
             )));
         };
         if text.is_empty() {
             return Err(malformed(format!("the parameter {name} has no value")));
         }
-        if !seen.insert(parameter.0) {
+        let (parameter, steps) = parameter;
+        if !seen.insert(parameter) {
             return Err(malformed(format!("the parameter {name} is given twice")));
         }
-        set_parameter(message, of, parameter, text)?;
+        set_parameter(message, of, parameter, steps, text)?;
     }
     Ok(())
 }
@@ -149,7 +151,8 @@ pub fn take_staleness(
 fn set_parameter(
     message: &mut Value,
     of: &MessageDescriptor,
-    (name, steps): (&str, &str),
+    name: &str,
+    steps: &str,
     text: &str,
 ) -> Result<(), HttpError> {
     let wrong = |wanted: &str| malformed(format!("the parameter {name} must be {wanted}"));
@@ -261,9 +264,4 @@ fn expected_revision(headers: &HeaderMap) -> Result<Option<i64>, HttpError> {
 fn object(of: &MessageDescriptor, headers: &HeaderMap, body: &Bytes) -> Result<Value, HttpError> {
     media::json(headers)?;
     message::read(of, body).map_err(malformed)
-}
-
-/// The first characters of a text, for error messages.
-pub(super) fn truncate(text: &str) -> String {
-    text.chars().take(80).collect()
 }

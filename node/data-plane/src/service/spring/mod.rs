@@ -30,11 +30,13 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::routing::any;
+use axum::handler::Handler as _;
+use axum::routing::any_service;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use meridian_domain::config::format::flat;
 use meridian_domain::config::rejection::ConfigRejection;
+use meridian_domain::text::excerpt;
 use serde_json::json;
 
 use self::environment::{Sources, SourcesError};
@@ -71,7 +73,7 @@ impl Spring {
 }
 
 pub fn router(spring: Spring) -> Router {
-    Router::new().route("/spring/{*path}", any(serve)).with_state(spring)
+    Router::new().route("/spring/{*path}", any_service(serve.with_state(spring)))
 }
 
 async fn serve(State(spring): State<Spring>, request: Request) -> Response<Body> {
@@ -197,7 +199,7 @@ fn file(
     as_bytes: bool,
 ) -> Result<Response<Body>, Problem> {
     let found = body::file(sources, path).ok_or_else(|| {
-        let name = path.chars().take(80).collect();
+        let name = excerpt(path).into();
         let rejection = ConfigRejection::NotFound { what: "file", name };
         Problem::from(RequestError::from(rejection))
     })?;
