@@ -243,15 +243,13 @@ fn required_approvals(draft: &Draft<'_, '_>, environment: &Environment) -> Resul
     Ok(lineage(draft, environment)?.iter().map(|(_, approvals)| *approvals).max().unwrap_or(0))
 }
 
-/// The environments that demand approvals, themselves or by a parent.
-pub(super) fn protected_environments(
+/// The environments that exist before a change.
+pub(super) fn stored_environments(
     draft: &Draft<'_, '_>,
 ) -> Result<BTreeSet<Environment>, Rejection> {
     let mut found = BTreeSet::new();
     for (key, _) in draft.stored().scan(&RowKind::Environment.prefix())? {
-        if let Key::Environment(name) = key
-            && required_approvals(draft, &name)? > 0
-        {
+        if let Key::Environment(name) = key {
             found.insert(name);
         }
     }

@@ -21,7 +21,7 @@ use sha2::{Digest as _, Sha256};
 use super::rights::Scope;
 use crate::change::diff::Difference;
 use crate::change::impact::{Effect, Impact, impact, impact_within};
-use crate::change::protection::{Restrictions, lineage, protected_environments, restrictions};
+use crate::change::protection::{Restrictions, lineage, restrictions, stored_environments};
 use crate::change::reapply::SamePath;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::{Approval, WaitingChange, reauthorization, waiting};
@@ -42,7 +42,7 @@ type Digest = [u8; 16];
 pub struct SeenEffect {
     /// As in [`Approval::approver`].
     pub approver: Box<str>,
-    /// The environments that were reached or protected. `None`: the approver may not approve there. Only the request had the groups of
+    /// The environments that existed or were reached. `None`: the approver may not approve there. Only the request had the groups of
     /// a person from an identity provider, so this cannot be decided later.
     environments: BTreeMap<Environment, Option<Digest>>,
 }
@@ -138,7 +138,10 @@ impl SeenEffect {
         principal: &Principal,
         approver: &str,
     ) -> Result<Self, Rejection> {
-        let mut names = protected_environments(draft)?;
+        // An environment without an entry counts as new, and inherits the approval of its parent.
+        // One that exists must not get it by moving below that parent: its programs were not in
+        // the plan.
+        let mut names = stored_environments(draft)?;
         names.extend(impact.reached.iter().flatten().cloned());
         let mut environments = BTreeMap::new();
         for name in names {
