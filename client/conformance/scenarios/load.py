@@ -132,7 +132,7 @@ def many_documents(run: Run) -> None:
     write(2)
     eventually(10.0, "all changes arrive", lambda: len(adapter.find("changed", value={"value": 2})) >= _DOCUMENTS)
     # One for the stream, and idle ones for reads and reports.
-    eventually(2.0, "at most 6 connections are left", lambda: len(adapter.connections()) <= 6)
+    ensure(len(adapter.connections()) <= 6, f"{len(adapter.connections())} connections")
 
 
 @scenario(43, title="end", seconds=8)

@@ -52,7 +52,11 @@ impl Answered<Bytes> {
         call: &Call,
         method: &Unary<Q, A>,
     ) -> Result<A> {
-        method.decode(self.message).map_err(|status| call.error(status, &self.member, false))
+        // The member has answered, so a write may have taken effect.
+        let maybe_applied = call.effect.is_write();
+        method
+            .decode(self.message)
+            .map_err(|status| call.error(status, &self.member, maybe_applied))
     }
 }
 

@@ -1,5 +1,8 @@
 //! The messages of reads and watches in the JSON of etcd's gateway, with the codec of the members.
 
+use meridian_proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use meridian_proto::etcdserverpb::watch_create_request::FilterType;
+use meridian_proto::etcdserverpb::watch_request::RequestUnion;
 use meridian_proto::etcdserverpb::{RangeRequest, RangeResponse, WatchRequest, WatchResponse};
 use meridian_proto::json::{self, MessageDescriptor};
 use prost::Message;
@@ -7,7 +10,11 @@ use serde_json::Value;
 use tonic::Status;
 
 pub fn read_range(body: &[u8]) -> Result<RangeRequest, String> {
-    read("etcdserverpb.RangeRequest", serde_json::from_slice(body))
+    let request: RangeRequest = read("etcdserverpb.RangeRequest", serde_json::from_slice(body))?;
+    // The codec accepts every number, and an answer from memory would take it for the default.
+    SortOrder::try_from(request.sort_order).map_err(|error| format!("sort_order: {error}"))?;
+    SortTarget::try_from(request.sort_target).map_err(|error| format!("sort_target: {error}"))?;
+    Ok(request)
 }
 
 /// Reads a sequence of requests.
@@ -17,6 +24,11 @@ pub fn read_watch(body: &[u8]) -> Result<Vec<WatchRequest>, String> {
         let request: WatchRequest = read("etcdserverpb.WatchRequest", parsed)?;
         if request.request_union.is_none() {
             return Err("create_request, cancel_request or progress_request is expected".into());
+        }
+        if let Some(RequestUnion::CreateRequest(create)) = &request.request_union {
+            for filter in &create.filters {
+                FilterType::try_from(*filter).map_err(|error| format!("filters: {error}"))?;
+            }
         }
         requests.push(request);
     }
@@ -49,7 +61,6 @@ fn descriptor(name: &str) -> Result<MessageDescriptor, String> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use meridian_proto::etcdserverpb::watch_request::RequestUnion;
     use meridian_proto::etcdserverpb::{ResponseHeader, WatchCreateRequest, WatchProgressRequest};
     use meridian_proto::mvccpb::event::EventType;
     use meridian_proto::mvccpb::{Event, KeyValue};
@@ -81,6 +92,14 @@ mod tests {
         ];
         let expected = expected.map(|request| WatchRequest { request_union: Some(request) });
         assert_eq!(read_watch(body).unwrap(), expected);
+    }
+
+    #[test]
+    fn unknown_numbers_of_enumerations_are_rejected() {
+        assert!(read_range(br#"{"sort_order": 9}"#).unwrap_err().starts_with("sort_order"));
+        assert!(read_range(br#"{"sort_target": 9}"#).unwrap_err().starts_with("sort_target"));
+        let watch = br#"{"create_request": {"filters": [0, 7]}}"#;
+        assert!(read_watch(watch).unwrap_err().starts_with("filters"));
     }
 
     #[test]

@@ -60,7 +60,7 @@ const PREFIX_BYTES: usize = 5;
 
 /// An encoded message of any type, after its prefix.
 #[derive(Clone)]
-pub struct Outgoing(Vec<u8>);
+pub struct Outgoing(Bytes);
 
 impl Outgoing {
     #[expect(clippy::needless_pass_by_value, reason = "it is the argument of `map`")]
@@ -71,7 +71,7 @@ impl Outgoing {
         // A longer message is rejected before it is sent.
         framed.put_u32(length as u32);
         message.encode_raw(&mut framed);
-        Self(framed)
+        Self(framed.into())
     }
 
     /// The message without its prefix.

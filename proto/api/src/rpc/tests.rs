@@ -44,7 +44,7 @@ fn put_of(key: &[u8], value: &[u8]) -> PutRequest {
 }
 
 fn framed(key: &[u8], value: &[u8]) -> Vec<u8> {
-    Outgoing::new(put_of(key, value)).0
+    Outgoing::new(put_of(key, value)).0.to_vec()
 }
 
 /// The body of the response to a request with these frames, or the code and the text of its error.

@@ -89,7 +89,7 @@ pub(super) fn respond(
         );
         return Status::out_of_range(text).into_http();
     }
-    let mut response = http::Response::new(Body::new(OneMessage::Message(message.0.into())));
+    let mut response = http::Response::new(Body::new(OneMessage::Message(message.0)));
     *response.version_mut() = http::Version::HTTP_2;
     *response.extensions_mut() = extensions;
     *response.headers_mut() = metadata.into_headers();
