@@ -46,7 +46,7 @@ check_java() {
   MYPYPATH=conformance mypy --strict --cache-dir "$scratch/mypy-java" java/checks/*.py
 }
 
-# Only login shells may find the archive of Go, and .ci/run installs it beside the other results of the build.
+# Only login shells may find the archive of Go, and .ci/install installs it beside the other results of the build.
 command -v go >/dev/null || export PATH=$PATH:/usr/local/go/bin:$(realpath ..)/target/go/bin
 # The client is pure Go and needs no C compiler.
 export CGO_ENABLED=0
