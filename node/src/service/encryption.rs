@@ -297,7 +297,18 @@ impl EncryptionService for Encryption {
         let shared = self.prepare_change(&ctx).await?;
         let (slot, texts) = self.new_slot(request.into_inner().secret).await?;
         ctx.restart(self.pipeline.settings.request_timeout());
-        let table = self.change_slots(&ctx, &shared, |keyring| keyring.add_slot(&slot)).await?;
+        let add = |keyring: &Keyring| keyring.add_slot(&slot);
+        let table = match self.change_slots(&ctx, &shared, add).await {
+            // The leader of a new cluster has shared its slots meanwhile. The caller could not
+            // know any slots, so this is no conflict for them to resolve.
+            Err(RequestError::Rejection(rejection))
+                if shared.slots.is_none() && rejection == EncryptionRejection::Changed.into() =>
+            {
+                let shared = self.prepare_change(&ctx).await?;
+                self.change_slots(&ctx, &shared, add).await?
+            }
+            table => table?,
+        };
         let added = table.slots().last();
         // A repeated request is applied only once, but has generated other shares, which open nothing.
         let stored = decode_slots(&shared_keyring(&self.pipeline)?)?;
