@@ -242,6 +242,36 @@ fn dependencies(krate: &str) -> Vec<String> {
         .unwrap_or_default()
 }
 
+/// To save time, most crates are compiled without assertions and searched for no examples. Nothing would say that one is skipped.
+#[test]
+fn assertions_and_examples_run() {
+    let workspace = std::fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    let mut faults = vec![];
+    for file in rust_files().into_iter().filter(|file| !file.ends_with("tests/tidy.rs")) {
+        let manifest_in = |folder: &Path| std::fs::read_to_string(folder.join("Cargo.toml")).ok();
+        let manifest = file.ancestors().find_map(manifest_in).unwrap();
+        let package = manifest.split('"').nth(1).unwrap();
+        let text = std::fs::read_to_string(&file).unwrap();
+        let name = relative_name(&file);
+
+        let setting = format!("{package}.debug-assertions = true");
+        let asserts = text.contains("debug_assert!") || text.contains("debug_assert_");
+        if asserts && !workspace.contains(&setting) {
+            faults.push(format!("{name} has assertions: add `{setting}` to the profile dev"));
+        }
+
+        let lines = text.lines().map(str::trim);
+        let fences =
+            lines.filter_map(|line| line.strip_prefix("/// ```").or(line.strip_prefix("//! ```")));
+        let has_example =
+            fences.step_by(2).any(|language| matches!(language, "" | "rust" | "no_run"));
+        if has_example && manifest.contains("doctest = false") {
+            faults.push(format!("{name} has an example: remove `doctest = false` from {package}"));
+        }
+    }
+    check(&faults);
+}
+
 /// Release builds must not contain simulated clocks and disks, so no dependency may enable them.
 #[test]
 fn only_the_simulator_has_the_feature_simulation() {
