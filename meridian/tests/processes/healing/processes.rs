@@ -405,10 +405,11 @@ impl Processes {
 }
 
 /// After what times to interrupt a command that is repeated until it finishes. They grow by factors, so that all repetitions
-/// together take only a few times as long as the command.
+/// together take only a few times as long as the command. The first comes at once, because a fast machine would finish before any other.
 pub fn interruptions() -> impl Iterator<Item = Duration> {
     let later = |after: &Duration| Some(after.mul_f64(1.4));
-    std::iter::successors(Some(Duration::from_millis(50)), later)
+    let growing = std::iter::successors(Some(Duration::from_millis(25)), later);
+    std::iter::once(Duration::ZERO).chain(growing)
 }
 
 fn value_of(prefix: &str, i: usize) -> String {
