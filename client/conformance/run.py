@@ -6,7 +6,6 @@ import contextlib
 import importlib
 import json
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -135,16 +134,11 @@ def print_list(files: list[Path], options: argparse.Namespace) -> None:
 
 
 def commit_id() -> str:
-    """The first digits of the commit under test, so that short and full ids agree. Zeros if it is unknown."""
-    commit = os.environ.get("CI_COMMIT")
-    if not commit:
-        commit = "0" * 7
-        with contextlib.suppress(OSError, subprocess.CalledProcessError):
-            command = ["git", "rev-parse", "HEAD"]
-            commit = subprocess.check_output(command, cwd=_HERE, stderr=subprocess.DEVNULL, text=True).strip()
-    if not re.fullmatch("[0-9a-fA-F]+", commit):
-        sys.exit(f"CI_COMMIT must be a hexadecimal id, not {commit!r}")
-    return commit[:7]
+    """The first digits of the commit under test. Zeros if it is unknown."""
+    with contextlib.suppress(OSError, subprocess.CalledProcessError):
+        command = ["git", "rev-parse", "HEAD"]
+        return subprocess.check_output(command, cwd=_HERE, stderr=subprocess.DEVNULL, text=True)[:7]
+    return "0" * 7
 
 
 def share(scenarios: list[Scenario], file: Path, files: list[Path]) -> list[Scenario]:
