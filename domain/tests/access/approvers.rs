@@ -15,7 +15,7 @@ use meridian_domain::rejection::Rejection;
 
 use super::*;
 
-fn content(environment: &str, text: &str) -> Edit {
+pub(super) fn content(environment: &str, text: &str) -> Edit {
     let layer = Layer {
         application: Some(Application::new("shop").unwrap()),
         document: Document::new("limits").unwrap(),

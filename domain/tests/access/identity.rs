@@ -29,7 +29,7 @@ const HERE: Address = Address::v4([10, 1, 2, 3]);
 const ELSEWHERE: Address = Address::v4([10, 2, 2, 3]);
 const NEAR: Network = Network { address: Address::v4([10, 1, 0, 0]), bits: 96 + 16 };
 
-fn identity(kind: IdentityKind, name: &str, auth_method: AuthMethod) -> Identity {
+pub(super) fn identity(kind: IdentityKind, name: &str, auth_method: AuthMethod) -> Identity {
     Identity {
         tenant: TenantId::DEFAULT,
         kind,
@@ -77,7 +77,7 @@ fn conditional(tenant: &mut TestTenant, conditions: Conditions) {
     change(tenant, grant);
 }
 
-fn token(networks: Vec<Network>) -> Token {
+pub(super) fn token(networks: Vec<Network>) -> Token {
     Token {
         id: "t".into(),
         digest: [1; 32],

@@ -6,6 +6,7 @@ mod approvers;
 mod browse;
 mod bypass;
 mod configuration;
+mod guard;
 mod holders;
 mod identity;
 mod limits;

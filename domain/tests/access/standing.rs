@@ -126,7 +126,7 @@ impl Shop {
         let query = Waiting { change: change.clone() };
         let principal = self.tenant.principal("root").unwrap();
         let plan = meridian_domain::answer::answer(self.tenant.call(&principal), &query).unwrap();
-        let hash = plan.content.hash.into();
+        let hash = plan.content.effect_hash.into();
         let approve = ChangeOperation::Approve { change: change.clone(), hash };
         self.operation(user, NOW_MS, approve).unwrap();
     }

@@ -22,7 +22,7 @@ use super::incidents::{holds, planned};
 use super::*;
 
 /// Starts the rollout `sale` of a higher maximum in `prod`, first to `web-1` and then to all instances.
-fn start(fixture: &mut ConfigFixture) -> Result<bool, Rejection> {
+pub(super) fn start(fixture: &mut ConfigFixture) -> Result<bool, Rejection> {
     start_with(fixture, 0)
 }
 

@@ -1,12 +1,21 @@
 //! The guard checks what a write declares, and the manual lists the exceptions of the code.
 
+mod approvals;
+mod direct_writes;
+mod exceptions;
+mod exchange;
+mod rollout_starts;
+
 use meridian_domain::access::reach::{Barrier, Exception, Reach};
 use meridian_domain::access::required::Requirements;
 use meridian_domain::access::{Caller, Principal};
+use meridian_domain::change::guard::{exception_uses, scope};
+use meridian_domain::change::history::{self, HistoryEntry, Record};
 use meridian_domain::config::key::Key;
 use meridian_domain::config::name::Environment;
 use meridian_domain::intent::{Description, FeatureWrite, Intent};
 use meridian_domain::key::{KeyRange, RangeEnd, Space};
+use meridian_domain::level;
 use meridian_domain::plan::plan;
 use meridian_domain::query::Call;
 use meridian_domain::rejection::Rejection;
@@ -14,6 +23,47 @@ use meridian_domain::txn::{Op, Txn};
 use meridian_domain::view::View;
 
 use crate::test_tenant::TestTenant;
+use crate::{ChangeOperation, ChangeSet, ConfigFixture, Edit, RowReader, change_id};
+
+impl ConfigFixture {
+    /// The sample data at the newest level. `prod` needs one approval, and has a tag for compliance reports.
+    fn guarded() -> Self {
+        let mut fixture = Self::with_keys();
+        fixture.tenant.level = level::NEWEST;
+        fixture.protect(1);
+        let tag = [&[scope::TAGS][..], b"prod"].concat();
+        fixture.tenant.apply(&Txn::single(Space::COMPLIANCE.put(tag.into(), "".into())));
+        fixture
+    }
+
+    fn propose_as_ann(&mut self, name: &str, edits: Vec<Edit>) {
+        let set = ChangeSet::new(change_id(name), edits);
+        self.operation("ann", ChangeOperation::Propose(set)).unwrap();
+    }
+
+    fn approve_plan(&mut self, user: &str, name: &str) {
+        let change = change_id(name);
+        let hash = self.plan(&change).effect_hash.into();
+        self.operation(user, ChangeOperation::Approve { change, hash }).unwrap();
+    }
+
+    fn apply_as_ann(&mut self, name: &str) -> Result<(), Rejection> {
+        self.operation("ann", ChangeOperation::Apply { change: change_id(name) })
+    }
+
+    /// The newest entry of the history, with its exception.
+    fn last_change(&self) -> HistoryEntry {
+        let rows = RowReader::of(&self.tenant);
+        let last = history::all(&rows).unwrap().into_iter().max_by_key(|it| it.revision).unwrap();
+        let exception = exception_uses::find(&rows, &last.change, last.at_ms).unwrap();
+        HistoryEntry { exception, ..last }
+    }
+}
+
+/// The tagged environments that a record names.
+fn reached(record: &Record) -> Vec<&str> {
+    record.reached.iter().flatten().map(Environment::as_str).collect()
+}
 
 /// The write of a future feature.
 #[derive(Debug)]
@@ -86,7 +136,7 @@ fn a_write_that_declares_less_than_it_does_is_rejected() {
 
 #[test]
 fn the_manual_has_the_table_of_exceptions() {
-    let page = include_str!("../../../docs/guard.md");
+    let page = include_str!("../../../../docs/guard.md");
     let (_, section) = page.split_once("## Exceptions").unwrap();
     let rows = section.lines().skip_while(|line| !line.starts_with("| `"));
     let rows: Vec<&str> = rows.take_while(|line| line.starts_with('|')).collect();

@@ -1,0 +1,59 @@
+//! The exchange of a protected tenant with another one.
+
+use meridian_domain::change::guard::exchange::{self, AGREEMENT_MS, ExchangeStep, RecordExchange};
+use meridian_domain::config::key::Key;
+use meridian_domain::name::TenantName;
+
+use super::reached;
+use crate::{ConfigFixture, Edit, Intent, change_id, code, layer, path};
+
+/// A tenant that has just agreed to an exchange with the tenant `copy`.
+fn agreed() -> ConfigFixture {
+    let mut fixture = ConfigFixture::guarded();
+    fixture.break_glass("ann", vec![Edit::AllowExchange { tenant: "copy".into() }]).unwrap();
+    fixture
+}
+
+#[test]
+fn an_agreement_is_for_one_tenant_and_ends() {
+    let tenant = agreed().tenant;
+    let check = |other, later_ms| {
+        code(exchange::check(&tenant, &TenantName::new(other).unwrap(), tenant.now_ms + later_ms))
+    };
+    assert_eq!(check("copy", AGREEMENT_MS - 1), "accepted");
+    assert_eq!(check("copy", AGREEMENT_MS), "TENANT_SWAP_NOT_AGREED");
+    assert_eq!(check("other", 0), "TENANT_SWAP_NOT_AGREED");
+}
+
+#[test]
+fn only_rows_that_differ_are_listed() {
+    let (first, mut second) =
+        (ConfigFixture::with_sample_data(), ConfigFixture::with_sample_data());
+    let edit = path("pay/own@defaults", "/max", r#""${ref:shop/limits#/max}""#);
+    second.commit("ann", vec![edit]).unwrap();
+    let rows = exchange::changed_rows(&first.tenant, &second.tenant).unwrap().unwrap();
+    let keys: Vec<_> = rows.iter().filter_map(|row| Key::decode(&row.key)).collect();
+    assert_eq!(keys, [Key::Content(layer("pay/own@defaults"))]);
+}
+
+#[test]
+fn the_exchange_and_its_exception_are_recorded() {
+    let mut fixture = agreed();
+    let after = ExchangeStep::After { rows: vec![], bypassed: vec!["an approval".into()] };
+    for step in [ExchangeStep::Before, after] {
+        let write = RecordExchange {
+            other: TenantName::new("copy").unwrap(),
+            change: change_id("exchange"),
+            author: "user:root".into(),
+            at_ms: fixture.tenant.now_ms + 1,
+            reason: "restore".into(),
+            step,
+        };
+        assert!(fixture.tenant.write("system", Intent::feature(write)).unwrap());
+    }
+    let entry = fixture.last_change();
+    assert_eq!(&*entry.exception.unwrap().reason, "restore");
+    assert_eq!(&*entry.record.reason, "restore");
+    assert_eq!(entry.record.bypassed, ["an approval".into()]);
+    assert_eq!(reached(&entry.record), ["prod", "prod-eu"]);
+}
