@@ -7,7 +7,7 @@ use meridian_api::v1::secret_methods;
 
 use crate::connect::{Call, Client};
 use crate::error::Result;
-use crate::secret::SecretWritten;
+use crate::secret::{SecretWrite, SecretWritten};
 use crate::time::time;
 
 /// Deleted versions of a secret, which may have new ones.
@@ -45,18 +45,13 @@ impl Client {
 
     /// Restores the deleted versions of a secret. A version that was stored after the deletion stays CURRENT.
     pub async fn secret_undelete(&self, name: impl Into<String>) -> Result<SecretWritten> {
-        let request = api::UndeleteSecretRequest { name: name.into() };
-        let answer =
-            self.change(Call::write("secret restore"), request, secret_methods::UNDELETE).await?;
+        let answer = self.secret_write(SecretWrite::Undelete(name.into())).await?;
         Ok(SecretWritten { version: answer.version, revision: answer.revision })
     }
 
     /// Deletes a secret with all versions for good, also if it was deleted before. Rejected while a document refers to it.
     pub async fn secret_destroy(&self, name: impl Into<String>) -> Result<i64> {
-        let request = api::DestroySecretRequest { name: name.into() };
-        let answer =
-            self.change(Call::write("secret delete"), request, secret_methods::DESTROY).await?;
-        Ok(answer.revision)
+        Ok(self.secret_write(SecretWrite::Destroy(name.into())).await?.revision)
     }
 
     /// Restores the keys of the tenant that were destroyed last. Fails if it has new keys since then, unless `replace` is set: they are

@@ -165,7 +165,6 @@ pub struct RotatedSecretKeys {
     pub destroyed: u32,
 }
 
-/// Calls a method that changes something.
 /// How [`Client::secret_replace`] gets the new CURRENT version.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -186,6 +185,34 @@ pub enum Replacement {
         /// The number of the version; zero: the PREVIOUS one.
         version: u32,
     },
+}
+
+/// What [`Client::secret_write`] does.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum SecretWrite {
+    /// As [`Client::secret_replace`].
+    Replace(Replacement),
+    /// As [`Client::secret_delete`].
+    Delete(String),
+    /// As [`Client::secret_undelete`].
+    Undelete(String),
+    /// As [`Client::secret_destroy`].
+    Destroy(String),
+}
+
+/// The result of [`Client::secret_write`].
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct SecretOutcome {
+    /// The number of the CURRENT version; zero if there is none.
+    pub version: u32,
+    /// The revision of the tenant after the write.
+    pub revision: i64,
+    /// After a replacement, the environments that get this version.
+    pub environments: Vec<String>,
+    /// What has changed; `None` if the write waits for approval, or the member is of an earlier version.
+    pub description: Option<api::EffectDescription>,
 }
 
 fn put_request(name: impl Into<String>, value: impl Into<Bytes>) -> PutSecretRequest {
@@ -235,26 +262,51 @@ impl Client {
 
     /// Makes another version of a secret CURRENT. Also returns the environments that get it.
     pub async fn secret_replace(&self, how: Replacement) -> Result<(SecretWritten, Vec<String>)> {
-        let (version, revision, environments) = match how {
-            Replacement::Put(request) => {
-                let answer =
+        let SecretOutcome { version, revision, environments, .. } =
+            self.secret_write(SecretWrite::Replace(how)).await?;
+        Ok((SecretWritten { version, revision }, environments))
+    }
+
+    /// Writes a secret, and returns what that has changed.
+    pub async fn secret_write(&self, write: SecretWrite) -> Result<SecretOutcome> {
+        let (version, revision, environments, description) = match write {
+            SecretWrite::Replace(Replacement::Put(request)) => {
+                let done =
                     self.change(Call::write("secret put"), request, secret_methods::PUT).await?;
-                (answer.version, answer.revision, answer.environments)
+                (done.version, done.revision, done.environments, done.description)
             }
-            Replacement::Rotate { name, length } => {
-                let request = api::RotateSecretRequest { name, length };
-                let call = Call::write("secret rotate");
-                let answer = self.change(call, request, secret_methods::ROTATE).await?;
-                (answer.version, answer.revision, answer.environments)
+            SecretWrite::Replace(Replacement::Rotate { name, length }) => {
+                let (call, request) =
+                    (Call::write("secret rotate"), api::RotateSecretRequest { name, length });
+                let done = self.change(call, request, secret_methods::ROTATE).await?;
+                (done.version, done.revision, done.environments, done.description)
             }
-            Replacement::Rollback { name, version } => {
-                let request = api::RollbackSecretRequest { name, version };
-                let call = Call::write("secret rollback");
-                let answer = self.change(call, request, secret_methods::ROLLBACK).await?;
-                (answer.version, answer.revision, answer.environments)
+            SecretWrite::Replace(Replacement::Rollback { name, version }) => {
+                let (call, request) =
+                    (Call::write("secret rollback"), api::RollbackSecretRequest { name, version });
+                let done = self.change(call, request, secret_methods::ROLLBACK).await?;
+                (done.version, done.revision, done.environments, done.description)
+            }
+            SecretWrite::Delete(name) => {
+                let (call, request) =
+                    (Call::write("secret delete"), api::DeleteSecretRequest { name });
+                let done = self.change(call, request, secret_methods::DELETE).await?;
+                (0, done.revision, vec![], done.description)
+            }
+            SecretWrite::Undelete(name) => {
+                let (call, request) =
+                    (Call::write("secret restore"), api::UndeleteSecretRequest { name });
+                let done = self.change(call, request, secret_methods::UNDELETE).await?;
+                (done.version, done.revision, vec![], done.description)
+            }
+            SecretWrite::Destroy(name) => {
+                let (call, request) =
+                    (Call::write("secret delete"), api::DestroySecretRequest { name });
+                let done = self.change(call, request, secret_methods::DESTROY).await?;
+                (0, done.revision, vec![], done.description)
             }
         };
-        Ok((SecretWritten { version, revision }, environments))
+        Ok(SecretOutcome { version, revision, environments, description })
     }
 
     /// Returns the CURRENT value. With an environment in the name, the value that applies there.
@@ -345,10 +397,7 @@ impl Client {
 
     /// Deletes a secret with all versions. Rejected while a document refers to it.
     pub async fn secret_delete(&self, name: impl Into<String>) -> Result<i64> {
-        let request = api::DeleteSecretRequest { name: name.into() };
-        let answer =
-            self.change(Call::write("secret delete"), request, secret_methods::DELETE).await?;
-        Ok(answer.revision)
+        Ok(self.secret_write(SecretWrite::Delete(name.into())).await?.revision)
     }
 
     /// Replaces up to 256 values by tokens. `kind` has the form `app/name`, `mode` is `random`, `deterministic`,

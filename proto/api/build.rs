@@ -49,7 +49,17 @@ fn main() -> Result<(), Box<dyn Error>> {
         tonic: tonic.clone().service_generator(),
         tonic_clients: tonic.build_server(false).service_generator(),
     };
-    prost_build::Config::new()
+    let mut config = prost_build::Config::new();
+    // prost derives these only without lists of messages, and the answers were released with them.
+    for name in [
+        "EffectDescription",
+        "CommitChangeResponse",
+        "ProposeChangeResponse",
+        "ApplyChangeResponse",
+    ] {
+        config.message_attribute(format!(".meridian.v1.{name}"), "#[derive(Eq, Hash)]");
+    }
+    config
         .bytes(["."])
         .extern_path(".meridian.peer", "::meridian_record::peer")
         .extern_path(".meridian.record", "::meridian_record::schema")

@@ -10,7 +10,7 @@ use prost_reflect::{EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor, Me
 const EXCEPTIONS: &str = include_str!("interface-exceptions.txt");
 
 /// Methods with these first words change nothing.
-const READS: [&str; 51] = [
+const READS: [&str; 52] = [
     "Answer",
     "Applications",
     "Bindings",
@@ -57,6 +57,7 @@ const READS: [&str; 51] = [
     "Show",
     "Status",
     "Tail",
+    "Timeline",
     "Tokenize",
     "Undelivered",
     "Waiting",

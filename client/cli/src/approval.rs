@@ -6,7 +6,7 @@ use meridian_client::Client;
 use meridian_client::config::api;
 use serde_json::json;
 
-use crate::config::{effects, hash_of};
+use crate::config::{description, effects, hash_of};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 
@@ -58,7 +58,12 @@ pub(crate) async fn approve(
         if given.is_none() {
             out.for_people(|out| effects(out, &before))?;
         }
-        Ok(out.line(plain(&text))?)
+        out.line(plain(&text))?;
+        match revision {
+            Some(_) => description::report(before.description.as_ref()),
+            None => description::report_planned(before.description.as_ref()),
+        }
+        Ok(())
     })
 }
 

@@ -8,12 +8,13 @@ use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::access::reach::Exception;
 use meridian_domain::change::set::ChangeSet;
+use meridian_domain::config::query::WAITING_PLANS_MAX;
 use serde_json::json;
 
 use super::config::{
-    ChangeMode, ChangeOptions, DocumentPath, SecretFiles, Sources, changes_json, effect, effects,
-    name_invalid_file, notes, plan, plan_json, read_content, remarks_json, set_content,
-    show_changes, submit_edits, submit_files, time, wire,
+    ChangeMode, ChangeOptions, DocumentPath, SecretFiles, Sources, changes_json, description,
+    effect, effects, items, name_invalid_file, notes, plan, plan_json, read_content, remarks_json,
+    set_content, show_changes, submit_edits, submit_files, time, wire,
 };
 use super::failure::Failure;
 use super::out::{Out, plain};
@@ -250,9 +251,11 @@ impl Verb {
             }
             Self::Apply { id } => {
                 let request = api::ApplyChangeRequest { id: id.clone() };
-                let revision = client.change_apply(request).await?.revision;
+                let applied = client.change_apply(request).await?;
+                let revision = applied.revision;
                 let text = format!("revision {revision} by change {id}");
-                out.done(&json!({"id": id, "revision": revision}), text)?;
+                let json = json!({"id": id, "revision": revision});
+                description::done(out, json, &text, applied.description.as_ref())?;
             }
             Self::Rebase { id } => {
                 let request = api::RebaseChangeRequest { id: id.clone() };
@@ -295,11 +298,12 @@ async fn show(client: &Client, out: &mut Out, id: &str) -> Result<(), Failure> {
             let line = plain(&format!("approved by {who} at {}", time(approval.unix_ms)));
             out.aside(line)?;
         }
-        match had {
-            // The simple form is for scripts, which expect only the edits.
-            Some(had) if !out.is_simple() => effects(out, &had),
-            _ => Ok(()),
+        // The simple form is for scripts. It has the edits already, and nothing else.
+        if out.is_simple() {
+            return Ok(());
         }
+        changes.iter().try_for_each(|change| items(out, &change.items))?;
+        had.map_or(Ok(()), |had| effects(out, &had))
     })
 }
 
@@ -318,7 +322,19 @@ fn revert_edit(change: &str, with_settings: bool) -> api::Edit {
 }
 
 async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
-    let all = client.change_waiting(api::ListWaitingRequest {}).await?.changes;
+    const SENTENCES_MAX: usize = 3;
+    let is_simple = out.is_simple();
+    // Only the table has effects, and they are costly.
+    let all = if out.is_json() || is_simple {
+        client.change_waiting(api::ListWaitingRequest {}).await?.changes
+    } else {
+        let request = api::WaitingPlansRequest { plans: WAITING_PLANS_MAX as u32 };
+        match client.change_waiting_plans(request).await {
+            Ok(found) => found.changes,
+            // Plans that are too large must not prevent the list.
+            Err(_) => client.change_waiting(api::ListWaitingRequest {}).await?.changes,
+        }
+    };
     let each = all.iter().map(|change| {
         let when_approved = change.not_before_unix_ms == ChangeSet::WHEN_APPROVED;
         let not_before = Some(time(change.not_before_unix_ms)).filter(|at| !at.is_empty() && !when_approved);
@@ -330,7 +346,7 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
     });
     let json = json!({"changes": each.collect::<Vec<_>>()});
     out.show(&json, |out| {
-        if out.is_simple() {
+        if is_simple {
             for change in &all {
                 out.line(&change.id)?;
             }
@@ -345,6 +361,7 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
                 at_ms => time(at_ms),
             };
             let problems = change.problems.iter().map(|problem| plain(problem));
+            let described = change.plan.and_then(|plan| plan.description);
             vec![
                 change.id,
                 person::shown(&change.author_name, &change.author),
@@ -353,10 +370,19 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
                 not_before,
                 plain(&change.reason),
                 problems.collect::<Vec<_>>().join("\n"),
+                description::sentences(described.as_ref(), SENTENCES_MAX).join("\n"),
             ]
         });
-        let header =
-            ["CHANGE", "AUTHOR", "CREATED", "APPROVED BY", "NOT BEFORE", "REASON", "PROBLEM"];
+        let header = [
+            "CHANGE",
+            "AUTHOR",
+            "CREATED",
+            "APPROVED BY",
+            "NOT BEFORE",
+            "REASON",
+            "PROBLEM",
+            "EFFECT",
+        ];
         Ok(out.table(&header, rows.collect())?)
     })
 }

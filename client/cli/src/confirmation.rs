@@ -15,7 +15,7 @@ pub(super) fn confirm(what: &str, name: &str) -> Result<(), Failure> {
 /// Asks before something is deleted that can be restored. `what` is a sentence without its end. Scripts are not asked: there is
 /// nobody to answer, and a mistake can be undone.
 pub(super) fn confirm_undoable(what: &str) -> Result<(), Failure> {
-    if !std::io::stdin().is_terminal() {
+    if !can_ask() {
         return Ok(());
     }
     eprint!("{what}. Continue? [y/N] ");
@@ -29,8 +29,13 @@ pub(super) fn confirm_final(what: &str) -> Result<(), Failure> {
     if is_yes()? { Ok(()) } else { Err(Failure::general("not confirmed; nothing was changed")) }
 }
 
+/// Whether a person can answer.
+pub(super) fn can_ask() -> bool {
+    std::io::stdin().is_terminal()
+}
+
 fn require_terminal(what: &str) -> Result<(), Failure> {
-    if std::io::stdin().is_terminal() {
+    if can_ask() {
         return Ok(());
     }
     Err(Failure::usage(format!("{what}, which cannot be undone")).hint("add --yes to confirm"))

@@ -3,11 +3,12 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_client::{Client, Kind};
 use serde_json::json;
 
-use super::config::{ChangeOptions, submit_edits};
+use super::config::{ChangeMode, ChangeOptions, description, submit_edits};
+use super::confirmation::{can_ask, confirm_undoable};
 use super::failure::Failure;
 use super::out::Out;
 
@@ -207,6 +208,9 @@ enum AppVerb {
     Delete {
         /// Name of the application
         name: String,
+        /// Do not ask on a terminal
+        #[arg(long, short)]
+        yes: bool,
         #[command(flatten)]
         options: ChangeOptions,
     },
@@ -242,6 +246,18 @@ async fn applications(client: &Client) -> Result<Vec<api::ListedApplication>, Fa
     Ok(client.config_applications(all).await?.applications)
 }
 
+/// Asks unless the application is known to be empty.
+async fn confirm_deletion(client: &Client, name: &str, set: api::ChangeSet) -> Result<(), Failure> {
+    let change = Some(api::Planned::Set(set));
+    match client.change_plan(api::PlanChangeRequest { change }).await {
+        Ok(plan) if plan.items.len() <= 1 && plan.effects_hidden == 0 => return Ok(()),
+        Ok(plan) => description::report_planned(plan.description.as_ref()),
+        Err(error) if *error.kind() == Kind::Denied => {}
+        Err(error) => return Err(error.into()),
+    }
+    confirm_undoable(&format!("This deletes the application {name} with its documents and flags"))
+}
+
 impl App {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         match &self.verb {
@@ -275,8 +291,12 @@ impl App {
                 let edit = state.edit(name, found.state.unwrap_or_default(), found.revision);
                 submit_edits(client, out, options, vec![edit]).await?;
             }
-            AppVerb::Delete { name, options } => {
+            AppVerb::Delete { name, yes, options } => {
                 let edit = api::Edit::RemoveApplication(name.clone());
+                if !yes && can_ask() && matches!(options.mode(), ChangeMode::Commit) {
+                    confirm_deletion(client, name, options.change_set_of(vec![edit.clone()]))
+                        .await?;
+                }
                 submit_edits(client, out, options, vec![edit]).await?;
             }
         }

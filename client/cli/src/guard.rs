@@ -6,6 +6,7 @@ use meridian_client::{Client, GuardOptions};
 use meridian_domain::level;
 use serde_json::json;
 
+use crate::config::description;
 use crate::failure::Failure;
 use crate::older_members;
 use crate::out::Out;
@@ -89,9 +90,13 @@ impl DirectOptions {
             Err(error) if matches!(error.kind(), meridian_client::Kind::Denied) => None,
             planned => Some(planned?),
         };
-        let json = json!({"id": id, "hash": planned.map(|planned| planned.hash)});
+        let json = json!({"id": id, "hash": planned.as_ref().map(|planned| &planned.hash)});
         let text = format!("change {id} is waiting; `meridian change plan {id}` shows its effect");
-        out.done(&json, text)?;
+        out.show(&json, |out| {
+            out.line(text)?;
+            description::report_planned(planned.and_then(|it| it.description).as_ref());
+            Ok(())
+        })?;
         Ok(true)
     }
 }

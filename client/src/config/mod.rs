@@ -89,6 +89,10 @@ pub mod api {
         WatchDocumentsResponse, WithdrawChangeRequest,
     };
     pub use meridian_api::v1::{
+        ChangeTimelineRequest, ChangeTimelineResponse, EffectDescription, EffectHint,
+        EffectStatement,
+    };
+    pub use meridian_api::v1::{
         FlagChange, FlagEditsRequest, FlagEditsResponse, FlagFields, FlagHistoryRequest,
         FlagHistoryResponse, FlagRemoval, FlagRollout, FlagRuleChange, FlagSwitch,
     };
@@ -215,6 +219,8 @@ calls! {
     change_review(ReviewExceptionRequest) -> ReviewExceptionResponse = change_methods::REVIEW write "change review";
     /// Finds applied changes by words, without values.
     change_search(SearchChangesRequest) -> ChangeHistoryResponse = change_methods::SEARCH read "change history";
+    /// Returns everything that has reached environments, with descriptions, one page at a time.
+    change_timeline(ChangeTimelineRequest) -> ChangeTimelineResponse = change_methods::TIMELINE read "change history";
     /// Returns a page of the history of changes, without values.
     change_history_page(ChangeHistoryPageRequest) -> ChangeHistoryResponse = change_methods::HISTORY_PAGE read "change history";
     /// Returns the history of changes.

@@ -3,8 +3,10 @@
 use meridian_core::encoding;
 use serde::Deserialize;
 
-/// The types of receivers that show a message. The others open incidents, which nothing would end.
-const MESSAGE_RECEIVERS: [&str; 4] = ["slack", "msteams", "email", "webhook"];
+/// The types of receivers that show a message. `teams` is the kind of the endpoint, and `msteams` the name in Alertmanager.
+const MESSAGE_RECEIVERS: [&str; 5] = ["slack", "teams", "msteams", "email", "webhook"];
+/// Nothing would end their incidents.
+const INCIDENT_RECEIVERS: [&str; 3] = ["pagerduty", "opsgenie", "alertmanager"];
 
 /// What can happen to a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -19,6 +21,7 @@ pub enum ChangeEvent {
     KillSwitch,
     SecretReplaced,
     RolloutEnded,
+    Withdrawn,
 }
 
 encoding! {
@@ -31,6 +34,7 @@ encoding! {
         5 => KillSwitch,
         6 => SecretReplaced,
         7 => RolloutEnded,
+        8 => Withdrawn,
     }
 }
 
@@ -45,6 +49,7 @@ impl ChangeEvent {
             Self::KillSwitch => "kill-switch",
             Self::SecretReplaced => "secret-replaced",
             Self::RolloutEnded => "rollout-ended",
+            Self::Withdrawn => "withdrawn",
         }
     }
 }
@@ -73,7 +78,12 @@ impl Subscription {
         match kind {
             Some(kind) if MESSAGE_RECEIVERS.contains(&kind) => Ok(self),
             Some(kind) => Err(format!(
-                "changes: the receiver {name} has the type {kind}, which opens incidents; use one of {}",
+                "changes: the receiver {name} has the type {kind}, which {}; use one of {}",
+                if INCIDENT_RECEIVERS.contains(&kind) {
+                    "opens incidents"
+                } else {
+                    "cannot show messages"
+                },
                 MESSAGE_RECEIVERS.join(", ")
             )),
             None => Err(format!("changes: the receiver {name} does not exist")),

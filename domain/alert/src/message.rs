@@ -13,11 +13,12 @@ pub struct ChangeMessage {
     pub revision: Revision,
     /// The name of the change, or of the secret.
     pub change: Box<str>,
+    /// Empty if it is unknown.
     pub who: Box<str>,
     pub why: Box<str>,
     /// Those that the receiver follows.
     pub environments: Vec<Box<str>>,
-    /// The first differences, and who has approved or what was bypassed.
+    /// The first sentences of the description, and who has approved or what was bypassed.
     pub lines: Vec<Box<str>>,
     /// The address in the console, after `#/`. It has a query.
     pub link: Box<str>,
@@ -42,7 +43,8 @@ impl ChangeMessage {
             [] => String::new(),
             names => format!(" ({})", names.join(", ")),
         };
-        format!("[{event}] {} by {}{place}", self.change, self.who)
+        let by = if self.who.is_empty() { "" } else { " by " };
+        format!("[{event}] {}{by}{}{place}", self.change, self.who)
     }
 }
 

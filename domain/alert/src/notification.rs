@@ -16,7 +16,7 @@ use meridian_core::time::{DAY_MS, HOUR_MS};
 
 use crate::documents::Scope;
 use crate::label::{ALERT_NAME, Id, LabelSet, SEVERITY};
-use crate::message::ChangeMessage;
+use crate::message::{ChangeEvent, ChangeMessage};
 
 /// How long a notification is tried, in milliseconds.
 const TRIED_MS: u64 = DAY_MS;
@@ -24,6 +24,8 @@ const TRIED_MS: u64 = DAY_MS;
 pub const KEPT_MS: u64 = 14 * DAY_MS;
 /// The pauses between attempts, in milliseconds. The last one is repeated.
 const PAUSES_MS: [u64; 4] = [5_000, 30_000, 120_000, 600_000];
+/// The longest pause of a message about a change, in milliseconds. All later ones for its channel wait behind it.
+const MESSAGE_PAUSE_MS_MAX: u64 = 30_000;
 /// The longest pause that a receiver can demand, in milliseconds.
 const PAUSE_MS_MAX: u64 = HOUR_MS;
 /// The longest text of a problem, in characters.
@@ -133,6 +135,25 @@ impl Notification {
         notification_id(self.group, self.event, occasion.unwrap_or(self.created_ms))
     }
 
+    /// Only the first notification of a queue is sent. Each group of alerts is one, and so are all messages for a channel.
+    pub fn queue(&self) -> Id {
+        if self.change.is_some() {
+            Id::of(["changes", &*self.endpoint, &*self.to])
+        } else {
+            self.group
+        }
+    }
+
+    /// Its place in its queue. Messages follow their revisions, which do not depend on the clock of a leader.
+    pub fn position(&self) -> (u64, bool) {
+        match &self.change {
+            Some(message) => {
+                (message.revision.unsigned_abs(), message.event == ChangeEvent::RolloutEnded)
+            }
+            None => (self.created_ms, false),
+        }
+    }
+
     /// Its text, on one line: `[FIRING 2] Slow warning (shop@prod)`.
     pub fn title(&self) -> String {
         if let Some(message) = &self.change {
@@ -162,6 +183,8 @@ impl Notification {
             Attempt::Failed { problem, pause_ms } => {
                 let planned = PAUSES_MS.get(self.delivery.attempts as usize);
                 let planned = *planned.or(PAUSES_MS.last()).unwrap_or(&PAUSE_MS_MAX);
+                let planned =
+                    if self.change.is_some() { planned.min(MESSAGE_PAUSE_MS_MAX) } else { planned };
                 let demanded = pause_ms.unwrap_or(0).min(PAUSE_MS_MAX);
                 // Up to a tenth more, so that the notifications of an endpoint that was away do not arrive together.
                 let [first, ..] = self.group.0;

@@ -77,6 +77,20 @@ pub fn row_path(key: &Key) -> Option<String> {
     })
 }
 
+/// The application to which a row belongs; `None` if all share it.
+pub fn application_of(key: &Key) -> Option<Application> {
+    match key {
+        Key::Content(layer) | Key::Binding(layer) => layer.application.clone(),
+        Key::Application(name) => Some(name.clone()),
+        Key::Secret(name) => Some(name.application.clone()),
+        Key::Setting { path, .. } => match secret_of_path(path) {
+            Some(name) => Some(name.application),
+            None => layer_of_path(path)?.application,
+        },
+        _ => None,
+    }
+}
+
 /// The permission path of a secret. A grant on documents never covers secrets.
 pub fn secret_path(name: &SecretName) -> String {
     let place = match &name.environment {

@@ -10,13 +10,14 @@ use crate::binding::rows::{SchemaRef, SchemaState};
 use crate::change::WaitingChange;
 use crate::change::affected_environments::SecretEffect;
 use crate::change::affected_instances::DocumentVariants;
+use crate::change::description::EffectDescription;
 use crate::change::guard::exception_uses::ExceptionUse;
-use crate::change::history::ChangedRow;
+use crate::change::history::{ChangedRow, HistoryEntry};
 use crate::change::impact::Effect;
 use crate::change::plan::ReachedEnvironment;
 use crate::change::plan_notes::Note;
 use crate::change::protection::Restrictions;
-use crate::change::set::ChangeSet;
+use crate::change::set::{ChangeSet, Edit};
 use crate::explain::Leaf;
 use crate::format::Format;
 use crate::key::KeySelector;
@@ -354,6 +355,56 @@ pub struct AppliedChange {
     pub change: ChangeId,
 }
 
+/// Reads one applied change with its description.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DescribedChange(pub AppliedChange);
+
+/// Describes what the caller has just written.
+#[derive(Clone, Copy, Debug)]
+pub enum Written<'w> {
+    /// The configuration already had the requested state.
+    Nothing,
+    Proposed(&'w ChangeId),
+    Applied(&'w ChangeId, &'w [Edit]),
+    /// A direct write of a secret, at this revision.
+    Secret(&'w SecretName, Revision),
+}
+
+/// Lists everything that has reached environments, newest first.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Timeline {
+    /// Only this environment and its descendants.
+    pub environment: Option<Environment>,
+    /// Only environments that need approvals now.
+    pub is_protected: bool,
+    pub application: Option<Application>,
+    pub document: Option<Document>,
+    /// In milliseconds since 1970-01-01T00:00:00Z.
+    pub since_ms: u64,
+    /// Only entries before this revision; zero means no limit.
+    pub before: Revision,
+    /// The maximum number of entries; zero means the default.
+    pub limit: usize,
+    /// Only entries that contain all of these words, in lower or upper case.
+    pub text: Box<str>,
+}
+
+/// The answer to [`Timeline`].
+#[derive(Clone, Debug)]
+pub struct TimelinePage {
+    pub entries: Vec<TimelineEntry>,
+    /// The value of [`Timeline::before`] that continues; zero at the end.
+    pub next: Revision,
+}
+
+#[derive(Clone, Debug)]
+pub struct TimelineEntry {
+    pub past: HistoryEntry,
+    /// Whether the history has it. Otherwise it is a direct write of a secret.
+    pub has_record: bool,
+    pub description: EffectDescription,
+}
+
 /// The schema of a validation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SchemaSource {
@@ -422,6 +473,7 @@ pub struct ResolvedDocument {
 pub struct ChangePreview {
     pub set: ChangeSet,
     pub hash: String,
+    pub description: EffectDescription,
     /// The rows that would change.
     pub items: Vec<ChangedRow>,
     /// For each item, the part that the caller may see.

@@ -189,6 +189,9 @@ features! {
     /// The range of a forecast is approved once. Older members cannot read the exception that its changes use.
     APPROVED_FORECASTS = 5, "forecasts that scale a protected environment unattended";
 
+    /// Messages can be about withdrawn changes. Older leaders cannot read them.
+    WITHDRAWAL_MESSAGES = 5, "messages about withdrawn changes";
+
     /// The condition of an analysis can have a delay. Older members cannot read such a rollout.
     DELAYED_ANALYSES = 5, "`initialDelay` in the plans of rollouts";
 

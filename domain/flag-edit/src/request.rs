@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
+use meridian_configuration::change::description::still_off;
 use meridian_configuration::change::set::Edit;
 use meridian_configuration::explain::explain_selected;
 use meridian_configuration::format::json;
@@ -169,7 +170,21 @@ impl FlagEdits {
         if self.place == Place::Defaults && !layers.iter().any(|it| it.content.at(&at).is_some()) {
             return Err(self.no_flag().into());
         }
-        Ok(PreparedEdits { edits: switch.edits(&layer, &layers, &at), notices: vec![] })
+        let edits = switch.edits(&layer, &layers, &at);
+        let notice = switch.on.then(|| self.still_off(view, &edits)).flatten();
+        Ok(PreparedEdits { edits, notices: notice.into_iter().collect() })
+    }
+
+    /// Why nobody gets a flag, if the edits of its switch have no effect whose description could say so.
+    fn still_off(&self, view: &dyn View, edits: &[Edit]) -> Option<String> {
+        let definitions = self.definitions(view, When::Now).ok()?;
+        let is_present = |edit: &Edit| match edit {
+            Edit::SetPath { pointer, value, .. } => definitions.at(pointer) == Some(value),
+            _ => false,
+        };
+        let flag = definitions.at(&self.pointer()).filter(|_| edits.iter().all(is_present))?;
+        let hint = still_off(&self.application, &self.name, &self.place, flag)?;
+        Some(format!("{}; run `{}`", hint.text, hint.command))
     }
 
     /// The effective definitions; empty if there are none.

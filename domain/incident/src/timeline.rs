@@ -21,6 +21,7 @@ use bytes::Bytes;
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::{Call, Read, Required};
 use meridian_audit::record::{AuditAction, Outcome, Record};
+use meridian_configuration::change::description::{Detail, Selection};
 use meridian_configuration::change::history;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Place;
@@ -29,7 +30,7 @@ use meridian_configuration::paths::{layer_of_path, row_path, secret_of_path};
 use meridian_configuration::reader::RowReader;
 use meridian_configuration::resolve::Resolver;
 use meridian_configuration::row::{Row, RowState as _};
-use meridian_configuration::visibility::Visibility;
+use meridian_configuration::visibility::{Disclosure, Visibility};
 use meridian_core::key::{KeyRange, RangeEnd, Space};
 use meridian_core::kv::Range;
 use meridian_core::rejection::Rejection;
@@ -222,34 +223,29 @@ fn changes(
         let record = history::Record::decode(&Row::decode(&row.value)?.state)?;
         let keys = record.items.iter();
         let keys: Vec<Key> = keys.filter_map(|item| Key::decode(&item.key)).collect();
-        let visible = keys.iter();
-        let visible = visible.filter(|key| visibility.allows_row(Verb::ReadMeta, key));
-        let visible: Vec<String> = visible.filter_map(row_path).collect();
+        // A report is passed on, so it has no values of documents.
+        let visible = Selection::of_rows(&record.items, |key| {
+            let is_readable = visibility.row_disclosure(key) == Disclosure::Full;
+            let detail = if is_readable { Detail::of_published_row(key) } else { Detail::Name };
+            visibility.allows_row(Verb::ReadMeta, key).then_some(detail)
+        });
         if visible.is_empty() && !keys.is_empty() || environments.are_others(&keys) {
             continue;
         }
         let reason = match &*record.reason {
             "" => String::new(),
-            reason => format!(": {reason}"),
+            reason => format!(" ({reason})"),
         };
-        let text = format!("{change} changed {}{reason}", names(&visible));
+        let sentences = visible.describe().sentences(NAMED_MAX);
+        let effect =
+            if sentences.is_empty() { "nothing changed".into() } else { sentences.join("; ") };
+        let text = format!("{change}: {effect}{reason}");
         events.push(Event {
             revision: row.mod_revision,
             ..Event::new(EventSource::Change, at_ms, &record.author, text)
         });
     }
     Ok(events)
-}
-
-/// The first names of a list, and the number of the others.
-fn names(all: &[String]) -> String {
-    let named: Vec<&str> = all.iter().take(NAMED_MAX).map(String::as_str).collect();
-    let named = named.join(", ");
-    match all.len().saturating_sub(NAMED_MAX) {
-        0 if named.is_empty() => "nothing".into(),
-        0 => named,
-        more => format!("{named} and {more} more"),
-    }
 }
 
 fn halts(view: &dyn View, at: Revision) -> Result<Vec<Event>, Rejection> {

@@ -127,7 +127,7 @@ fn a_waiting_change_reports_conflicts_and_can_be_rebased() {
     other.reason = "the shop is down".into();
     fixture.operation("eve", ChangeOperation::Commit(other.clone())).unwrap();
     let done = fixture.read(&query::AppliedChange { change: other.id }).unwrap();
-    assert_eq!(&*done.record.bypassed[0], "0 of 1 approvals for environment prod");
+    assert_eq!(&*done.record.bypassed[0], "1 required approval for environment prod");
 
     assert_eq!(
         code(fixture.operation("ann", ChangeOperation::Apply { change: id.clone() })),

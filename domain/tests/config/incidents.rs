@@ -559,9 +559,9 @@ fn an_incident_has_a_policy_a_log_and_a_timeline() {
     let events: Vec<(EventSource, &str)> =
         events.map(|event| (event.source, &*event.text)).collect();
     let expected = [
-        "c1 changed application/pay, application/shop, defaults/*/limits and 7 more",
-        "c2 changed application/ops, defaults/ops/response",
-        "freeze changed freeze/emergency: incident: Payments fail",
+        "c1: new environment base; new environment dev: parent base; new environment prod: parent base; and 7 more",
+        "c2: new application ops; ops/response changed at defaults",
+        "freeze: new freeze emergency of prod: from 2023-11-14T22:14:22Z until 2023-11-15T02:14:22Z (incident: Payments fail)",
         "opened as SEV1: Payments fail",
         "froze the configuration",
         "acknowledged",

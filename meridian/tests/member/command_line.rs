@@ -389,9 +389,11 @@ async fn history_shows_the_values_that_changed() {
     let set = "config set shop/limits /max 42 --propose=more";
     run(&member, set).await.ok();
     run(&member, "change apply more").await.ok();
-    for line in ["config history shop/limits", "change show more"] {
+    for (line, expected) in
+        [("config history shop/limits", "/max: 41 → 42"), ("change show more", "~ /max 41 -> 42")]
+    {
         let shown = run(&member, line).await;
-        assert!(shown.ok().contains("~ /max 41 -> 42"), "{line}: {shown:?}");
+        assert!(shown.ok().contains(expected), "{line}: {shown:?}");
     }
     let history = "config history shop/limits -o json";
     let history = run(&member, history).await.json();

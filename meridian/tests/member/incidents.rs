@@ -232,7 +232,9 @@ async fn a_halt_reaches_all_tenants_and_the_report_of_a_revision_stays_the_same(
     api.send("POST /v1/incidents/1", &resolved).await;
     let report = api.get("/v1/incidents/1/report").await;
     let text = report["text"].as_str().unwrap();
-    for part in [r"Payments \*fail\*", "halted automation", "a retry storm", "sale changed"] {
+    for part in
+        [r"Payments \*fail\*", "halted automation", "a retry storm", "sale: new application shop"]
+    {
         assert!(text.contains(part), "{part} in\n{text}");
     }
     let note = json!({"note": "later"});

@@ -23,6 +23,7 @@ mod compliance;
 mod console;
 mod controls;
 mod costs;
+mod descriptions;
 mod erasure;
 mod experiments;
 mod first_sdk;

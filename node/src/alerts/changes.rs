@@ -33,10 +33,13 @@ impl ChangeFeed {
         revision: Revision,
         read: &LeaderView,
     ) -> Option<Messages> {
-        let since = read.documents.documents.followed_since()?;
-        let after = since.max(announced(&read.tables)).max(self.quiet_until);
+        let stored = announced(&read.tables);
+        let after =
+            stored.or_else(|| read.documents.documents.followed_since())?.max(self.quiet_until);
+        // The first revision is stored without news, because the next change may remove all followers.
+        let is_known = after >= revision && stored.is_some();
         // Older members cannot read the messages.
-        if after >= revision || pipeline.store.cluster().level() < level::CHANGE_MESSAGES {
+        if is_known || pipeline.store.cluster().level() < level::CHANGE_MESSAGES {
             return None;
         }
         let question = ReadMessages { after, documents: Arc::clone(&read.documents), rollouts };

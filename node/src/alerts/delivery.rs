@@ -1,7 +1,8 @@
 //! Delivers the notifications of a tenant.
 //!
-//! Notifications about a group are sent in their order. The result of an attempt is stored before the next one. An endpoint that
-//! does not respond gets one notification at a time until it accepts one, so that it does not delay the others.
+//! Notifications about a group, and messages for a channel, are sent in their order. The result of an attempt is stored before the next
+//! one, so a new leader keeps that order. An endpoint that does not respond gets one notification at a time until it accepts one,
+//! so that it does not delay the others.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::pin::pin;
@@ -109,6 +110,8 @@ pub struct Deliveries {
     finished: BTreeMap<Id, Attempt>,
     /// Those that are part of the next transaction.
     settled: Vec<Id>,
+    /// The endpoints for which messages wait behind another one.
+    queued: BTreeSet<Box<str>>,
 }
 
 impl Deliveries {
@@ -121,6 +124,7 @@ impl Deliveries {
             failing: BTreeSet::new(),
             finished: BTreeMap::new(),
             settled: vec![],
+            queued: BTreeSet::new(),
         }
     }
 
@@ -166,9 +170,14 @@ impl Deliveries {
         let waiting = tables.notifications.iter();
         let waiting = waiting.filter(|(_, each)| each.delivery.next_ms.is_some());
         let mut waiting: Vec<(Id, &Notification)> = waiting.collect();
-        waiting.sort_by_key(|(id, notification)| (notification.created_ms, *id));
-        let mut groups = BTreeSet::new();
-        waiting.retain(|(_, notification)| groups.insert(notification.group));
+        waiting.sort_by_key(|(id, notification)| (notification.position(), *id));
+        let mut queues = BTreeSet::new();
+        let later =
+            waiting.extract_if(.., |(_, notification)| !queues.insert(notification.queue()));
+        self.queued = later
+            .filter(|(_, it)| it.change.is_some())
+            .map(|(_, it)| it.endpoint.clone())
+            .collect();
         waiting.retain(|(id, notification)| {
             let is_due = notification.delivery.next_ms <= Some(now_ms);
             is_due && !self.sending.contains_key(id) && !self.finished.contains_key(id)
@@ -190,6 +199,12 @@ impl Deliveries {
             let attempt = async move { attempt(&shared, &tenant, &notification, credential).await };
             self.running.spawn(id, attempt);
         }
+    }
+
+    /// Whether a message is on its way, and the next one only waits for the result.
+    pub fn has_backlog(&self) -> bool {
+        let mut endpoints = self.sending.values().map(|(endpoint, _)| endpoint);
+        endpoints.any(|it| self.queued.contains(it) && !self.failing.contains(it))
     }
 
     /// Whether the service accepts a request soon.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use meridian_domain::alert::changes::announce;
+use meridian_domain::alert::changes::{announce, announced};
 use meridian_domain::alert::step::{escalate, keep_turns, notify, observe, tidy};
 use meridian_domain::alert::table::Change;
 use meridian_domain::alert::{AdvanceAlerts, LeaderView, ReadForLeader, Tables};
@@ -24,7 +24,7 @@ use crate::threads::block_in_place;
 
 /// The number of checks without anything to do after which the task of a tenant ends.
 const IDLE_CHECKS: u32 = 10;
-/// The pause after a check that could not store all changes.
+/// The pause after a check that could not store all changes, or while messages wait for their turn.
 const SHORT_PAUSE: Duration = Duration::from_millis(50);
 /// After each such number of checks that failed one after the other, the log has a warning.
 const FAILURES_REPORTED: u32 = 60;
@@ -91,7 +91,8 @@ impl TenantAlerts {
             if let (Some((revision, _)), true) = (&self.read, idle >= IDLE_CHECKS) {
                 return *revision;
             }
-            let pause = if self.has_more { SHORT_PAUSE } else { CHECK_INTERVAL };
+            let is_busy = self.has_more || self.deliveries.has_backlog();
+            let pause = if is_busy { SHORT_PAUSE } else { CHECK_INTERVAL };
             // A tenant with thousands of alerts and silences must not use the time of others.
             tokio::time::sleep(pause.max(self.effort * 10)).await;
         }
@@ -165,14 +166,14 @@ impl TenantAlerts {
             block_in_place(advance);
         }
         self.effort = began.elapsed();
-        if let Some(messages) = messages.filter(|it| it.has_news && !tables.notifications.is_full())
-        {
+        if let Some(messages) = messages.filter(|_| !tables.notifications.is_full()) {
             announce(tables, messages, now_ms);
         }
         self.has_more = tables.is_full() || has_more_news;
         let changes = tables.changes();
         let is_idle = tables.is_empty()
             && documents.rules().next().is_none()
+            && announced(tables).is_none()
             && documents.followed_since().is_none()
             && (keeps_turns || !documents.has_schedules());
         metrics::show(&self.name, tables);

@@ -19,7 +19,7 @@ use meridian_domain::change::set::ChangeSet;
 use meridian_domain::change::{ChangeOperation, ConfigIntent};
 use meridian_domain::command::{Applied, Reply};
 use meridian_domain::config::name::{Application, ChangeId, Document};
-use meridian_domain::config::query;
+use meridian_domain::config::query::{self, Written};
 use meridian_domain::config::reader::RowReader;
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::incident::halt::ReadHalts;
@@ -40,13 +40,14 @@ use meridian_proto::api::v1::{
     RebaseChangeResponse, SearchChangesRequest, WaitingPlansRequest, WithdrawChangeRequest,
     WithdrawChangeResponse, plan_change_request,
 };
-use meridian_proto::api::{change as wire, effect, v1};
+use meridian_proto::api::{change as wire, description, effect, v1};
 use tonic::{Request, Response};
 
 use crate::pipeline::{Consistency, Pipeline};
 use crate::request::RequestContext;
 use crate::secrets::change::{ReceivedChange, stored_hash};
 use crate::secrets::transfer::Purpose;
+use crate::service::description::describe;
 use crate::service::flag_usage::effect::add_reassigned_users;
 use crate::service::protections::broken_protections;
 use crate::service::segment::difference::add_replaced_keys;
@@ -253,12 +254,14 @@ impl ChangeService for Changes {
         if change.set.break_glass {
             tracing::warn!(change = %id, claims = %ctx.claimed_name, revision, "break-glass change: approvals and freezes were bypassed");
         }
-        Ok(Response::new(CommitChangeResponse {
-            id,
-            revision,
-            warnings,
-            unchanged: is_without_effect(&applied.reply),
-        }))
+        let unchanged = is_without_effect(&applied.reply);
+        let written = if unchanged {
+            Written::Nothing
+        } else {
+            Written::Applied(&change.set.id, &change.set.edits)
+        };
+        let description = describe(&self.pipeline, &ctx, written);
+        Ok(Response::new(CommitChangeResponse { id, revision, warnings, unchanged, description }))
     }
 
     async fn plan(&self, request: Request<PlanChangeRequest>) -> Answer<PlanChangeResponse> {
@@ -308,7 +311,10 @@ impl ChangeService for Changes {
         let hash = self.hashes(&ctx, Some(change.set.id.clone())).await.into_values().next();
         let hash = hash.unwrap_or_else(|| stored_hash(&tenant, &change.set));
         let (id, revision) = (change.set.id.to_string(), applied.revision);
-        Ok(Response::new(ProposeChangeResponse { id, hash, warnings, revision }))
+        let proposed = Written::Proposed(&change.set.id);
+        let described = self.pipeline.read(&ctx, &proposed, Consistency::Serializable).await;
+        let description = described.ok().map(|found| description::write(found.content));
+        Ok(Response::new(ProposeChangeResponse { id, hash, warnings, revision, description }))
     }
 
     async fn rebase(&self, request: Request<RebaseChangeRequest>) -> Answer<RebaseChangeResponse> {
@@ -362,8 +368,10 @@ impl ChangeService for Changes {
                 ctx = ctx.at(self.pipeline.replica.cluster_unix_ms().unwrap_or(0));
             }
         }
-        let revision = self.write(ctx, ChangeOperation::Apply { change }).await?;
-        Ok(Response::new(ApplyChangeResponse { revision }))
+        let revision =
+            self.write(ctx.clone(), ChangeOperation::Apply { change: change.clone() }).await?;
+        let description = describe(&self.pipeline, &ctx, Written::Applied(&change, &[]));
+        Ok(Response::new(ApplyChangeResponse { revision, description }))
     }
 
     async fn withdraw(
@@ -415,9 +423,11 @@ impl ChangeService for Changes {
             return self.past_changes(&ctx, page).await;
         }
         let change = parse_id(&request.id)?;
-        let found = self.read(&ctx, query::AppliedChange { change }).await?;
+        let (found, described) =
+            self.read(&ctx, query::DescribedChange(query::AppliedChange { change })).await?;
         let change = config_result(wire::write_done_change(&found, true))?;
-        let changes = vec![change];
+        let changes =
+            vec![v1::DoneChange { description: Some(description::write(described)), ..change }];
         Ok(Response::new(ChangeHistoryResponse { changes }))
     }
 
@@ -443,6 +453,15 @@ impl ChangeService for Changes {
     ) -> Answer<ChangeHistoryResponse> {
         let ctx = self.pipeline.context(&request)?;
         self.past_changes(&ctx, request.into_inner()).await
+    }
+
+    async fn timeline(
+        &self,
+        request: Request<v1::ChangeTimelineRequest>,
+    ) -> Answer<v1::ChangeTimelineResponse> {
+        let page =
+            self.pipeline.read_for(&request, description::timeline(request.get_ref())?).await?;
+        Ok(Response::new(description::write_timeline(page)?))
     }
 
     async fn exceptions(

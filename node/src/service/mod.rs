@@ -19,6 +19,7 @@ mod compliance;
 pub mod console;
 mod cost;
 mod delegate;
+mod description;
 pub mod drift;
 pub mod encryption;
 mod exchange;

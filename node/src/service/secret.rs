@@ -48,6 +48,7 @@ use crate::pipeline::{Consistency, Pipeline};
 use crate::request::RequestContext;
 use crate::secrets::keys::stored_tenant_keys;
 use crate::secrets::tokens::{GivenTokens, TokenMode};
+use crate::service::description::describe_secret;
 use crate::status::RequestError;
 
 /// The length of a random value if the request contains none.
@@ -76,7 +77,12 @@ impl Secrets {
             .write_sealed(ctx, &name, value, subject, |sealed| wire::put(request, sealed))
             .await?;
         let environments = self.served_environments(ctx, &name);
-        Ok(PutSecretResponse { version: written.content, revision: written.revision, environments })
+        Ok(PutSecretResponse {
+            version: written.content,
+            revision: written.revision,
+            environments,
+            description: describe_secret(&self.pipeline, ctx, &name, written.revision),
+        })
     }
 
     /// The environments that get a secret that was just written. The write has succeeded, so nothing here may fail it.
@@ -250,7 +256,7 @@ impl SecretService for Secrets {
             ..PutSecretRequest::default()
         };
         let written = self.store(&ctx, &put).await;
-        let PutSecretResponse { version, revision, environments } =
+        let PutSecretResponse { version, revision, environments, description } =
             written.map_err(|error| match error {
                 RequestError::Rejection(rejection)
                     if current.is_none()
@@ -264,7 +270,7 @@ impl SecretService for Secrets {
                 }
                 other => other,
             })?;
-        Ok(Response::new(RotateSecretResponse { version, revision, environments }))
+        Ok(Response::new(RotateSecretResponse { version, revision, environments, description }))
     }
 
     async fn rollback(
@@ -292,6 +298,7 @@ impl SecretService for Secrets {
             version,
             revision,
             environments: self.served_environments(&ctx, &name),
+            description: describe_secret(&self.pipeline, &ctx, &name, revision),
         }))
     }
 
@@ -299,7 +306,10 @@ impl SecretService for Secrets {
         let ctx = self.pipeline.voters_context(&request)?;
         let name = name(&request.get_ref().name)?;
         let revision = self.write(&ctx, &name, SecretOperation::Delete).await?;
-        Ok(Response::new(DeleteSecretResponse { revision }))
+        Ok(Response::new(DeleteSecretResponse {
+            revision,
+            description: describe_secret(&self.pipeline, &ctx, &name, revision),
+        }))
     }
 
     async fn list_deleted(
@@ -320,7 +330,11 @@ impl SecretService for Secrets {
         let name = name(&request.get_ref().name)?;
         let written = self.pipeline.write_secret(&ctx, &name, SecretOperation::Restore).await?;
         let (version, revision) = (written.content, written.revision);
-        Ok(Response::new(UndeleteSecretResponse { version, revision }))
+        Ok(Response::new(UndeleteSecretResponse {
+            version,
+            revision,
+            description: describe_secret(&self.pipeline, &ctx, &name, revision),
+        }))
     }
 
     async fn destroy(
@@ -330,7 +344,10 @@ impl SecretService for Secrets {
         let ctx = self.pipeline.voters_context(&request)?;
         let name = name(&request.get_ref().name)?;
         let revision = self.write(&ctx, &name, SecretOperation::Destroy).await?;
-        Ok(Response::new(DestroySecretResponse { revision }))
+        Ok(Response::new(DestroySecretResponse {
+            revision,
+            description: describe_secret(&self.pipeline, &ctx, &name, revision),
+        }))
     }
 
     async fn tokenize(&self, request: Request<TokenizeRequest>) -> Answer<TokenizeResponse> {

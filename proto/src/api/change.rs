@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use meridian_domain::actor;
 use meridian_domain::change::applied_files::AppliedFile;
+use meridian_domain::change::description::{Detail, Selection};
 use meridian_domain::change::diff::{self, Difference};
 use meridian_domain::change::diff_lines::Line;
 use meridian_domain::change::guard::external_review::ExternalReview;
@@ -530,7 +531,7 @@ pub fn write_waiting_change(waiting: &WaitingChange) -> v1::WaitingChange {
     }
 }
 
-/// Converts an applied change to its message; with the changed values only if `values` is set.
+/// Converts an applied change to its message; with the changed values only if `values` is set. Its description only names the rows.
 pub fn write_done_change(
     past: &HistoryEntry,
     values: bool,
@@ -539,7 +540,9 @@ pub fn write_done_change(
     let values = if values { Disclosure::Full } else { Disclosure::Hidden };
     let items: Result<Vec<_>, ConfigRejection> =
         record.items.iter().map(|row| item(row, values)).collect();
+    let named = Selection::of_rows(&record.items, |_| Some(Detail::Name));
     let mut done = v1::DoneChange {
+        description: (!named.is_empty()).then(|| super::description::write(named.describe())),
         id: past.change.to_string(),
         author: actor::credential(&record.author),
         author_name: actor::name(&record.author),

@@ -20,6 +20,7 @@ const EXCEPTIONS_MAX: usize = 1_000;
 /// Adds environments, secrets and notes to the message of a plan.
 pub(super) fn add_to_plan(planned: &ChangePreview, plan: &mut v1::PlanChangeResponse) {
     let text = |name: &Option<Environment>| name.as_ref().map(ToString::to_string);
+    plan.description = Some(super::description::write(planned.description.clone()));
     plan.effect_hash.clone_from(&planned.effect_hash);
     plan.trigger = match &planned.waiting {
         None => "",

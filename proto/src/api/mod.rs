@@ -9,6 +9,7 @@ pub mod change;
 pub mod compliance;
 pub mod config;
 pub mod cost;
+pub mod description;
 pub mod drift;
 pub mod effect;
 pub mod experiment;

@@ -3,10 +3,11 @@
 //! The list of changes has no values, because they need another permission. Each change is therefore requested
 //! separately. If the caller may not read its values, the entry of the list is shown.
 
+use clap::Args;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use meridian_client::config::api;
 use meridian_client::{Client, Error, Kind};
-use meridian_domain::shell;
+use meridian_domain::{flags, shell};
 use serde_json::json;
 
 use super::show::{changes_json, show_changes};
@@ -16,9 +17,70 @@ use crate::out::Out;
 /// Maximum number of concurrent requests.
 const AT_ONCE: usize = 8;
 
+#[derive(Debug, Args)]
+pub(super) struct HistoryArgs {
+    /// Show only changes of this APPLICATION or APPLICATION/DOCUMENT
+    #[arg(value_name = "APPLICATION[/DOCUMENT]", default_value = "")]
+    of: String,
+    /// Maximum number of changes to show; 0 is no limit
+    #[arg(long, default_value_t = 50)]
+    limit: u32,
+    /// Show only changes before this revision, to continue a list
+    #[arg(long, value_name = "REVISION", default_value_t = 0, hide_default_value = true)]
+    before: i64,
+    /// Show only changes with all of these words: people, reasons, tickets, documents, environments
+    #[arg(long, value_name = "WORDS", default_value = "", hide_default_value = true)]
+    find: String,
+    /// Show everything that has reached this environment or its children, also inherited values and all secrets
+    #[arg(long, value_name = "NAME")]
+    env: Option<String>,
+    /// Show everything since this time, for example 1h for the last hour, also all secrets
+    #[arg(long, value_name = "TIME", value_parser = crate::time::parse_past)]
+    since: Option<u64>,
+}
+
+impl HistoryArgs {
+    pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+        if self.env.is_some() || self.since.is_some() {
+            return self.timeline(client, out).await;
+        }
+        run(client, out, &self.of, &self.find, self.limit, self.before).await
+    }
+
+    async fn timeline(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+        let (application, document) = self.of.split_once('/').unwrap_or((&self.of, ""));
+        let limit = if self.limit == 0 { u32::MAX } else { self.limit };
+        let (mut changes, mut before) = (vec![], Some(self.before));
+        while let Some(before_revision) = before.filter(|_| changes.len() < limit as usize) {
+            let request = api::ChangeTimelineRequest {
+                environment: self.env.clone().unwrap_or_default(),
+                protected: false,
+                application: application.into(),
+                document: document.into(),
+                since_unix_ms: self.since.unwrap_or(0),
+                before_revision,
+                limit: limit - changes.len() as u32,
+                text: self.find.clone(),
+            };
+            let page = client.change_timeline(request).await?;
+            changes.extend(page.changes);
+            before = Some(page.next).filter(|next| *next > 0);
+        }
+        out.show(&json!({"changes": changes_json(&changes), "next": before}), |out| {
+            show_changes(out, &changes)?;
+            if let Some(before) = before {
+                eprintln!(
+                    "meridian: there may be older changes: add --before {before}, or --limit 0"
+                );
+            }
+            Ok(())
+        })
+    }
+}
+
 /// Shows the changes of an application (`APP`) or document (`APP/DOC`), or all changes if `of` is empty. `find`: words that they must
 /// contain.
-pub(super) async fn run(
+async fn run(
     client: &Client,
     out: &mut Out,
     of: &str,
@@ -56,12 +118,10 @@ pub(super) async fn run(
     let detailed = stream::iter(listed).map(|change| with_values(client, change));
     let mut changes: Vec<_> = detailed.buffered(AT_ONCE).try_collect().await?;
     // Programs get all edits of each change, because the line about the others is not one.
-    if !out.is_json() {
-        for change in &mut changes {
-            keep_edits_of(change, application, document);
-        }
-    }
     let json = json!({"changes": changes_json(&changes), "next": next});
+    for change in &mut changes {
+        keep_edits_of(change, application, document);
+    }
     out.show(&json, |out| {
         show_changes(out, &changes)?;
         if let Some(next) = next {
@@ -112,6 +172,19 @@ fn keep_edits_of(change: &mut api::DoneChange, application: &str, document: &str
     let before = change.items.len();
     change.items.retain(is_selected);
     let others = before - change.items.len();
+    if let Some(description) = &mut change.description {
+        description.statements.retain(|one| {
+            let own = match one.subject.as_str() {
+                "flag" | "rule" | "rollout" | "segment" => flags::DOCUMENT,
+                "value" | "document" => &one.name,
+                _ => return others == 0,
+            };
+            ["", application].contains(&&*one.application) && ["", own].contains(&document)
+        });
+        if others > 0 {
+            description.omitted = others as u64;
+        }
+    }
     if others > 0 {
         let s = if others == 1 { "" } else { "s" };
         change.items.push(api::ChangeItem {

@@ -2,6 +2,7 @@
 
 mod arguments;
 mod commands;
+pub(crate) mod description;
 mod edits;
 pub(crate) mod effect;
 mod env_file;
@@ -32,12 +33,13 @@ pub(super) use self::commands::{
     set_json_content,
 };
 pub(super) use self::plan::{
-    effective_document_name, effects, hash_of, plan, plan_json, remarks_json, violation, violations,
+    effective_document_name, effects, hash_of, needs, plan, plan_json, remarks_json, violation,
+    violations,
 };
 pub(super) use self::secret_files::SecretFiles;
 pub(super) use self::show::{
-    changes_json, difference_json, differences, layer, show_changes, submit_change, submit_edits,
-    submit_files, time,
+    changes_json, difference_json, differences, items, layer, show_changes, submit_change,
+    submit_edits, submit_files, time,
 };
 pub(super) use self::source::Sources;
 
@@ -162,20 +164,7 @@ enum Verb {
         to: Option<String>,
     },
     /// Show applied changes with their author, reason and values
-    History {
-        /// Show only changes of this APPLICATION or APPLICATION/DOCUMENT
-        #[arg(value_name = "APPLICATION[/DOCUMENT]", default_value = "")]
-        of: String,
-        /// Maximum number of changes to show; 0 is no limit
-        #[arg(long, default_value_t = 50)]
-        limit: u32,
-        /// Show only changes before this revision, to continue a list
-        #[arg(long, value_name = "REVISION", default_value_t = 0, hide_default_value = true)]
-        before: i64,
-        /// Show only changes with all of these words: people, reasons, tickets, documents, environments
-        #[arg(long, value_name = "WORDS", default_value = "", hide_default_value = true)]
-        find: String,
-    },
+    History(history::HistoryArgs),
     /// Copy a document to another name, or its layer to another environment
     Copy(Named),
     /// Rename a document, with its schemas and the references to it
@@ -259,9 +248,7 @@ impl Config {
                 let requests = query.compared(against.as_deref(), to.as_deref())?;
                 compare(client, out, requests).await?;
             }
-            Verb::History { of, limit, before, find } => {
-                history::run(client, out, of, find, *limit, *before).await?;
-            }
+            Verb::History(history) => history.run(client, out).await?,
             Verb::Copy(named) => named.run(client, out, "document", Operation::Copy).await?,
             Verb::Rename(named) => named.run(client, out, "document", Operation::Rename).await?,
             Verb::Rollback(rollback) => {

@@ -1,10 +1,13 @@
 //! Prints the plan of a change: edits, affected documents and instances, violations and missing approvals.
 
+use std::collections::BTreeMap;
+
 use meridian_client::config::api;
+use meridian_domain::config::rejection::count_of_approvals;
 use serde_json::{Value, json};
 
-use super::show::{difference_json, differences, items_json, time};
-use super::{effect, excerpt, on_call};
+use super::show::{difference_json, differences, items, items_json, time};
+use super::{description, effect, excerpt, on_call};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 use crate::person;
@@ -14,17 +17,17 @@ pub(crate) fn plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), 
     out.show(&plan_json(plan), |out| {
         if plan.items.is_empty() {
             out.line("no changes")?;
+        } else if plan.description.is_some() {
+            description::print(out, plan.description.as_ref())?;
+            out.aside("")?;
         }
-        for item in &plan.items {
-            out.line(plain(&item.what))?;
-            differences(out, &item.differences)?;
-        }
+        items(out, &plan.items)?;
         effects(out, plan)?;
         rest_of_plan(out, plan)
     })
 }
 
-/// Prints what environments get: documents, secrets, and where the change does not arrive.
+/// Prints what environments get: documents, and where the change does not arrive.
 pub(crate) fn effects(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Failure> {
     let affected = plan.effects.len() as u64 + plan.effects_hidden;
     if affected > 0 {
@@ -41,7 +44,6 @@ pub(crate) fn effects(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(
     if plan.effects_hidden > 0 {
         out.line(format!("and {} that you may not read", plan.effects_hidden))?;
     }
-    effect::secrets(out, &plan.secrets)?;
     for note in effect::notes(plan) {
         out.line(out.colour(&plain(&format!("note: {note}")), false))?;
     }
@@ -60,8 +62,8 @@ fn rest_of_plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Fai
         out.line(out.colour(&plain(&line), false))?;
     }
     violations(out, &plan.violations)?;
-    for need in &plan.needs {
-        out.line(plain(&format!("needs {need}")))?;
+    for line in needs(plan) {
+        out.line(line)?;
     }
     for moved in &plan.moved {
         let line = format!("changed since the proposal: {moved}");
@@ -106,6 +108,21 @@ fn rest_of_plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Fai
         _ => {}
     }
     Ok(out.line(format!("change {} hash {}", plan.id, hash_of(plan)))?)
+}
+
+/// The conditions of a change. One approval counts for all environments, so those with the same numbers share a line.
+pub(crate) fn needs(plan: &api::PlanChangeResponse) -> Vec<String> {
+    let mut protected: BTreeMap<(u32, u32), Vec<&str>> = BTreeMap::new();
+    for one in plan.environments.iter().filter(|one| one.approvals_needed > 0) {
+        protected.entry((one.approvals_needed, one.approvals_given)).or_default().push(&one.name);
+    }
+    let approvals = protected.iter().map(|((needed, given), names)| {
+        let (needed, s) = (count_of_approvals(*needed), if names.len() == 1 { "" } else { "s" });
+        format!("{needed} by others for environment{s} {}, has {given}", names.join(", "))
+    });
+    let is_other = |need: &&String| protected.is_empty() || !need.contains(" by others for ");
+    let all = approvals.chain(plan.needs.iter().filter(is_other).cloned());
+    all.map(|need| plain(&format!("needs {need}"))).collect()
 }
 
 /// The hash that includes the effect, if the member knows one.
@@ -357,6 +374,7 @@ pub(crate) fn plan_json(plan: &api::PlanChangeResponse) -> Value {
     let mut shown = json!({
         "id": plan.id,
         "hash": plan.hash,
+        "description": description::as_json(plan.description.as_ref()),
         "items": items_json(&plan.items),
         "effects": effects.collect::<Vec<_>>(),
         "effects_hidden": plan.effects_hidden,

@@ -5,7 +5,7 @@ use meridian_client::config::api;
 use serde_json::{Value, json};
 
 use super::arguments::{ChangeMode, ChangeOptions};
-use super::effect;
+use super::description;
 use super::plan::plan;
 use super::replacement::{self, Replacement};
 use super::source::Sources;
@@ -144,20 +144,22 @@ fn difference_lines(difference: &api::ChangeDifference) -> Vec<(String, bool)> {
     lines
 }
 
-/// The edits of a change with their values, for a table cell of at most `lines_max` lines.
-fn edits_cell(items: &[api::ChangeItem], lines_max: usize) -> String {
-    let mut lines = vec![];
-    for item in items {
-        lines.push(plain(&item.what));
-        lines.extend(item.differences.iter().flat_map(difference_lines).map(|(line, _)| line));
-    }
-    if lines.len() > lines_max {
-        let kept = lines_max.saturating_sub(1);
-        let more = lines.len() - kept;
-        lines.truncate(kept);
-        lines.push(format!("and {more} more lines: see `meridian change show`"));
-    }
+/// What a change has done, for a table cell. Members of earlier versions only name its rows.
+fn effect_cell(change: &api::DoneChange, lines_max: usize) -> String {
+    let lines = match &change.description {
+        Some(described) => description::sentences(Some(described), lines_max),
+        None => change.items.iter().take(lines_max).map(|item| plain(&item.what)).collect(),
+    };
     lines.join("\n")
+}
+
+/// Prints the edits of a change with all their values.
+pub(crate) fn items(out: &mut Out, all: &[api::ChangeItem]) -> Result<(), Failure> {
+    for item in all {
+        out.line(plain(&item.what))?;
+        differences(out, &item.differences)?;
+    }
+    Ok(())
 }
 
 pub(crate) fn difference_json(difference: &api::ChangeDifference) -> Value {
@@ -208,6 +210,7 @@ pub(crate) fn changes_json(all: &[api::DoneChange]) -> Vec<Value> {
             "exception": Some(&change.exception).filter(|name| !name.is_empty()),
             "review": change.review.as_ref().map(|review| json!({"who": review.who, "at": time(review.unix_ms), "text": review.text})),
             "items": items_json(&change.items),
+            "description": description::as_json(change.description.as_ref()),
         })
     });
     each.collect()
@@ -220,7 +223,7 @@ fn exception(change: &api::DoneChange) -> String {
     }
     let name = if change.exception.is_empty() { "break-glass" } else { &change.exception };
     let review = change.review.as_ref().map(|review| format!("; reviewed by {}", review.who_name));
-    format!(" [{name}: {}{}]", change.bypassed.join(", "), review.unwrap_or_default())
+    format!(" [{name}: bypassed {}{}]", change.bypassed.join(", "), review.unwrap_or_default())
 }
 
 /// Prints applied changes. In a table with several changes, each has at most `LINES_MAX` lines.
@@ -246,7 +249,7 @@ pub(crate) fn show_changes(out: &mut Out, all: &[api::DoneChange]) -> Result<(),
                 change.id.clone(),
                 time(change.unix_ms),
                 person::shown(&change.author_name, &change.author),
-                edits_cell(&change.items, lines_max),
+                effect_cell(change, lines_max),
                 reason,
             ]
         });
@@ -319,8 +322,8 @@ async fn submit(
     let edits =
         set.edits.iter().filter(|edit| !edit.edit.as_ref().is_some_and(is_property)).count();
     let replacement = replacement::of(&set);
-    let (mut lost, mut notes) = (vec![], vec![]);
-    let (mut shown, line, warnings) = match mode {
+    let mut lost = vec![];
+    let (mut shown, line, warnings, described) = match mode {
         ChangeMode::DryRun => return dry_run(client, out, set, sources).await,
         ChangeMode::Propose => {
             let request = api::ProposeChangeRequest { change: Some(set) };
@@ -329,15 +332,12 @@ async fn submit(
                 json!({"id": proposed.id, "hash": proposed.hash, "edits": edits}),
                 format!("change {} is waiting, hash {}", proposed.id, proposed.hash),
                 proposed.warnings,
+                proposed.description,
             )
         }
         ChangeMode::Commit => {
-            let has_values = effect::has_values(&set);
             let request = api::CommitChangeRequest { change: Some(set) };
             let committed = client.change_commit(request).await?;
-            if !committed.unchanged && has_values {
-                notes = effect::notes_of_applied(client, &committed.id).await;
-            }
             let revision = committed.revision;
             let line = if committed.unchanged {
                 format!(
@@ -351,7 +351,7 @@ async fn submit(
             }
             let shown = json!({"id": committed.id, "revision": revision, "edits": edits,
                 "unchanged": committed.unchanged});
-            (shown, line, committed.warnings)
+            (shown, line, committed.warnings, committed.description)
         }
     };
     for warning in &warnings {
@@ -360,7 +360,8 @@ async fn submit(
     let more = [
         ("warnings", json!(warnings)),
         ("items", json!(items_json(&lost))),
-        ("notes", json!(notes)),
+        ("notes", json!(description::notes(described.as_ref()))),
+        ("description", description::as_json(described.as_ref())),
     ];
     let more = more.into_iter().filter(|(_, list)| *list != json!([]));
     if let Some(object) = shown.as_object_mut() {
@@ -368,12 +369,10 @@ async fn submit(
     }
     out.show(&shown, |out| {
         out.line(line)?;
-        for item in &lost {
-            out.line(&item.what)?;
-            differences(out, &item.differences)?;
-        }
-        for note in &notes {
-            eprintln!("meridian: {}", plain(note));
+        items(out, &lost)?;
+        match mode {
+            ChangeMode::Propose => description::report_planned(described.as_ref()),
+            _ => description::report(described.as_ref()),
         }
         Ok(())
     })

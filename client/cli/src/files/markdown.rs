@@ -8,12 +8,12 @@ use std::rc::Rc;
 
 use meridian_client::config::api;
 
-use crate::config::{differences, effects, violations};
+use crate::config::{description, differences, effects, needs, violations};
 use crate::failure::Failure;
 use crate::out::{Out, OutputFormat, plain};
 
 /// The maximum size of the differences, and of each other block, in bytes. A comment on GitHub has at most 65,536 characters.
-const DIFFERENCES_BYTES_MAX: usize = 45_000;
+const DIFFERENCES_BYTES_MAX: usize = 40_000;
 const BLOCK_BYTES_MAX: usize = 5_000;
 
 /// The comment. Its first line lets a job find it again.
@@ -34,12 +34,15 @@ pub(super) fn comment(
         (count, _) => format!("rejected, {}", counted(count, "violation")),
     };
     let mut text = format!("<!-- meridian plan {owner} -->\n### Meridian: {title}\n");
-    let needs = plan.needs.iter().map(|need| plain(&format!("needs {need}")) + "\n");
+    let needs = needs(plan).join("\n");
+    let described =
+        description::of_plan(plan.description.as_ref().filter(|_| !plan.items.is_empty()));
     let kept: String = kept.iter().map(|line| plain(line) + "\n").collect();
     for (heading, lines, limit) in [
         ("Violations", printed(|out| violations(out, &plan.violations))?, BLOCK_BYTES_MAX),
-        ("Conditions", needs.collect(), BLOCK_BYTES_MAX),
-        ("Effect", printed(|out| effect(out, plan))?, DIFFERENCES_BYTES_MAX),
+        ("Effect", described.join("\n"), BLOCK_BYTES_MAX),
+        ("Conditions", needs, BLOCK_BYTES_MAX),
+        ("Details", printed(|out| effect(out, plan))?, DIFFERENCES_BYTES_MAX),
         ("Edits of the store that stay", kept, BLOCK_BYTES_MAX),
     ] {
         if !lines.trim().is_empty() {

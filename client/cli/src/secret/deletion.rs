@@ -1,9 +1,11 @@
 //! `meridian secret delete` and `restore`.
 
+use meridian_client::secret::SecretWrite;
 use meridian_client::{Client, DeletedSecret};
 use serde_json::{Value, json};
 
 use super::Name;
+use crate::config::description;
 use crate::confirmation::{confirm, confirm_undoable};
 use crate::failure::Failure;
 use crate::guard::DirectOptions;
@@ -46,7 +48,8 @@ pub(super) async fn delete(
         }
         confirm_undoable(&what)?;
     }
-    let revision = guard.client(client).await?.secret_delete(&full).await?;
+    let written =
+        guard.client(client).await?.secret_write(SecretWrite::Delete(full.clone())).await?;
     if guard.show_proposal(client, out).await? {
         return Ok(());
     }
@@ -54,12 +57,9 @@ pub(super) async fn delete(
     let deleted = client.secrets_deleted(application).await.unwrap_or_default();
     let until = deleted.into_iter().find(|deleted| deleted.name == full);
     let until = until.map(|deleted| rfc3339(deleted.until));
-    let json = json!({"revision": revision, "restorable_until": until});
-    out.show(&json, |out| {
-        out.line(format!("{full} deleted"))?;
-        if let Some(replaced) = replaced {
-            eprintln!("meridian: {replaced}");
-        }
+    let json = json!({"revision": written.revision, "restorable_until": until});
+    description::done(out, json, &format!("{full} deleted"), written.description.as_ref())?;
+    out.notes(|_| {
         if let Some(until) = until {
             let arguments = name.arguments();
             eprintln!(
@@ -82,11 +82,13 @@ pub(super) async fn destroy(
     if !yes && !guard.proposes() {
         confirm(&format!("this deletes all values of the secret {full}"), &full)?;
     }
-    let revision = guard.client(client).await?.secret_destroy(&full).await?;
+    let written =
+        guard.client(client).await?.secret_write(SecretWrite::Destroy(full.clone())).await?;
     if guard.show_proposal(client, out).await? {
         return Ok(());
     }
-    out.done(&json!({"revision": revision}), format!("{full} deleted for good"))
+    let json = json!({"revision": written.revision});
+    description::done(out, json, &format!("{full} deleted for good"), written.description.as_ref())
 }
 
 pub(super) async fn restore(
@@ -96,7 +98,8 @@ pub(super) async fn restore(
     guard: &DirectOptions,
 ) -> Result<(), Failure> {
     let full = name.full();
-    let restored = guard.client(client).await?.secret_undelete(&full).await?;
+    let restored =
+        guard.client(client).await?.secret_write(SecretWrite::Undelete(full.clone())).await?;
     if guard.show_proposal(client, out).await? {
         return Ok(());
     }
@@ -107,7 +110,7 @@ pub(super) async fn restore(
     } else {
         format!("{full}: restored, version {version} is current")
     };
-    out.done(&json, text)
+    description::done(out, json, &text, restored.description.as_ref())
 }
 
 pub(super) fn show_list(out: &mut Out, secrets: &[DeletedSecret]) -> Result<(), Failure> {

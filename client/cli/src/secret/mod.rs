@@ -13,14 +13,14 @@ use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::config::api::ListApplicationsRequest;
 use meridian_client::secret::{
-    PutSecretRequest, Replacement, Secret, SecretDescription, SecretMask, SecretValue,
-    SecretWritten,
+    PutSecretRequest, Replacement, Secret, SecretDescription, SecretMask, SecretValue, SecretWrite,
 };
 use serde_json::{Map, Value, json};
 
 use self::import::SecretImport;
 use self::keys::KeyVerb;
 use self::tokens::{GivenTokens, Kind};
+use crate::config::description;
 use crate::config::secret_value::{read_exact_value, read_value};
 use crate::config::transfer::{Named, Operation};
 use crate::failure::Failure;
@@ -364,19 +364,18 @@ async fn replace(
     guard: &DirectOptions,
     how: Replacement,
 ) -> Result<u32, Failure> {
-    let (written, environments) = guard.client(client).await?.secret_replace(how).await?;
+    let written = guard.client(client).await?.secret_write(SecretWrite::Replace(how)).await?;
     if guard.show_proposal(client, out).await? {
         return Ok(0);
     }
-    let (SecretWritten { version, revision }, name) = (written, name.full());
-    let json = json!({"name": name, "version": version, "revision": revision, "environments": environments});
-    out.show(&json, |out| {
-        out.line(format!("{name}: version {version} is current"))?;
-        if !environments.is_empty() {
-            eprintln!("meridian: these environments get it now: {}", environments.join(", "));
-        }
-        Ok(())
-    })?;
+    let (version, name) = (written.version, name.full());
+    let json = json!({"name": name, "version": version, "revision": written.revision, "environments": written.environments});
+    description::done(
+        out,
+        json,
+        &format!("{name}: version {version} is current"),
+        written.description.as_ref(),
+    )?;
     Ok(version)
 }
 

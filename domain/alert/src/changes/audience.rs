@@ -4,14 +4,17 @@
 //! several of them name gets one message. It has values only while the authors of `changes` may read them, so that following a
 //! document is no way to read it.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use meridian_configuration::change::impact::Effect;
-use meridian_configuration::change::{reauthorization, summary};
+use meridian_configuration::change::description::{Detail, Selection};
+use meridian_configuration::change::impact::{Effect, Impact};
+use meridian_configuration::change::reauthorization;
+use meridian_configuration::change::recent_activity::NewsEffect;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Place;
 use meridian_configuration::name::{Application, Environment};
-use meridian_configuration::paths::{effective_path, layer_of_path, path, secret_of_path};
+use meridian_configuration::paths::{application_of, effective_path, path};
 use meridian_configuration::reader::RowReader;
 use meridian_configuration::resolve::Resolver;
 use meridian_configuration::row::WriteStamp;
@@ -30,10 +33,10 @@ use crate::notification::{Delivery, Event, Notification};
 
 /// The maximum number of receivers of one event, so that their messages fit into one transaction.
 const RECEIVERS_MAX: usize = 100;
-/// The maximum number of differences in a message, and of the environments in its title.
+/// The maximum number of sentences in a message, and of the environments in its title.
 const LINES_MAX: usize = 10;
-/// The maximum number of effective documents that are compared for one message.
-const EFFECTS_MAX: usize = 50;
+/// The maximum number of documents whose values a message can have.
+const DOCUMENTS_MAX: usize = 50;
 /// The maximum length of a line, in characters.
 const LINE_CHARS_MAX: usize = 240;
 
@@ -63,19 +66,26 @@ struct Followed<'d> {
     environments: BTreeSet<Environment>,
     /// Each with the authors of the list that follows it.
     parts: BTreeMap<Part, &'d [WriteStamp]>,
+    /// Whether it would also follow the next such event.
+    continues: bool,
 }
 
-/// The notifications about an event, without their times.
+/// The notifications about an event. `earlier` are the documents before it, if it has changed them.
 pub(super) fn messages(
     view: &dyn View,
     documents: &Documents,
+    earlier: Option<&Documents>,
     occurrence: &Occurrence,
     now_ms: u64,
 ) -> Result<Vec<Notification>, Rejection> {
     let reader = RowReader::of(view);
     let resolver = Resolver::new(&reader);
     let mut all: BTreeMap<(&str, &str), Followed<'_>> = BTreeMap::new();
-    for concern in concerns(occurrence) {
+    let concerns = concerns(&occurrence.effect);
+    let sides = [(documents, true)].into_iter().chain(earlier.map(|earlier| (earlier, false)));
+    for ((documents, continues), concern) in
+        sides.flat_map(|side| concerns.iter().map(move |it| (side, it)))
+    {
         // The event may be the removal of the environment.
         let lineage = resolver.lineage(concern.environment.as_ref());
         let lineage = lineage.unwrap_or_else(|_| concern.environment.iter().cloned().collect());
@@ -96,9 +106,10 @@ pub(super) fn messages(
                         receiver,
                         environments: BTreeSet::new(),
                         parts: BTreeMap::new(),
+                        continues,
                     });
                 followed.environments.extend(concern.environment.clone());
-                followed.parts.insert(concern.part, &own.subscribers);
+                followed.parts.entry(concern.part).or_insert(&own.subscribers);
             }
         }
     }
@@ -106,7 +117,9 @@ pub(super) fn messages(
     each.map(|followed| followed.notification(&reader, occurrence, now_ms)).collect()
 }
 
-fn concerns(Occurrence { rows, impact, .. }: &Occurrence) -> Vec<Concern> {
+fn concerns(NewsEffect { rows, impact, .. }: &NewsEffect) -> Vec<Concern> {
+    let unknown = Impact::default();
+    let impact = impact.as_ref().unwrap_or(&unknown);
     let mut found = vec![];
     let mut add = |part, application: Option<&Application>, environment: Option<&Environment>| {
         let (application, environment) = (application.cloned(), environment.cloned());
@@ -142,19 +155,6 @@ fn concerns(Occurrence { rows, impact, .. }: &Occurrence) -> Vec<Concern> {
     found
 }
 
-fn application_of(key: &Key) -> Option<Application> {
-    match key {
-        Key::Content(layer) | Key::Binding(layer) => layer.application.clone(),
-        Key::Application(name) => Some(name.clone()),
-        Key::Secret(name) => Some(name.application.clone()),
-        Key::Setting { path, .. } => match secret_of_path(path) {
-            Some(name) => Some(name.application),
-            None => layer_of_path(path)?.application,
-        },
-        _ => None,
-    }
-}
-
 /// The documents that one application, or each, has in the first environment of a lineage.
 fn scopes<'d>(
     documents: &'d Documents,
@@ -175,25 +175,6 @@ fn scopes<'d>(
     applications.into_iter().filter_map(nearest).collect()
 }
 
-/// Lines, each with the environments for which it holds.
-#[derive(Default)]
-struct Lines {
-    all: Vec<(String, BTreeSet<Environment>)>,
-    is_incomplete: bool,
-}
-
-impl Lines {
-    fn add(&mut self, text: String, environment: Option<&Environment>) {
-        if let Some((_, environments)) = self.all.iter_mut().find(|(known, _)| *known == text) {
-            environments.extend(environment.cloned());
-        } else if self.all.len() < LINES_MAX {
-            self.all.push((text, environment.cloned().into_iter().collect()));
-        } else {
-            self.is_incomplete = true;
-        }
-    }
-}
-
 impl Followed<'_> {
     fn notification(
         &self,
@@ -202,8 +183,11 @@ impl Followed<'_> {
         now_ms: u64,
     ) -> Result<Notification, Rejection> {
         let Receiver { name, endpoint, to, credential, .. } = self.receiver;
-        let mut lines = self.differences(reader, occurrence, now_ms)?;
+        let mut lines = self.sentences(reader, &occurrence.effect, now_ms)?;
         lines.extend(occurrence.message.lines.iter().take(LINES_MAX).map(ToString::to_string));
+        lines.extend(
+            (!self.continues).then(|| "this channel no longer follows such changes".into()),
+        );
         let environments = self.environments.iter().take(LINES_MAX);
         let message = ChangeMessage {
             environments: environments.map(|name| name.as_str().into()).collect(),
@@ -223,70 +207,56 @@ impl Followed<'_> {
             credential: credential.clone(),
             alerts: vec![],
             omitted: 0,
-            created_ms: 0,
+            created_ms: occurrence.at_ms,
             delivery: Delivery::default(),
             change: Some(message),
         })
     }
 
-    fn differences(
+    /// The description of the parts that the receiver follows.
+    fn sentences(
         &self,
         reader: &RowReader<'_>,
-        Occurrence { rows, impact, has_references, approvals, .. }: &Occurrence,
+        effect: &NewsEffect,
         now_ms: u64,
     ) -> Result<Vec<String>, Rejection> {
-        let (mut lines, mut documents) = (Lines::default(), BTreeSet::new());
-        let has_effects = self.parts.keys().any(|part| !matches!(part, Part::Row(_)));
-        for (examined, (part, authors)) in self.parts.iter().enumerate() {
+        let NewsEffect { rows, items, impact, .. } = effect;
+        let (mut keys, mut secrets, mut documents) = (BTreeSet::new(), vec![], vec![]);
+        let mut details = BTreeMap::new();
+        for (part, authors) in &self.parts {
             match *part {
-                Part::Effect(at) => {
-                    let Some(effect) = impact.effects.get(at) else { continue };
-                    documents.insert((&effect.application, &effect.document));
-                    lines.is_incomplete |= examined >= EFFECTS_MAX;
-                    if examined < EFFECTS_MAX {
-                        let shows_values =
-                            !has_references && may_read(reader.view(), authors, effect, now_ms)?;
-                        let (own, count) = summary::lines(reader, effect, shows_values, LINES_MAX)?;
-                        lines.is_incomplete |= count > own.len();
-                        for line in own {
-                            let text = format!("{}/{} {line}", effect.application, effect.document);
-                            lines.add(text, effect.target.environment.as_ref());
-                        }
-                    }
-                }
+                Part::Row(at) => keys.extend(rows.get(at)),
                 Part::Secret(at) => {
-                    let Some(secret) = impact.secrets.get(at) else { continue };
-                    let after =
-                        secret.after.as_ref().map(|it| format!("version {}", it.version.number));
-                    let text = format!(
-                        "secret {}: {}",
-                        secret.name,
-                        after.as_deref().unwrap_or("no value")
-                    );
-                    lines.add(text, secret.environment.as_ref());
+                    secrets.extend(impact.as_ref().and_then(|it| it.secrets.get(at)));
                 }
-                Part::Row(at) => match rows.get(at) {
-                    Some(Key::Content(_) | Key::Secret(_)) if has_effects => {}
-                    Some(key @ Key::Environment(name)) => {
-                        let edit = approvals
-                            .get(name)
-                            .map(|(before, after)| format!(": approvals {before} -> {after}"));
-                        lines.add(format!("{key}{}", edit.unwrap_or_default()), None);
+                Part::Effect(at) => {
+                    let Some(effect) = impact.as_ref().and_then(|it| it.effects.get(at)) else {
+                        continue;
+                    };
+                    let name = (&effect.application, &effect.document);
+                    if details.len() < DOCUMENTS_MAX
+                        && let Entry::Vacant(entry) = details.entry(name)
+                    {
+                        entry.insert(Detail::of_published_document(reader, items, effect)?);
                     }
-                    Some(key) => lines.add(key.to_string(), None),
-                    None => {}
-                },
+                    documents.push(match details.get(&name) {
+                        Some(detail) if may_read(reader.view(), authors, effect, now_ms)? => {
+                            (effect, detail.clone())
+                        }
+                        _ => (effect, Detail::Paths),
+                    });
+                }
             }
         }
-        let each = lines.all.into_iter().map(|(text, environments)| {
-            let names: Vec<&str> = environments.iter().map(Environment::as_str).collect();
-            if names.is_empty() { text } else { format!("{text} in {}", names.join(", ")) }
+        if items.is_empty() {
+            return Ok(keys.iter().take(LINES_MAX).map(ToString::to_string).collect());
+        }
+        let rows = Selection::of_rows(items, |key| {
+            keys.contains(key).then(|| Detail::of_published_row(key))
         });
-        let rest = match documents.len() {
-            0 | 1 => "and more, which the link shows".to_owned(),
-            count => format!("and more, in {count} documents altogether, which the link shows"),
-        };
-        Ok(each.chain(lines.is_incomplete.then_some(rest)).collect())
+        Ok(Selection { secrets, documents, impact: impact.as_ref(), ..rows }
+            .describe()
+            .sentences(LINES_MAX))
     }
 }
 

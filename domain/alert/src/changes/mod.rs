@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The leader stores the messages in one transaction with the revision that they reach. So a new leader neither omits an event nor
-//! announces it under another id.
+//! announces it under another id. An event goes to those who follow just before or just after it, so nobody can silence a channel unheard.
 
 mod audience;
 mod occurrence;
@@ -16,7 +16,8 @@ use std::sync::Arc;
 
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
-use meridian_configuration::change::recent_activity;
+use meridian_configuration::change::recent_activity::{self, News, Subject};
+use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
 use meridian_core::revision::Revision;
@@ -63,6 +64,8 @@ pub struct Messages {
     pub has_news: bool,
     /// Whether more has happened than fits into one step.
     pub has_more: bool,
+    /// Whether nobody follows what happens afterwards.
+    pub is_last: bool,
 }
 
 impl Read for ReadMessages {
@@ -77,33 +80,56 @@ impl Read for ReadMessages {
         if !self.documents.is_valid_for(view)? {
             return Ok(Messages { until: self.after, has_more: true, ..Messages::default() });
         }
-        let (all, until) = recent_activity::after(view, self.after, CHANGES_MAX)?;
+        let (mut all, until) = recent_activity::after(view, self.after, CHANGES_MAX)?;
         let ended = (self.rollouts)(view, self.after)?;
+        if view.cluster().level() >= level::WITHDRAWAL_MESSAGES {
+            let mut withdrawn = recent_activity::ended_waiting(view, [self.after, until], now_ms)?;
+            // A commit and the end of a rollout also remove a waiting change.
+            withdrawn.retain(|news| {
+                let mut others =
+                    all.iter().map(|it| it.revision).chain(ended.iter().map(|it| it.revision));
+                others.all(|other| other != news.revision)
+            });
+            all.extend(withdrawn);
+        }
         let revisions = all.iter().map(|it| it.revision).chain(ended.iter().map(|it| it.revision));
         let mut revisions: Vec<Revision> = revisions.filter(|at| *at <= until).collect();
         revisions.sort_unstable();
         revisions.dedup();
         let mut found = Messages { until, has_news: !revisions.is_empty(), ..Messages::default() };
         let is_recent = |at_ms: u64| at_ms.saturating_add(AGE_MS_MAX) > now_ms;
+        let is_current =
+            until == view.revision() && !all.iter().any(|it| edits(it, &self.documents));
+        let mut documents = match revisions.first() {
+            Some(first) if !is_current => Arc::new(KnownDocuments::at(view, first - 1)?),
+            _ => Arc::clone(&self.documents),
+        };
         for (done, revision) in revisions.into_iter().enumerate() {
             if found.notifications.len() >= MESSAGES_MAX || done >= 3 * CHANGES_MAX {
                 found.until = revision - 1;
                 break;
             }
+            let mut earlier = None;
+            if all.iter().any(|it| it.revision == revision && edits(it, &documents)) {
+                let next = Arc::new(KnownDocuments::at(view, revision)?);
+                earlier = Some(std::mem::replace(&mut documents, next));
+            }
+            let earlier = earlier.as_ref().map(|known| &known.documents);
             let news = all.iter().filter(|it| it.revision == revision && is_recent(it.at_ms));
             let ended = ended.iter().filter(|it| it.revision == revision && is_recent(it.at_ms));
             let news = news.map(|news| Occurrence::of_news(view, news, now_ms));
             for occurrence in news.chain(ended.map(Occurrence::of_rollout)) {
-                let documents = &self.documents.documents;
                 found.notifications.extend(audience::messages(
                     view,
-                    documents,
+                    &documents.documents,
+                    earlier,
                     &occurrence,
                     now_ms,
                 )?);
             }
         }
         found.has_more = found.until < view.revision();
+        found.is_last = !found.has_more && self.documents.documents.followed_since().is_none();
         Ok(found)
     }
 
@@ -112,15 +138,24 @@ impl Read for ReadMessages {
     }
 }
 
-/// The revision up to which the stored rows have all messages.
-pub fn announced(tables: &Tables) -> Revision {
-    tables.announced.get(ANNOUNCED).map_or(0, |row| row.revision)
+/// Whether an event can change who follows.
+fn edits(news: &News, documents: &KnownDocuments) -> bool {
+    let Subject::Applied(past) = &news.subject else { return false };
+    past.record.items.iter().any(|row| documents.depend_on(&row.key))
+}
+
+/// The revision up to which the stored rows have all messages; `None` if nobody followed then.
+pub fn announced(tables: &Tables) -> Option<Revision> {
+    tables.announced.get(ANNOUNCED).map(|row| row.revision)
 }
 
 /// Adds messages to the rows.
 pub fn announce(tables: &mut Tables, messages: Messages, now_ms: u64) {
-    // Notifications about one change are sent in the order of their times.
-    for (created_ms, mut notification) in (now_ms..).zip(messages.notifications) {
+    // Storing the revision is itself a write, so it is only done when a later leader needs it.
+    if !messages.has_news && !messages.is_last && announced(tables).is_some() {
+        return;
+    }
+    for mut notification in messages.notifications {
         let waiting = tables.notifications.iter().filter(|(_, other)| {
             other.endpoint == notification.endpoint && other.delivery.next_ms.is_some()
         });
@@ -129,8 +164,9 @@ pub fn announce(tables: &mut Tables, messages: Messages, now_ms: u64) {
         } else {
             notification.delivery.problem = "too many notifications wait for this endpoint".into();
         }
-        notification.created_ms = created_ms;
         tables.notifications.set(notification.id(), Some(notification));
     }
-    tables.announced.set(ANNOUNCED, Some(Announced { revision: messages.until }));
+    tables
+        .announced
+        .set(ANNOUNCED, (!messages.is_last).then_some(Announced { revision: messages.until }));
 }

@@ -1,16 +1,12 @@
 //! An event with everything that a message can say about it, before it is known who follows it.
 
-use std::collections::BTreeMap;
-
 use meridian_access::reach::Exception;
 use meridian_configuration::change::guard::is_kill_switch;
 use meridian_configuration::change::history::HistoryEntry;
-use meridian_configuration::change::impact::Impact;
 use meridian_configuration::change::recent_activity::{News, NewsEffect, Subject};
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Layer;
-use meridian_configuration::name::Environment;
 use meridian_core::actor;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
@@ -37,18 +33,14 @@ pub(super) struct Occurrence {
     pub message: ChangeMessage,
     /// The events under which it can be followed: a kill switch is also an applied change.
     pub events: Vec<ChangeEvent>,
-    pub rows: Vec<Key>,
-    pub impact: Impact,
-    /// See [`NewsEffect::has_references`].
-    pub has_references: bool,
-    /// See [`NewsEffect::approvals`].
-    pub approvals: BTreeMap<Environment, (u32, u32)>,
+    /// In milliseconds since 1970-01-01T00:00:00Z.
+    pub at_ms: u64,
+    pub effect: NewsEffect,
 }
 
 impl Occurrence {
     pub(super) fn of_news(view: &dyn View, news: &News, now_ms: u64) -> Self {
-        let NewsEffect { rows, impact, has_references, uncounted, approvals } =
-            news.effect(view, now_ms);
+        let effect = news.effect(view, now_ms);
         let id = news.change.to_string();
         let (mut change, mut link) = (id.clone(), format!("changes?waiting={id}"));
         let (events, why, lines) = match &news.subject {
@@ -60,23 +52,35 @@ impl Occurrence {
                 (
                     vec![ChangeEvent::Approved],
                     reason(&waiting.set),
-                    [vec![author], uncounted].concat(),
+                    [vec![author], effect.uncounted.clone()].concat(),
                 )
             }
             Subject::Declined(waiting, text) => {
                 let author = format!("proposed by {}", actor::name(&waiting.author));
                 (vec![ChangeEvent::Declined], text.to_string(), vec![author])
             }
+            // Those who were told that it waits must learn that it does not any more.
+            Subject::Withdrawn(waiting) => {
+                let end = format!(
+                    "proposed by {}; it will not take effect",
+                    actor::name(&waiting.author)
+                );
+                (
+                    vec![ChangeEvent::Withdrawn, ChangeEvent::Proposed],
+                    reason(&waiting.set),
+                    vec![end],
+                )
+            }
             Subject::Applied(past) => {
                 link = format!("changes?applied={id}");
                 let why = with_ticket(&past.record.reason, &past.record.ticket);
-                (events_of_record(news.exception(), &rows, &impact), why, decisions(past))
+                (events_of_record(news.exception(), &effect), why, decisions(past))
             }
             Subject::Secret(_) => {
-                if let Some(Key::Secret(name)) = rows.first() {
+                if let Some(Key::Secret(name)) = effect.rows.first() {
                     (change, link) = (name.to_string(), format!("secrets?name={name}"));
                 }
-                (vec![ChangeEvent::SecretReplaced], String::new(), vec![])
+                (vec![ChangeEvent::SecretReplaced, ChangeEvent::Applied], String::new(), vec![])
             }
         };
         let message = ChangeMessage {
@@ -89,7 +93,7 @@ impl Occurrence {
             lines: lines.into_iter().map(Into::into).collect(),
             link: link.into(),
         };
-        Self { message, events, rows, impact, has_references, approvals }
+        Self { message, events, at_ms: news.at_ms, effect }
     }
 
     pub(super) fn of_rollout(ended: &EndedRollout) -> Self {
@@ -104,28 +108,21 @@ impl Occurrence {
             link: format!("rollouts?change={}", ended.change).into(),
         };
         let rows = ended.documents.iter().cloned().map(Key::Content).collect();
-        Self {
-            events: vec![message.event],
-            message,
-            rows,
-            impact: Impact::default(),
-            has_references: false,
-            approvals: BTreeMap::new(),
-        }
+        let effect = NewsEffect { rows, ..NewsEffect::default() };
+        Self { events: vec![message.event], message, at_ms: ended.at_ms, effect }
     }
 }
 
 /// The events of an applied change, the most specific one first.
 fn events_of_record(
     exception: Option<Exception>,
-    rows: &[Key],
-    impact: &Impact,
+    NewsEffect { rows, impact, .. }: &NewsEffect,
 ) -> Vec<ChangeEvent> {
     let is_emergency = match exception {
         Some(Exception::SecretReplacement | Exception::ScheduledRotation)
             if rows.iter().all(|key| matches!(key, Key::Secret(_) | Key::Setting { .. })) =>
         {
-            return vec![ChangeEvent::SecretReplaced];
+            return vec![ChangeEvent::SecretReplaced, ChangeEvent::Applied];
         }
         // Reviewed files can come with secrets.
         None
@@ -140,7 +137,7 @@ fn events_of_record(
     let all = [
         (
             ChangeEvent::KillSwitch,
-            exception == Some(Exception::KillSwitch) || is_kill_switch(impact),
+            exception == Some(Exception::KillSwitch) || impact.as_ref().is_some_and(is_kill_switch),
         ),
         (ChangeEvent::Emergency, is_emergency),
         (ChangeEvent::Applied, true),
@@ -173,15 +170,21 @@ fn applied_by_itself(set: &ChangeSet) -> Vec<String> {
 fn decisions(past: &HistoryEntry) -> Vec<String> {
     let approvals = past.record.approvals.iter();
     let approved = approvals.map(|given| format!("approved by {}", actor::name(&given.approver)));
-    let used =
-        past.exception.as_ref().filter(|used| used.exception == Exception::ReviewedElsewhere);
-    let is_step =
-        past.exception.as_ref().is_some_and(|used| used.exception == Exception::ForecastScaling);
-    let others = match used.and_then(|used| used.review.as_ref()) {
-        Some(review) => Some(format!("reviewed as {}", review.text)),
-        None if is_step => Some("within the approved range of the forecast".into()),
-        None if past.record.bypassed.is_empty() => None,
-        None => Some(format!("bypassed: {}", past.record.bypassed.join("; "))),
+    let used = past.exception.as_ref();
+    let review = used.and_then(|used| used.review.as_ref());
+    let others = match (used.map(|used| used.exception), review) {
+        (Some(Exception::ReviewedElsewhere), Some(review)) => {
+            Some(format!("reviewed as {}", review.text))
+        }
+        (Some(Exception::ForecastScaling), _) => {
+            Some("within the approved range of the forecast".into())
+        }
+        (Some(Exception::ScheduledRotation), _) => Some("a scheduled rotation".into()),
+        (Some(Exception::SecretReplacement), _) => {
+            Some("replacing a secret needs no approval; it is reviewed afterwards".into())
+        }
+        _ if past.record.bypassed.is_empty() => None,
+        _ => Some(format!("bypassed: {}", past.record.bypassed.join("; "))),
     };
     approved.chain(others).collect()
 }

@@ -15,6 +15,7 @@ pub mod credential;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use meridian_alert_rules::Parsed;
 use meridian_configuration::authors::contributions;
 use meridian_configuration::binding::plain_json;
@@ -93,6 +94,18 @@ impl KnownDocuments {
         let reader = RowReader::of(view);
         let documents = Documents::read_rows(&reader, others, true)?;
         Ok(Self { documents, read_set: reader.read_set() })
+    }
+
+    /// The documents of an earlier revision.
+    pub(crate) fn at(view: &dyn View, revision: Revision) -> Result<Self, Rejection> {
+        let reader = RowReader::at(view, revision.max(view.compacted()).max(1));
+        let documents = Documents::read_rows(&reader, [], true)?;
+        Ok(Self { documents, read_set: reader.read_set() })
+    }
+
+    /// Whether a write of this row can change the documents.
+    pub(crate) fn depend_on(&self, key: &Bytes) -> bool {
+        self.read_set.contains(key)
     }
 
     /// Whether the documents are the same on another view.

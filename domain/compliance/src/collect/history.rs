@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use meridian_access::person;
 use meridian_access::principal::Principal;
 use meridian_access::reach::Exception;
+use meridian_configuration::change::description::{Detail, Selection};
 use meridian_configuration::change::guard::exception_uses::{self, ExceptionUse};
 use meridian_configuration::change::guard::only_adds_protection;
 use meridian_configuration::change::guard::scope;
@@ -36,7 +37,7 @@ use crate::scope::Move;
 
 /// The number of rows in one read.
 const BATCH: usize = 200;
-/// The number of edited things that a change names.
+/// The number of sentences about a change.
 const OBJECTS_MAX: usize = 5;
 /// The control whose attestations count as reviews.
 const REVIEWS: u8 = 46;
@@ -235,12 +236,8 @@ impl Search<'_, '_> {
                 approvers.push(&approval.approver);
             }
         }
-        let mut objects: Vec<Box<str>> =
-            keys.iter().take(OBJECTS_MAX).map(|key| shown(&key.to_string())).collect();
-        objects.extend(
-            (keys.len() > OBJECTS_MAX)
-                .then(|| format!("and {} more", keys.len() - OBJECTS_MAX).into()),
-        );
+        let rows = Selection::of_rows(&record.items, |key| Some(Detail::of_published_row(key)));
+        let objects = rows.describe().sentences(OBJECTS_MAX).iter().map(|it| shown(it)).collect();
         let exception = match record.bypassed.as_slice() {
             [] => None,
             _ => Some(self.used_exception(id, at_ms, record, environments.union(&possible))?),

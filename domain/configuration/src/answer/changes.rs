@@ -1,7 +1,7 @@
 //! The reads of changes: previews, waiting changes and history.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_access::decide::is_allowed;
 use meridian_access::person;
@@ -15,15 +15,15 @@ use meridian_core::view::View;
 use meridian_core::{level, limits};
 
 use super::only;
+use crate::change::description::{EffectDescription, Selection};
 use crate::change::guard::{approvals, exception_uses};
 use crate::change::history::{self, ChangedRow, HistoryEntry};
 use crate::change::plan::{self, dry_run, read_waiting_row};
 use crate::change::problems::problems;
 use crate::change::set::ChangeSet;
 use crate::change::{WaitingChange, past_impact, permissions, protection, waiting};
-use crate::key::{Key, RowKind};
-use crate::layer::Target;
-use crate::name::{Application, ChangeId, Document, Environment};
+use crate::key::{self, Key, RowKind};
+use crate::name::{Application, ChangeId, Document};
 use crate::paths::any_key;
 use crate::query::{self, ChangePreview};
 use crate::reader::{RowReader, Rows as _};
@@ -45,7 +45,7 @@ impl Read for query::DryRun {
 
     fn answer(&self, call: Call<'_>) -> Result<ChangePreview, Rejection> {
         let dry = dry_run(call, &self.set)?;
-        preview(Visibility::of(call.principal), &self.set, dry)
+        preview(call.view, Visibility::of(call.principal), &self.set, dry)
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {
@@ -86,7 +86,7 @@ impl Read for query::Waiting {
         problems.retain(|problem| !conflicts.iter().any(|conflict| conflict.ends_with(problem)));
         let (set, visibility) = (&waiting.set, reviewer(view, principal, &waiting.author)?);
         let effect_hash = approvals::effect_hash(set, &dry.impact, &dry.restrictions, visibility);
-        let mut preview = preview(visibility, set, dry)?;
+        let mut preview = preview(view, visibility, set, dry)?;
         if view.cluster().level() >= level::EFFECT_HASHES {
             preview.hash.clone_from(&effect_hash);
         }
@@ -303,7 +303,56 @@ impl Read for query::AppliedChange {
     }
 }
 
-fn with_exception(view: &dyn View, mut past: HistoryEntry) -> Result<HistoryEntry, Rejection> {
+impl Read for query::DescribedChange {
+    type Answer = (HistoryEntry, EffectDescription);
+
+    fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
+        self.0.required_permissions(view, caller)
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
+        let past = self.0.answer(call)?;
+        let visibility = reviewer(call.view, call.principal, &past.record.author)?;
+        // The history has only values of layers that the caller may read. An effect also has those that an edit has overridden.
+        let shows_effect = reads_all_layers(call.view, visibility, &past.record.items)?;
+        let impact = shows_effect.then(|| past_impact::if_small(call.view, &past)).flatten();
+        let description =
+            Selection::visible(&past.record.items, impact.as_ref(), visibility).describe();
+        Ok((past, description))
+    }
+
+    fn takes_turn(&self, _: &dyn View) -> bool {
+        true
+    }
+}
+
+/// Whether the caller may read every layer of the edited documents.
+fn reads_all_layers(
+    view: &dyn View,
+    visibility: Visibility<'_>,
+    rows: &[ChangedRow],
+) -> Result<bool, Rejection> {
+    let (reader, mut prefixes) = (RowReader::of(view), BTreeSet::new());
+    for row in rows {
+        if let Some(Key::Content(layer)) = Key::decode(&row.key) {
+            prefixes.extend(
+                [None, layer.application.as_ref()].map(|it| key::layers(it, &layer.document)),
+            );
+        }
+    }
+    for prefix in prefixes {
+        let layers = reader.peek(&prefix, false)?;
+        if layers.iter().any(|(key, _)| visibility.row_disclosure(key) != Disclosure::Full) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+pub(super) fn with_exception(
+    view: &dyn View,
+    mut past: HistoryEntry,
+) -> Result<HistoryEntry, Rejection> {
     if !past.record.bypassed.is_empty() {
         past.exception = exception_uses::find(&RowReader::of(view), &past.change, past.at_ms)?;
     }
@@ -324,7 +373,7 @@ impl Read for query::AppliedEffect {
         let visibility = reviewer(call.view, call.principal, &past.record.author)?;
         let history::Record { reason, ticket, items, .. } = past.record;
         let set = ChangeSet { reason, ticket, ..ChangeSet::new(past.change, vec![]) };
-        preview(visibility, &set, plan::DryRun::of_applied(items, impact))
+        preview(call.view, visibility, &set, plan::DryRun::of_applied(items, impact))
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {
@@ -347,28 +396,19 @@ fn reviewer<'p>(
 
 /// The part of a dry run that the caller may see.
 fn preview(
+    view: &dyn View,
     visibility: Visibility<'_>,
     set: &ChangeSet,
     mut dry: plan::DryRun,
 ) -> Result<ChangePreview, Rejection> {
+    let selection = Selection::visible(&dry.items, Some(&dry.impact), visibility);
+    let description = selection.describe_for_author(view, visibility, &set.edits);
     dry.impact.secrets.retain(|secret| {
         let key = Key::Secret(secret.name.at(secret.environment.clone()));
         visibility.row_disclosure(&key) != Disclosure::Hidden
     });
     dry.environments.retain(|it| it.needed > 0 || it.is_frozen || visibility.environment(&it.name));
-    let mut notes = vec![];
-    for (note, environments) in dry.impact.notes.all {
-        let shown = |environment: &Option<Environment>| {
-            let target = Target { environment: environment.clone(), ..Target::default() };
-            visibility.effective(&note.application, &note.document, &target)
-        };
-        let visible = environments.into_iter().filter(|name| shown(name) != Disclosure::Hidden);
-        let visible: Vec<_> = visible.collect();
-        let shows_values = visible.iter().all(|name| shown(name) == Disclosure::Full);
-        if !visible.is_empty() {
-            notes.push((note, visible, shows_values));
-        }
-    }
+    let notes = dry.impact.notes.visible(visibility);
     let mut items_shown = vec![];
     for item in &dry.items {
         let key = Key::decode(&item.key).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
@@ -379,6 +419,7 @@ fn preview(
         .map(|effect| visibility.effective(&effect.application, &effect.document, &effect.target));
     let effects_shown: Vec<Disclosure> = shown.collect();
     Ok(ChangePreview {
+        description,
         effects_shown,
         items_shown,
         set: set.clone(),
@@ -408,7 +449,7 @@ fn is_by_another(view: &dyn View, author: &str, caller: &Caller) -> Result<bool,
 }
 
 /// What a search of the history finds, in lower case: names, people and reasons, but no values.
-fn searched_text(past: &HistoryEntry) -> String {
+pub(super) fn searched_text(past: &HistoryEntry) -> String {
     let record = &past.record;
     let mut text = past.change.to_string();
     for part in [&record.author, &record.applied_by, &record.reason, &record.ticket] {

@@ -4,6 +4,7 @@
 //! reads of documents; the others have modules of their own.
 
 mod changes;
+mod descriptions;
 mod documents;
 mod exceptions;
 mod explained;
@@ -12,6 +13,7 @@ mod layers;
 mod lists;
 mod schemas;
 mod search;
+mod timeline;
 
 use std::sync::Arc;
 

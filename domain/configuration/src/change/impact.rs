@@ -30,7 +30,7 @@ use crate::validation::{self, raw_keys};
 use crate::value::Value;
 
 /// The maximum number of values in the effective documents that a change affects. If all documents differ, they take about 400 MB.
-const AFFECTED_VALUES_MAX: usize = 10_000_000;
+pub(super) const AFFECTED_VALUES_MAX: usize = 10_000_000;
 /// The memory for the effect on one document, without its values, in bytes.
 const EFFECT_BYTES: usize = 512;
 /// The memory for a difference in a response, without its values, in bytes.
@@ -83,6 +83,8 @@ pub struct Impact {
     pub copies: BTreeSet<Environment>,
     /// Only from [`impact_with_notes`].
     pub notes: Notes,
+    /// The number of environments after the change. Only together with the notes.
+    pub environments: usize,
     /// The affected raw keys.
     pub raw: raw_keys::AffectedKeys,
 }
@@ -106,7 +108,13 @@ pub fn impact(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Impact, Reje
 
 /// As [`impact`], for a plan that people read.
 pub fn impact_with_notes(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Impact, Rejection> {
-    compare(draft, may_see, AFFECTED_VALUES_MAX, Some(Collector::new(draft)?))
+    compare(draft, Some(may_see), AFFECTED_VALUES_MAX, Some(Collector::new(draft)?))
+}
+
+/// As [`impact_with_notes`], without validation: the change was valid when it took effect.
+pub(super) fn of_applied(draft: &Draft<'_, '_>, values_max: usize) -> Result<Impact, Rejection> {
+    let found = compare(draft, None, values_max, Some(Collector::new(draft)?))?;
+    Ok(Impact { violations: vec![], ..found })
 }
 
 /// As [`impact`], with another limit for the values in the affected documents. If the change adds none, they may have twice as many:
@@ -116,12 +124,13 @@ pub fn impact_within(
     may_see: MaySee<'_>,
     values_max: usize,
 ) -> Result<Impact, Rejection> {
-    compare(draft, may_see, values_max, None)
+    compare(draft, Some(may_see), values_max, None)
 }
 
+/// Without `may_see`, nothing is validated.
 fn compare(
     draft: &Draft<'_, '_>,
-    may_see: MaySee<'_>,
+    may_see: Option<MaySee<'_>>,
     values_max: usize,
     notes: Option<Collector>,
 ) -> Result<Impact, Rejection> {
@@ -130,14 +139,19 @@ fn compare(
     let mut found = Impact::of_rows(draft, Sides { before: &before, after: &after })?;
     let affected = AffectedDocuments::find(draft, &before, &after, &found.secrets)?;
     found.raw = raw_keys::affected_keys(draft)?;
-    let stored = raw_keys::check_stored(draft.stored().view(), &after, &found.raw, &|key| {
-        may_see(ViolationSource::Key(key))
-    })?;
-    for violation in stored {
-        found.push_violation(violation);
+    if notes.is_some() {
+        found.environments = after.environments()?.len();
     }
-    for violation in segment::violations(draft)? {
-        found.push_violation(violation);
+    if let Some(may_see) = may_see {
+        let stored = raw_keys::check_stored(draft.stored().view(), &after, &found.raw, &|key| {
+            may_see(ViolationSource::Key(key))
+        })?;
+        for violation in stored {
+            found.push_violation(violation);
+        }
+        for violation in segment::violations(draft)? {
+            found.push_violation(violation);
+        }
     }
     let mut comparison = Comparison {
         rows: draft,
@@ -198,7 +212,7 @@ struct Comparison<'c, 'r> {
     restored: &'c BTreeSet<Document>,
     before: &'c Resolver<'r>,
     after: &'c Resolver<'r>,
-    may_see: MaySee<'c>,
+    may_see: Option<MaySee<'c>>,
     narrowing: ComparisonCache,
     flags: FlagCheck,
     notes: Option<Collector>,
@@ -247,7 +261,8 @@ impl Comparison<'_, '_> {
         let new = match new {
             Ok(new) => new,
             Err(mut violation) => {
-                if !(self.may_see)(ViolationSource::Document(application, document, &target)) {
+                let source = ViolationSource::Document(application, document, &target);
+                if !self.may_see.is_some_and(|may_see| may_see(source)) {
                     // The text of the reference is a value of the document, too.
                     REFERENCE.clone_into(&mut violation.rule);
                 }
@@ -334,6 +349,7 @@ impl Comparison<'_, '_> {
         old: Option<&Effective>,
         new: Option<&Effective>,
     ) -> Result<(), Rejection> {
+        let Some(may_see) = self.may_see else { return Ok(()) };
         let name = format!("{application}/{document}");
         let bound = schemas_or_none(self.after.bound(application, document, target))?;
         let mut found = self.schema_violations(&bound, new, &name, target);
@@ -343,7 +359,6 @@ impl Comparison<'_, '_> {
             let known = self.schema_violations(&bound, old, &name, target);
             found.retain(|violation| !known.contains(violation));
         }
-        let may_see = self.may_see;
         let is_visible = || may_see(ViolationSource::Document(application, document, target));
         for mut violation in found {
             if !violation.value.is_empty() && !is_visible() {

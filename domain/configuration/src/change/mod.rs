@@ -20,6 +20,7 @@
 //! | [`impact`] | their values before and after, and violations |
 //! | [`affected_environments`] | the environments that it reaches by secrets and settings |
 //! | [`plan_notes`] | where it does not arrive, and what becomes empty |
+//! | [`description`] | the effect in sentences, and likely mistakes |
 //! | [`diff`], [`diff_lines`], `rule_words` | the comparison of two values, and how people read it |
 //! | [`layer_files`] | the same for the order of members and for the files of layers |
 //! | `past_impact` | the same effect for a change of the history |
@@ -38,7 +39,7 @@
 //! | [`ownership`] | who answers for work that continues after its author has left |
 //! | [`history`], `history_index`, `record` | records of applied changes |
 //! | [`applied_files`] | what directories of files have applied last |
-//! | [`recent_activity`], [`summary`] | what has happened since a revision, and its effect for a message |
+//! | [`recent_activity`] | what has happened since a revision, also without a record |
 //! | [`history_redaction`] | removing secrets from these records |
 //! | [`secret`] | new versions of secrets |
 //! | [`transfer`] | the edits that promote, copy and rename |
@@ -57,6 +58,7 @@ pub mod affected_instances;
 pub mod applied_files;
 mod consistency;
 pub mod credentials;
+pub mod description;
 pub mod diff;
 pub mod diff_lines;
 pub mod draft;
@@ -89,7 +91,6 @@ pub mod review;
 mod rule_words;
 mod schema_edit;
 pub mod secret;
-pub mod summary;
 pub mod transfer;
 mod undo;
 pub(crate) mod waiting;

@@ -1,5 +1,7 @@
 //! The effect that an applied change had: the same comparison as for its plan, on the rows of that time.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use meridian_core::after::After;
 use meridian_core::key::Space;
@@ -7,14 +9,35 @@ use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
 
 use crate::change::history::{self, HistoryEntry};
-use crate::change::impact::{Impact, impact_with_notes};
+use crate::change::history_index::HistoryIndex;
+use crate::change::impact::{AFFECTED_VALUES_MAX, Impact, of_applied};
 use crate::key::Key;
 use crate::reader::{Draft, RowReader};
 use crate::rejection::ConfigRejection;
 use crate::row::{Row, WriteStamp};
 
+/// The limits of [`if_small`]: the values in the affected documents, and the records that are undone to reach a compacted revision.
+const SMALL_VALUES_MAX: usize = 250_000;
+const SMALL_UNDONE_MAX: usize = 200;
+
 /// Computes the effect of a record of the history.
 pub(crate) fn impact(view: &dyn View, past: &HistoryEntry) -> Result<Impact, Rejection> {
+    within(view, past, AFFECTED_VALUES_MAX)
+}
+
+/// The effect for answers that must not take long. Without it, they describe the edited rows.
+pub(crate) fn if_small(view: &dyn View, past: &HistoryEntry) -> Option<Impact> {
+    if past.revision < view.compacted() {
+        let reader = RowReader::of(view);
+        let later = HistoryIndex::of(&reader).ok()?.after(past.revision, SMALL_UNDONE_MAX + 1);
+        if later.len() > SMALL_UNDONE_MAX {
+            return None;
+        }
+    }
+    within(view, past, SMALL_VALUES_MAX).ok()
+}
+
+fn within(view: &dyn View, past: &HistoryEntry, values_max: usize) -> Result<Impact, Rejection> {
     let (author, change) = (past.record.author.clone(), past.change.clone());
     let stamp = WriteStamp { revision: past.revision, author, at_ms: past.at_ms, change };
     let row = |state: Bytes| Row { state, stamps: vec![stamp.clone()], blame: vec![] };
@@ -22,12 +45,14 @@ pub(crate) fn impact(view: &dyn View, past: &HistoryEntry) -> Result<Impact, Rej
     let undone = past.record.items.iter().map(|item| (item.key.clone(), item.before.clone()));
     let is_compacted = past.revision < view.compacted();
     let later = if is_compacted {
-        history::states_at(&RowReader::of(view), past.revision)?
+        history::after(&RowReader::of(view), past.revision, usize::MAX)?
     } else {
-        std::collections::BTreeMap::new()
+        vec![]
     };
-    let earlier = later.into_iter().map(|(key, (state, _))| (key, state)).chain(undone);
-    let ops = earlier.map(|(key, state)| match state {
+    let later = later.into_iter().rev().flat_map(|later| later.record.items);
+    let mut earlier = BTreeMap::new();
+    earlier.extend(later.map(|item| (item.key, item.before)).chain(undone));
+    let ops = earlier.into_iter().map(|(key, state)| match state {
         Some(state) => Space::CONFIG.put(key, row(state).encode()),
         None => Space::CONFIG.delete(key),
     });
@@ -41,6 +66,5 @@ pub(crate) fn impact(view: &dyn View, past: &HistoryEntry) -> Result<Impact, Rej
             key => draft.set(&key, item.after.clone().map(row)),
         }
     }
-    // It was valid then. Raw keys and stored keys of segments are those of today.
-    Ok(Impact { violations: vec![], ..impact_with_notes(&draft, &|_| false)? })
+    of_applied(&draft, values_max)
 }

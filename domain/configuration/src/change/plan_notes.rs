@@ -16,6 +16,7 @@ use crate::pointer::Pointer;
 use crate::reader::{DecodedRow, Draft, Rows as _};
 use crate::resolve::Effective;
 use crate::value::Value;
+use crate::visibility::{Disclosure, Visibility};
 
 /// The maximum number of notes of a change.
 const NOTES_MAX: usize = 200;
@@ -53,6 +54,26 @@ pub struct Notes {
     pub all: BTreeMap<Note, BTreeSet<Option<Environment>>>,
     /// Whether there are more than [`NOTES_MAX`].
     pub is_incomplete: bool,
+}
+
+impl Notes {
+    /// Those that a caller may see, each with its environments, and whether its values are visible.
+    pub fn visible(
+        &self,
+        visibility: Visibility<'_>,
+    ) -> Vec<(Note, Vec<Option<Environment>>, bool)> {
+        let each = self.all.iter().filter_map(|(note, environments)| {
+            let shown = |environment: &Option<Environment>| {
+                let target = Target { environment: environment.clone(), ..Target::default() };
+                visibility.effective(&note.application, &note.document, &target)
+            };
+            let visible = environments.iter().filter(|name| shown(name) != Disclosure::Hidden);
+            let visible: Vec<_> = visible.cloned().collect();
+            let shows_values = visible.iter().all(|name| shown(name) == Disclosure::Full);
+            (!visible.is_empty()).then(|| (note.clone(), visible, shows_values))
+        });
+        each.collect()
+    }
 }
 
 /// Collects the notes of a draft.
@@ -210,7 +231,7 @@ impl Note {
         let is_flags = self.document.as_str() == meridian_flags::DOCUMENT;
         match (steps.as_slice(), value) {
             (["flags", flag, "enabled"], Some(Value::Bool(is_on))) if is_flags => {
-                format!("flag {flag} stays {}", if *is_on { "on" } else { "off" })
+                format!("flag {flag} stays {}", if *is_on { "enabled" } else { "disabled" })
             }
             (["flags", flag, "rules"], _) if is_flags => format!("flag {flag} keeps its rules"),
             (_, Some(value)) => format!("{document} {} stays {}", self.pointer, json::write(value)),

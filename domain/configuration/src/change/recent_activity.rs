@@ -4,12 +4,13 @@
 //! |---|---|
 //! | a record of the history | a change was applied, perhaps as an exception |
 //! | a version of a waiting change | it was proposed, approved or declined |
+//! | a waiting change that ends without a record | it was withdrawn; no row says by whom |
 //! | a secret without a record at its revision | a direct write has replaced it |
 //!
 //! Writes store nothing for this, so they do not become slower, and a kill switch does not depend on it. Earlier versions of rows are
 //! read from the history of keys. If that was compacted within the second, only the last step of a waiting change is news.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use meridian_access::principal::Principal;
@@ -26,11 +27,11 @@ use crate::change::guard::exception_uses;
 use crate::change::history::{self, ChangedRow, HistoryEntry, Record};
 use crate::change::impact::Impact;
 use crate::change::review::Verdict;
-use crate::change::{WaitingChange, guard, past_impact, plan, summary};
+use crate::change::{WaitingChange, guard, past_impact, plan};
 use crate::key::{Key, RowKind};
-use crate::name::{ChangeId, Environment};
+use crate::name::ChangeId;
 use crate::reader::{DecodedRow, RowReader, Rows as _};
-use crate::row::{EnvironmentState, RowState as _};
+use crate::row::RowState;
 
 /// The maximum number of versions of one row that are news at once.
 const VERSIONS_MAX: usize = 64;
@@ -42,7 +43,7 @@ pub struct News {
     /// In milliseconds since 1970-01-01T00:00:00Z.
     pub at_ms: u64,
     pub change: ChangeId,
-    /// The actor who has caused it.
+    /// The actor who has caused it; empty if that is unknown.
     pub by: Box<str>,
     pub subject: Subject,
 }
@@ -54,6 +55,7 @@ pub enum Subject {
     Approved(WaitingChange),
     /// With what has to be different.
     Declined(WaitingChange, Box<str>),
+    Withdrawn(WaitingChange),
     Applied(HistoryEntry),
     /// A direct write of a secret, as the record that it would have.
     Secret(HistoryEntry),
@@ -80,7 +82,7 @@ pub fn after(
     for (key, at) in secrets {
         for held in versions(view, &key, revision, at) {
             if records.iter().all(|past| past.revision != held.revision) {
-                add_secret(view, &key, &held, &mut found)?;
+                add_secret(view, &key, held.revision, &mut found);
             }
         }
     }
@@ -95,6 +97,43 @@ pub fn after(
     found.retain(|news| news.revision <= until);
     found.sort_by_key(|news| news.revision);
     Ok((found, until))
+}
+
+/// The changes that waited at the first revision, and have ceased to by the second one, also by being applied. Each is news of `now_ms`.
+pub fn ended_waiting(
+    view: &dyn View,
+    [first, last]: [Revision; 2],
+    now_ms: u64,
+) -> Result<Vec<News>, Rejection> {
+    let first = first.max(view.compacted()).max(1);
+    if first >= last {
+        return Ok(vec![]);
+    }
+    let waiting = |range: KeyRange, revision| -> Result<BTreeSet<_>, Rejection> {
+        let rows =
+            view.range(&Range { keys_only: true, revision, ..Range::of(Space::CONFIG, range) })?;
+        Ok(rows.kvs.into_iter().map(|row| (row.key, row.create_revision)).collect())
+    };
+    let (all, mut found) = (|| KeyRange::prefix(RowKind::Waiting.prefix()), vec![]);
+    for ended @ (key, _) in waiting(all(), first)?.difference(&waiting(all(), last)?) {
+        // A deletion leaves no row, so its revision is found by bisection.
+        let (mut present, mut revision) = (first, last);
+        while revision - present > 1 {
+            let middle = present.midpoint(revision);
+            if waiting(KeyRange::single(key.clone()), middle)?.contains(ended) {
+                present = middle;
+            } else {
+                revision = middle;
+            }
+        }
+        let Some(held) = Key::decode(key).and_then(|key| row_at(view, &key, present)) else {
+            continue;
+        };
+        let waiting: WaitingChange = held.state()?;
+        let (change, subject) = (waiting.set.id.clone(), Subject::Withdrawn(waiting));
+        found.push(News { revision, at_ms: now_ms, change, by: "".into(), subject });
+    }
+    Ok(found)
 }
 
 /// The rows of a kind that were written after a revision, each with its own.
@@ -136,35 +175,87 @@ fn of_waiting(held: &DecodedRow) -> Option<News> {
 }
 
 /// Adds a version of the row of a secret if another value has become current. The secrets of one write are one event.
-fn add_secret(
-    view: &dyn View,
-    key: &Key,
-    held: &DecodedRow,
-    found: &mut Vec<News>,
-) -> Result<(), Rejection> {
-    let before = row_at(view, key, held.revision - 1);
-    let current = |row: &DecodedRow| row.state::<Versions>().map(|it| it.labelled(Label::Current));
-    let is_same = before.as_deref().map(current).transpose()?.flatten() == current(held)?;
-    let Some(stamp) = held.row.stamps.first().filter(|_| !is_same) else { return Ok(()) };
-    let item = ChangedRow {
-        key: key.encode(),
-        before: before.map(|before| before.row.state.clone()),
-        after: Some(held.row.state.clone()),
-    };
-    let same_write = found.iter_mut().rev().find(|news| news.revision == held.revision);
-    if let Some(News { subject: Subject::Secret(past), .. }) = same_write {
-        past.record.items.push(item);
-        return Ok(());
+fn add_secret(view: &dyn View, key: &Key, revision: Revision, found: &mut Vec<News>) {
+    let Some(past) = replacement(view, key, revision) else { return };
+    match found.iter_mut().rev().find(|news| news.revision == revision) {
+        Some(News { subject: Subject::Secret(same), .. }) => {
+            same.record.items.extend(past.record.items);
+        }
+        _ => found.push(News::of_record(past, Subject::Secret)),
     }
-    let past = HistoryEntry {
+}
+
+/// The record that the write of a row at a revision would have. A deletion has the author and time of the previous write.
+pub(crate) fn direct_write(view: &dyn View, key: &Key, revision: Revision) -> Option<HistoryEntry> {
+    let (old, new) =
+        (row_at(view, key, revision - 1), row_at(view, key, revision.max(view.compacted())));
+    let stamp = new.as_ref().or(old.as_ref())?.row.stamps.first()?;
+    let [before, after] = [&old, &new].map(|held| Some(held.as_ref()?.row.state.clone()));
+    let item = (before != after).then(|| ChangedRow { key: key.encode(), before, after })?;
+    let record = Record::of(&stamp.author, &guard::Passage::default(), vec![item]);
+    Some(HistoryEntry {
         change: stamp.change.clone(),
         at_ms: stamp.at_ms,
-        revision: held.revision,
-        record: Record::of(&stamp.author, &guard::Passage::default(), vec![item]),
+        revision,
+        record,
         exception: None,
+    })
+}
+
+/// The same, if another version of a secret has become current.
+fn replacement(view: &dyn View, key: &Key, revision: Revision) -> Option<HistoryEntry> {
+    let current = |state: Option<&[u8]>| {
+        <Versions as RowState>::decode(state?).ok()?.labelled(Label::Current)
     };
-    found.push(News::of_record(past, Subject::Secret));
-    Ok(())
+    let is_replaced =
+        |row: &ChangedRow| current(row.before.as_deref()) != current(row.after.as_deref());
+    // Sealing it with another key keeps the stamp. After a compaction, nothing else tells that from a new value.
+    row_at(view, key, revision.max(view.compacted()))
+        .filter(|held| held.written_at() == revision)?;
+    direct_write(view, key, revision).filter(|past| past.record.items.iter().any(is_replaced))
+}
+
+/// The writes of all secrets, latest first, as far as the history of keys has them.
+pub(crate) struct SecretWrites<'v> {
+    view: &'v dyn View,
+    /// Each secret at the revision of its latest write that was not taken yet.
+    latest: BTreeMap<Revision, Vec<Key>>,
+}
+
+impl<'v> SecretWrites<'v> {
+    pub(crate) fn before(view: &'v dyn View, before: Revision) -> Result<Self, Rejection> {
+        let revision = (before - 1).min(view.revision()).max(view.compacted());
+        let all = Range::of(Space::CONFIG, KeyRange::prefix(RowKind::Secret.prefix()));
+        let mut latest: BTreeMap<_, Vec<Key>> = BTreeMap::new();
+        for row in view.range(&Range { keys_only: true, revision, ..all })?.kvs {
+            latest.entry(row.mod_revision).or_default().extend(Key::decode(&row.key));
+        }
+        latest.retain(|revision, _| *revision < before);
+        Ok(Self { view, latest })
+    }
+
+    /// The revision of the next write.
+    pub(crate) fn revision(&self) -> Option<Revision> {
+        self.latest.keys().next_back().copied()
+    }
+
+    /// Passes a revision. Returns its write if that has replaced values.
+    pub(crate) fn take(&mut self, revision: Revision) -> Option<HistoryEntry> {
+        let keys = self.latest.remove(&revision)?;
+        for key in &keys {
+            if let Some(previous) =
+                row_at(self.view, key, revision - 1).filter(|it| it.revision < revision)
+            {
+                self.latest.entry(previous.revision).or_default().push(key.clone());
+            }
+        }
+        keys.iter().filter_map(|key| replacement(self.view, key, revision)).reduce(
+            |mut all, one| {
+                all.record.items.extend(one.record.items);
+                all
+            },
+        )
+    }
 }
 
 impl News {
@@ -182,12 +273,13 @@ impl News {
     /// What the change does. The effect is empty if it cannot be computed, because a message without it is better than none.
     pub fn effect(&self, view: &dyn View, now_ms: u64) -> NewsEffect {
         let of_record = |past: &HistoryEntry| {
-            NewsEffect::of(&past.record.items, past_impact::impact(view, past).unwrap_or_default())
+            NewsEffect::of(&past.record.items, past_impact::impact(view, past).ok())
         };
         let waiting = match &self.subject {
             Subject::Applied(past) | Subject::Secret(past) => return of_record(past),
             Subject::Proposed(waiting)
             | Subject::Approved(waiting)
+            | Subject::Withdrawn(waiting)
             | Subject::Declined(waiting, _) => waiting,
         };
         let past = history::find(&RowReader::of(view), &self.change);
@@ -197,7 +289,7 @@ impl News {
         let dry = plan::dry_run(Call::new(view, &Principal::System, now_ms), &waiting.set);
         let planned = dry.map(|dry| NewsEffect {
             uncounted: dry.tally.problems,
-            ..NewsEffect::of(&dry.items, dry.impact)
+            ..NewsEffect::of(&dry.items, Some(dry.impact))
         });
         let rows = waiting.bases.iter().filter_map(|(key, _)| Key::decode(key)).collect();
         NewsEffect { rows, ..planned.unwrap_or_default() }
@@ -208,33 +300,16 @@ impl News {
 #[derive(Debug, Default)]
 pub struct NewsEffect {
     pub rows: Vec<Key>,
-    pub impact: Impact,
-    /// Whether a row refers to a document before or after it. The present rows do not show that.
-    pub has_references: bool,
+    /// The same rows with their states; empty if the change no longer fits the configuration.
+    pub items: Vec<ChangedRow>,
+    pub impact: Option<Impact>,
     /// Which approvals of a change that still waits do not count, as sentences.
     pub uncounted: Vec<String>,
-    /// The approvals of environments before and after it, where they differ.
-    pub approvals: BTreeMap<Environment, (u32, u32)>,
 }
 
 impl NewsEffect {
-    fn of(items: &[ChangedRow], impact: Impact) -> Self {
-        let mut states = items.iter().flat_map(|item| item.before.iter().chain(&item.after));
-        Self {
-            rows: items.iter().filter_map(|item| Key::decode(&item.key)).collect(),
-            impact,
-            has_references: states.any(|state| summary::has_reference(state)),
-            uncounted: vec![],
-            approvals: items.iter().filter_map(changed_approvals).collect(),
-        }
+    fn of(items: &[ChangedRow], impact: Option<Impact>) -> Self {
+        let rows = items.iter().filter_map(|item| Key::decode(&item.key)).collect();
+        Self { rows, items: items.to_vec(), impact, uncounted: vec![] }
     }
-}
-
-fn changed_approvals(item: &ChangedRow) -> Option<(Environment, (u32, u32))> {
-    let Key::Environment(name) = Key::decode(&item.key)? else { return None };
-    let [before, after] = [&item.before, &item.after].map(|state| {
-        let state = state.as_ref().and_then(|state| EnvironmentState::decode(state).ok());
-        state.map_or(0, |state| state.approvals)
-    });
-    (before != after).then_some((name, (before, after)))
 }

@@ -9,6 +9,21 @@ use crate::value::{Object, Value};
 pub(super) fn of(rule: &Value) -> Option<String> {
     let mut fields = rule.as_object()?.clone();
     let name = name(&fields.remove("name")?);
+    Some(format!("rule {name}: {}", parts(fields, json::write).join(", ")))
+}
+
+/// What a rule does, for a sentence that already has its name.
+pub(super) fn terms(rule: &Value, shows_condition: bool) -> Option<String> {
+    let mut fields = rule.as_object()?.clone();
+    fields.remove("name");
+    let mut condition = None;
+    for field in ["if", "logic"].into_iter().filter(|_| !shows_condition) {
+        condition = fields.remove(field).map(|_| "under a condition".to_owned()).or(condition);
+    }
+    Some(parts(fields, name).into_iter().chain(condition).collect::<Vec<_>>().join(", "))
+}
+
+fn parts(mut fields: Object, variant_name: fn(&Value) -> String) -> Vec<String> {
     let mut parts = vec![];
     if fields.get("enabled") == Some(&Value::Bool(false)) {
         fields.remove("enabled");
@@ -17,13 +32,13 @@ pub(super) fn of(rule: &Value) -> Option<String> {
     parts.extend(fields.remove("if").map(|test| format!("if {}", condition(&test))));
     let share = fields.remove("percent");
     parts.extend(share.map(|share| format!("for {} % of the users", json::write(&share))));
-    parts.extend(fields.remove("serve").map(|variant| format!("serve {}", json::write(&variant))));
+    parts.extend(fields.remove("serve").map(|variant| format!("serve {}", variant_name(&variant))));
     if let Some(words) = fields.get("split").and_then(split) {
         fields.remove("split");
         parts.push(words);
     }
     parts.extend(fields.iter().map(|(field, value)| format!("{field} {}", json::write(value))));
-    Some(format!("rule {name}: {}", parts.join(", ")))
+    parts
 }
 
 /// A name without quotation marks, unless it could be mistaken for the words around it.
@@ -47,7 +62,7 @@ fn split(weights: &Value) -> Option<String> {
     Some(format!("split {}", each.collect::<Option<Vec<_>>>()?.join(" : ")))
 }
 
-fn condition(test: &Value) -> String {
+pub(super) fn condition(test: &Value) -> String {
     test.as_object().and_then(known_condition).unwrap_or_else(|| json::write(test))
 }
 

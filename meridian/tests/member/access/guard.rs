@@ -124,8 +124,8 @@ async fn a_replaced_secret_is_an_exception_that_waits_for_a_review() {
     let folder = tempfile::tempdir().unwrap();
     let value = file(&folder, "value", "s3cret");
     let steps = [
-        (editor, &*format!("secret put shop/pw --env dev {value}"), "ok get it now: dev"),
-        (both, &format!("secret put shop/pw {value}"), "ok get it now: prod"),
+        (editor, &*format!("secret put shop/pw --env dev {value}"), "ok version 1 (new) in dev\n"),
+        (both, &format!("secret put shop/pw {value}"), "ok version 1 (new) in prod\n"),
         (approver, "config history --limit 1 -o json", "ok \"exception\":\"secret-replacement\""),
     ];
     expect(&secured, &steps).await;
@@ -135,11 +135,7 @@ async fn a_replaced_secret_is_an_exception_that_waits_for_a_review() {
         (editor, review, "no permission denied"),
         (both, review, "no author"),
         (editor, &format!("config set shop/limits /max 2 --env dev --propose={id}"), "no exists"),
-        (
-            approver,
-            &format!("change show {id} -o table"),
-            "ok secret shop/pw: no value -> version 1",
-        ),
+        (approver, &format!("change show {id} -o table"), "ok secret shop/pw: version 1 (new)"),
         (approver, review, "ok"),
         (approver, review, "ok"),
         (approver, "config history --limit 1 -o json", "ok \"text\":\"seen\""),
@@ -171,12 +167,12 @@ async fn other_writes_of_secrets_need_approvals_and_can_be_proposed() {
     let writes = [
         (
             "secret delete shop/pw --env prod --yes",
-            "version 1 of shop/pw@prod -> version 1 of shop/pw",
+            "version 1 of shop/pw@prod → version 1 of shop/pw",
             "for-tests",
         ),
-        ("secret restore shop/pw --env prod", "-> version 1 of shop/pw@prod", "for-customers"),
-        (&put, "-> version 2 of shop/pw@prod", "the-next"),
-        ("secret rollback shop/pw --env prod", "-> version 1 of shop/pw@prod", "for-customers"),
+        ("secret restore shop/pw --env prod", "→ version 1 of shop/pw@prod", "for-customers"),
+        (&put, "→ version 2 in prod", "the-next"),
+        ("secret rollback shop/pw --env prod", "→ version 1 in prod", "for-customers"),
         ("secret detection off --env prod", "/mode \"reject\" -> \"off\"", "for-customers"),
         ("rotation set shop/pw --env prod --every 30d", "+ /every \"2592000 s\"", "for-customers"),
         ("rotation remove shop/pw --env prod", "- /every", "for-customers"),
@@ -202,7 +198,7 @@ async fn other_writes_of_secrets_need_approvals_and_can_be_proposed() {
         (root, "change apply stale", "no since the proposal"),
         (approver, "change list", "ok stale"),
         // prod has its own value.
-        (root, &format!("secret put shop/pw {live}"), "ok get it now: dev"),
+        (root, &format!("secret put shop/pw {live}"), "ok  in dev\n"),
     ];
     expect(&secured, &steps).await;
     secured.member.stop().await;
@@ -219,7 +215,7 @@ async fn a_kill_switch_is_recorded_as_one_and_names_where_the_flag_stays_on() {
         (on_call, "flag create shop pay --break-glass -m x", "ok"),
         (on_call, &set("enabled true --env prod-eu"), "ok"),
         (&approver, last, "ok \"exception\":\"emergency-change\""),
-        (on_call, &set("enabled false --env prod"), "ok flag pay stays on in prod-eu"),
+        (on_call, &set("enabled false --env prod"), "ok flag pay stays enabled in prod-eu"),
         (&approver, last, "ok \"exception\":\"kill-switch\""),
         (&approver, "change review --all kill-switch", "ok is reviewed"),
     ];

@@ -518,6 +518,7 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
     ("meridian.v1.ChangeService/Apply", AllowedCallers::Permitted, r#"{"id":"none"}"#),
     ("meridian.v1.ChangeService/Withdraw", AllowedCallers::Permitted, r#"{"id":"none"}"#),
     ("meridian.v1.ChangeService/ListAppliedFiles", AllowedCallers::Permitted, "{}"),
+    ("meridian.v1.ChangeService/Timeline", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.ChangeService/Exceptions", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.ChangeService/Review", AllowedCallers::Permitted, r#"{"id":"none"}"#),
     ("meridian.v1.ChangeService/Waiting", AllowedCallers::Permitted, "{}"),

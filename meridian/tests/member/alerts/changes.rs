@@ -32,11 +32,10 @@ impl Test {
         self.send("POST /v1/changes", &json!({"edits": edits.collect::<Vec<_>>()})).await;
     }
 
-    /// The next messages, which must have these types. Those about different changes can arrive in any order.
+    /// The next messages, which must have these types in this order.
     async fn messages<const N: usize>(&self, types: [&str; N]) -> [Value; N] {
         self.until(|outside| outside.accepted.len() >= N).await;
-        let mut all = std::mem::take(&mut self.outside.lock().accepted);
-        all.sort_by_key(|(_, body)| (body["data"]["revision"].as_i64(), body["type"].to_string()));
+        let all = std::mem::take(&mut self.outside.lock().accepted);
         let found: Vec<&str> = all.iter().map(|(_, body)| body["type"].as_str().unwrap()).collect();
         assert_eq!(found, types.map(|name| format!("change.{name}")), "{all:?}");
         std::array::from_fn(|at| all[at].1["data"].clone())
@@ -49,13 +48,13 @@ async fn each_step_of_a_change_is_one_message() {
     test.run("config set shop/limits /max 9 --env dev").await;
     test.run("env change prod --approvals 1").await;
     let [protected] = test.messages(["applied"]).await;
-    assert_eq!(protected["effect"][0], "environment prod: approvals 0 -> 1");
+    assert_eq!(protected["effect"][0], "prod: approvals 0 → 1");
 
     let approver = join(&test.secured, "ap", &["meridian:approver"]).await;
     test.run("config set shop/limits /max 2 --propose=sale -m more --ticket T-1").await;
     let [proposed] = test.messages(["proposed"]).await;
     assert_eq!((&proposed["who"], &proposed["why"]), (&json!("user:root"), &json!("more (T-1)")));
-    assert_eq!(proposed["effect"], json!(["shop/limits /max: 1 -> 2 in eu, prod"]));
+    assert_eq!(proposed["effect"], json!(["shop/limits /max: 1 → 2 in eu, prod"]));
     assert!(proposed["url"].as_str().unwrap().ends_with("/ui/#/changes?waiting=sale"));
     // All of this can happen between two checks of the leader.
     let steps = [
@@ -77,7 +76,7 @@ async fn each_step_of_a_change_is_one_message() {
     expect(&test.secured, &steps).await;
     let [emergency, _] = test.messages(["emergency", "kill-switch"]).await;
     assert_eq!(emergency["environments"], json!(["eu"]));
-    assert!(emergency["effect"][1].as_str().unwrap().starts_with("bypassed: 0 of 1 approvals"));
+    assert!(emergency["effect"][1].as_str().unwrap().starts_with("bypassed: 1 required approval"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -106,13 +105,12 @@ async fn a_message_has_no_secret_and_nothing_that_its_subscriber_may_not_read() 
     std::fs::write(&file, "kq8Zr2vL0pXw").unwrap();
     test.run(&format!("secret put shop/key --file {}", file.display())).await;
     let [replaced] = test.messages(["secret-replaced"]).await;
-    assert_eq!(replaced["effect"], json!(["secret shop/key: version 1 in eu, prod"]));
+    assert_eq!(replaced["effect"], json!(["secret shop/key: version 1 (new) in eu, prod"]));
 
     std::fs::write(&file, r#"{"properties": {"pin": {"x-meridian-sensitive": true}}}"#).unwrap();
     test.run(&format!("schema put limits --file {}", file.display())).await;
     test.run("schema bind limits shop/limits").await;
     test.write(&[("limits", json!({"max": 1, "pin": 4711, "key": "${secret:shop/key}"}))]).await;
-    // The message about the binding can be the later one.
     for text in ["/pin: added", "schema of shop/limits"] {
         test.until(|outside| outside.accepted.iter().any(|it| it.1.to_string().contains(text)))
             .await;
@@ -120,6 +118,8 @@ async fn a_message_has_no_secret_and_nothing_that_its_subscriber_may_not_read() 
     let all = format!("{:?}", std::mem::take(&mut test.outside.lock().accepted));
     assert!(!all.contains("kq8Zr2vL0pXw") && !all.contains("/pin: 4711"), "{all}");
 
+    test.run("config set shop/app /other 1").await;
+    test.messages(["applied"]).await;
     // A reference is added, its source changes, and it is replaced.
     for (line, expected) in [
         ("shop/app /p ${ref:limits#/pin}", "added"),
@@ -140,7 +140,7 @@ async fn a_message_has_no_secret_and_nothing_that_its_subscriber_may_not_read() 
     let follow = r#"config set shop/notification-channels /changes [{"receiver":"team","events":["applied"]}]"#;
     expect(&test.secured, &[(&stranger, follow, "ok")]).await;
     test.run("config set shop/limits /max 77 --env prod").await;
-    let [applied] = test.messages(["applied"]).await;
+    let [_, applied] = test.messages(["applied", "applied"]).await;
     assert_eq!(applied["effect"], json!(["shop/limits /max: changed in eu, prod"]));
 }
 
@@ -151,10 +151,7 @@ async fn a_change_of_many_documents_and_the_end_of_a_rollout_are_one_message_eac
     let documents: Vec<_> = names.iter().map(|name| (&**name, json!({"a": 1}))).collect();
     test.write(&documents).await;
     let [applied] = test.messages(["applied"]).await;
-    assert_eq!(
-        applied["effect"][10],
-        "and more, in 500 documents altogether, which the link shows"
-    );
+    assert_eq!(applied["effect"][10], "and at least 490 more");
 
     test.write(&[("plan", json!({"steps": [{"setWeight": 50}, {"pause": {}}]}))]).await;
     test.run("config set shop/limits /max 2 --env prod --propose=staged").await;
@@ -189,13 +186,60 @@ async fn a_message_names_the_new_rules_of_a_flag_without_their_conditions() {
     let staff =
         json!({"name": "staff", "if": {"attribute": "id", "equals": "u-17"}, "serve": "on"});
     for (rules, expected) in [
-        (json!([share(10)]), r#"rule rollout: for 10 % of the users, serve "on""#),
-        (json!([staff, share(10)]), r#"rule staff: serve "on", under a condition"#),
-        (json!([staff, share(50)]), r#"rule rollout: for 50 % of the users, serve "on""#),
-        (json!([staff]), "changed"),
+        (json!([share(10)]), "rollout added in eu: for 10 % of the users, serve on"),
+        (json!([staff, share(10)]), "staff added in eu: serve on, under a condition"),
+        (json!([staff, share(50)]), "rollout 10 % → 50 % in eu"),
+        (json!([staff]), "rollout removed in eu (was: for 50 % of the users, serve on)"),
     ] {
         test.run(&format!("config set shop/flags /flags/pay/rules {rules} --env eu")).await;
         let [applied] = test.messages(["applied"]).await;
-        assert_eq!(applied["effect"][0], format!("shop/flags /flags/pay/rules: {expected} in eu"));
+        let last = applied["effect"].as_array().unwrap().last().unwrap();
+        assert_eq!(*last, format!("flag shop/pay: rule {expected}"));
+        assert!(!applied.to_string().contains("u-17"), "{applied}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_an_outage_of_the_receiver_the_last_message_has_the_present_state() {
+    let test = Test::following_prod().await;
+    test.run("flag rollout shop pay 100").await;
+    test.messages(["applied"]).await;
+    test.outside.lock().status = http::StatusCode::SERVICE_UNAVAILABLE;
+    test.run("flag off shop pay --env eu").await;
+    test.until(|outside| outside.attempts > 1).await;
+    test.outside.lock().status = http::StatusCode::OK;
+    test.run("flag on shop pay --env eu").await;
+    let [off, on] = test.messages(["kill-switch", "applied"]).await;
+    assert_eq!(off["effect"], json!(["flag shop/pay: on → off in eu (disabled)"]));
+    assert_eq!(on["effect"], json!(["flag shop/pay: off → on in eu (enabled)"]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_channel_hears_of_secrets_of_withdrawals_and_of_its_own_end() {
+    let test = Test::following_prod().await;
+    test.run("config set shop/limits /max 2").await;
+    test.messages(["applied"]).await;
+    let mut narrow = channels();
+    narrow["changes"] = json!([{"receiver": "team", "events": ["proposed", "applied"]}]);
+    narrow["receivers"][0]["type"] = "teams".into();
+    test.write(&[("notification-channels", narrow)]).await;
+    test.run("env change prod --approvals 1").await;
+    test.run("env change prod --approvals 0 --propose=tidy").await;
+    test.messages(["applied", "applied", "proposed"]).await;
+
+    test.run("change withdraw tidy").await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "kq8Zr2vL0pXw").unwrap();
+    test.run(&format!("secret put shop/key --file {}", file.path().display())).await;
+    let on_call = join(&test.secured, "oc", &["meridian:on-call", "meridian:editor"]).await;
+    let quiet = "config unset shop/notification-channels /changes --break-glass -m quiet";
+    expect(&test.secured, &[(&on_call, quiet, "ok")]).await;
+    let [withdrawn, secret, last] =
+        test.messages(["withdrawn", "secret-replaced", "emergency"]).await;
+    assert_eq!(
+        withdrawn["effect"],
+        json!(["prod: approvals 1 → 0", "proposed by user:root; it will not take effect"])
+    );
+    assert!(!secret.to_string().contains("bypassed"), "{secret}");
+    assert_eq!(last["effect"][2], "this channel no longer follows such changes");
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use axum::routing::post;
 use axum::{Json, Router};
-use http::HeaderMap;
+use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -23,9 +23,12 @@ async fn start_receiver(accepted: &Accepted) -> String {
         accepted.lock().unwrap().push((id, event));
         std::future::ready(())
     };
+    serve(Router::new().route("/", post(hook))).await
+}
+
+async fn serve(router: Router) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
-    let router = Router::new().route("/", post(hook));
     tokio::spawn(async move { axum::serve(listener, router).await });
     url
 }
@@ -46,10 +49,8 @@ async fn send(cluster: &Cluster, member: usize, path: &str, body: &Value) -> Opt
     answer.starts_with("HTTP/1.1 200").then_some(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_alert_and_a_change_are_reported_once_although_the_leader_dies() {
-    let accepted = Accepted::default();
-    let url = start_receiver(&accepted).await;
+/// A cluster whose alerts and changes go to a webhook, and the folder with its settings.
+async fn start_cluster(url: &str) -> (Cluster, tempfile::TempDir) {
     let dir = tempfile::tempdir().unwrap();
     let (secret, config) = (dir.path().join("secret"), dir.path().join("meridian.toml"));
     std::fs::write(&secret, "key").unwrap();
@@ -59,7 +60,7 @@ async fn an_alert_and_a_change_are_reported_once_although_the_leader_dies() {
         secret.display()
     );
     std::fs::write(&config, endpoint).unwrap();
-    let mut cluster = Cluster::start(3, &["--config", config.to_str().unwrap()]).await;
+    let cluster = Cluster::start(3, &["--config", config.to_str().unwrap()]).await;
     let channels = json!({
         "receivers": [{"name": "hook", "type": "webhook", "to": "team"}],
         "route": {"receiver": "hook", "group_wait": "1s", "group_interval": "1s"},
@@ -73,7 +74,14 @@ async fn an_alert_and_a_change_are_reported_once_although_the_leader_dies() {
     ]});
     // On a busy machine, the first leader may be replaced at once.
     until("the documents", || send(&cluster, 0, "/v1/changes", &edits)).await;
+    (cluster, dir)
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_and_a_change_are_reported_once_although_the_leader_dies() {
+    let accepted = Accepted::default();
+    let url = start_receiver(&accepted).await;
+    let (mut cluster, _dir) = start_cluster(&url).await;
     let alert = |ends: &str| {
         let labels = json!({"alertname": "Down", "application": "shop"});
         json!([{"labels": labels, "endsAt": ends}])
@@ -101,4 +109,33 @@ async fn an_alert_and_a_change_are_reported_once_although_the_leader_dies() {
     accepted.sort();
     accepted.dedup();
     assert_eq!(accepted.len(), 3, "{accepted:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_leader_keeps_the_order_of_messages() {
+    let attempts = Arc::new(Mutex::new(Vec::<Value>::new()));
+    let seen = Arc::clone(&attempts);
+    let hook = move |Json(body): Json<Value>| {
+        let mut seen = seen.lock().unwrap();
+        seen.push(body["data"]["effect"][0].clone());
+        std::future::ready(if seen.len() == 1 { StatusCode::BAD_GATEWAY } else { StatusCode::OK })
+    };
+    let (mut cluster, _dir) =
+        start_cluster(&serve(Router::new().route("/", post(hook))).await).await;
+    let leader = cluster.leader().await;
+    for name in ["a", "b", "c"] {
+        let change = json!({"edits": [{"set_environment": {"name": name, "state": {}}}]});
+        until("a change", || send(&cluster, (leader + 1) % 3, "/v1/changes", &change)).await;
+        until("the failed attempt", || async { attempts.lock().unwrap().first().cloned() }).await;
+        if name == "b" {
+            cluster.kill(leader);
+        }
+    }
+    let accepted = until("all messages", || async {
+        let mut accepted = attempts.lock().unwrap()[1..].to_vec();
+        // The new leader repeats a message whose result was not stored.
+        accepted.dedup();
+        (accepted.len() >= 3).then_some(accepted)
+    });
+    assert_eq!(accepted.await, ["new environment a", "new environment b", "new environment c"]);
 }

@@ -192,7 +192,7 @@ fn create_documents(member: &Member) {
 
 fn hash(output: &str) -> String {
     let (_, hash) = output.split_once("hash ").unwrap();
-    hash.trim().to_owned()
+    hash.lines().next().unwrap().to_owned()
 }
 
 #[test]

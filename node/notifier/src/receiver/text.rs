@@ -2,7 +2,7 @@
 
 use meridian_domain::alert::notification::NotifiedAlert;
 use meridian_domain::alert::{Event, LabelSet, Notification};
-use meridian_domain::time::rfc3339_millis;
+use meridian_domain::time::{rfc3339, rfc3339_millis};
 
 /// Shortens a text to the limit of a service, towards which the ellipsis counts.
 pub fn shorten(text: &str, chars_max: usize) -> String {
@@ -48,10 +48,13 @@ pub fn details(alert: &NotifiedAlert) -> Vec<String> {
     lines
 }
 
-/// The reason and the effect of a change, each as a paragraph. Empty for a notification about alerts.
+/// The reason, the effect and the time of a change, each as a paragraph. Empty for a notification about alerts.
 pub fn about_change(notification: &Notification) -> Vec<String> {
-    let paragraphs =
-        notification.change.iter().flat_map(|it| [it.why.to_string(), it.lines.join("\n")]);
+    let paragraphs = notification.change.iter().flat_map(|it| {
+        // A message can arrive long after its event.
+        let when = format!("at {}, revision {}", rfc3339(notification.created_ms), it.revision);
+        [it.why.to_string(), it.lines.join("\n"), when]
+    });
     paragraphs.filter(|text| !text.is_empty()).collect()
 }
 

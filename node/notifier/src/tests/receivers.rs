@@ -207,6 +207,7 @@ async fn the_reason_of_a_change_stays_text_and_opens_no_incident() {
     );
     let body = server.requests()[0].json();
     assert_eq!(body["text"], "[PROPOSED] sale by &lt;!here&gt; (prod)");
+    assert!(body.to_string().contains("Z, revision 7"), "{body}");
     let reason = &body["blocks"][1]["text"];
     assert_eq!(
         (&reason["type"], &reason["text"]),

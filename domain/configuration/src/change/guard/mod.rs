@@ -176,7 +176,14 @@ fn obstacles(restrictions: &Restrictions, tally: &Tally) -> Vec<Obstacle> {
         (have < needed).then(|| Obstacle {
             barrier: Barrier::Approvals,
             environment: Some(environment.clone()),
-            description: format!("{have} of {needed} approvals for environment {environment}"),
+            description: match (needed, have) {
+                (1, _) => format!("1 required approval for environment {environment}"),
+                (_, 0) => format!("{needed} required approvals for environment {environment}"),
+                _ => format!(
+                    "{} of {needed} required approvals for environment {environment}",
+                    needed - have
+                ),
+            },
             rejection: ConfigRejection::ApprovalNeeded {
                 environment: environment.to_string(),
                 needed,

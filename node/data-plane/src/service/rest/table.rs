@@ -207,6 +207,16 @@ pub const ROUTES: &[Route] = &[
         ("limit", "limit"),
         ("text", "text"),
     ]]),
+    Route::get("/v1/timeline", ("ChangeService", "Timeline")).query(&[&[
+        ("environment", "environment"),
+        ("protected", "protected"),
+        ("application", "application"),
+        ("document", "document"),
+        ("since_unix_ms", "since_unix_ms"),
+        ("before", "before_revision"),
+        ("limit", "limit"),
+        ("text", "text"),
+    ]]),
     Route::post("/v1/changes", COMMIT).body(Body::Message("change")),
     Route::get("/v1/changes/{change}", ("ChangeService", "History")).path(&[("change", "id")]),
     Route::post("/v1/changes/{change}/revert", COMMIT)

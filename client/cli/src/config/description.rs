@@ -1,0 +1,106 @@
+//! Prints the description that members give of a write. Members of earlier versions send none.
+
+use meridian_client::config::api::{EffectDescription, EffectHint};
+use serde_json::{Value, json};
+
+use crate::failure::Failure;
+use crate::out::{Out, plain};
+
+/// The maximum number of sentences, and of hints, after a write.
+const REPORTED_MAX: usize = 6;
+/// The kind of the hints that a plan has in other fields, too.
+const NOTE: &str = "note";
+
+/// Up to `limit` sentences, and what is missing.
+pub(crate) fn sentences(description: Option<&EffectDescription>, limit: usize) -> Vec<String> {
+    let Some(EffectDescription { statements, omitted, hidden, .. }) = description else {
+        return vec![];
+    };
+    let mut lines: Vec<String> =
+        statements.iter().take(limit).map(|one| plain(&one.text)).collect();
+    let more = (statements.len() - lines.len()) as u64 + omitted;
+    if more > 0 {
+        lines.push(format!("and {}{more} more", if *omitted > 0 { "at least " } else { "" }));
+    }
+    lines.extend(hidden.then(|| "you may not see all of its effect".into()));
+    lines
+}
+
+fn hints(description: Option<&EffectDescription>) -> impl Iterator<Item = &EffectHint> {
+    description.into_iter().flat_map(|description| &description.hints)
+}
+
+fn hint_line(EffectHint { text, command, .. }: &EffectHint) -> String {
+    let advice = if command.is_empty() { String::new() } else { format!("; run `{command}`") };
+    plain(&format!("note: {text}{advice}"))
+}
+
+/// Where a change does not arrive, and what it leaves empty.
+pub(super) fn notes(description: Option<&EffectDescription>) -> Vec<&str> {
+    hints(description).filter(|hint| hint.kind == NOTE).map(|hint| hint.text.as_str()).collect()
+}
+
+/// Says on standard error what a write has done.
+pub(crate) fn report(description: Option<&EffectDescription>) {
+    report_as("", description);
+}
+
+/// The same for a write that has not happened yet.
+pub(crate) fn report_planned(description: Option<&EffectDescription>) {
+    report_as("if applied: ", description);
+}
+
+fn report_as(prefix: &str, description: Option<&EffectDescription>) {
+    for line in sentences(description, REPORTED_MAX) {
+        eprintln!("meridian: {prefix}{line}");
+    }
+    for hint in hints(description).take(REPORTED_MAX) {
+        eprintln!("meridian: {}", hint_line(hint));
+    }
+    if let more @ 1.. = hints(description).skip(REPORTED_MAX).count() {
+        eprintln!("meridian: note: and {more} more");
+    }
+}
+
+/// The lines with which a plan begins.
+pub(crate) fn of_plan(description: Option<&EffectDescription>) -> Vec<String> {
+    let hints = hints(description).filter(|hint| hint.kind != NOTE).map(hint_line);
+    sentences(description, usize::MAX).into_iter().chain(hints).collect()
+}
+
+/// Prints them.
+pub(crate) fn print(out: &mut Out, description: Option<&EffectDescription>) -> Result<(), Failure> {
+    Ok(of_plan(description).iter().try_for_each(|line| out.aside(line))?)
+}
+
+pub(crate) fn as_json(description: Option<&EffectDescription>) -> Value {
+    let Some(EffectDescription { statements, hints, omitted, hidden }) = description else {
+        return Value::Null;
+    };
+    let statements = statements.iter().map(|one| {
+        json!({"text": one.text, "subject": one.subject, "action": one.action, "application": one.application,
+            "name": one.name, "part": one.part, "before": one.before, "after": one.after,
+            "environments": one.environments, "scope": one.scope})
+    });
+    let hints =
+        hints.iter().map(|one| json!({"text": one.text, "kind": one.kind, "command": one.command}));
+    let (statements, hints): (Value, Value) = (statements.collect(), hints.collect());
+    json!({"statements": statements, "hints": hints, "omitted": omitted, "hidden": hidden})
+}
+
+/// Prints the result of a write: `json` with the description, or `text` and the description on standard error.
+pub(crate) fn done(
+    out: &mut Out,
+    mut json: Value,
+    text: &str,
+    description: Option<&EffectDescription>,
+) -> Result<(), Failure> {
+    if let Some(object) = json.as_object_mut() {
+        object.insert("description".into(), as_json(description));
+    }
+    out.show(&json, |out| {
+        out.line(text)?;
+        report(description);
+        Ok(())
+    })
+}

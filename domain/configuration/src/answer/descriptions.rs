@@ -1,0 +1,51 @@
+//! The descriptions in the answers of writes. The write was authorized, and they have only what its caller may see.
+
+use meridian_access::principal::Caller;
+use meridian_access::request::{Call, Read, Required};
+use meridian_core::rejection::Rejection;
+use meridian_core::requirement::Requirements;
+use meridian_core::view::View;
+
+use crate::change::description::{EffectDescription, Selection};
+use crate::change::impact::Impact;
+use crate::change::{history, past_impact, plan, recent_activity};
+use crate::key::Key;
+use crate::query::Written;
+use crate::reader::RowReader;
+use crate::visibility::Visibility;
+
+impl Read for Written<'_> {
+    type Answer = EffectDescription;
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(Requirements::new())
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<EffectDescription, Rejection> {
+        let (view, visibility) = (call.view, Visibility::of(call.principal));
+        let reader = RowReader::of(view);
+        let (past, edits) = match *self {
+            Self::Nothing => (None, &[][..]),
+            Self::Applied(change, edits) => (Some(history::find(&reader, change)?), edits),
+            Self::Secret(name, revision) => {
+                (recent_activity::direct_write(view, &Key::Secret(name.clone()), revision), &[][..])
+            }
+            Self::Proposed(change) => {
+                let set = plan::read_waiting(&reader, change)?.set;
+                let dry = plan::dry_run(call, &set)?;
+                let selection = Selection::visible(&dry.items, Some(&dry.impact), visibility);
+                return Ok(selection.describe_for_author(view, visibility, &set.edits));
+            }
+        };
+        let Some(past) = past else {
+            return Ok(Selection::visible(&[], Some(&Impact::default()), visibility).describe());
+        };
+        let impact = past_impact::if_small(view, &past);
+        let selection = Selection::visible(&past.record.items, impact.as_ref(), visibility);
+        Ok(selection.describe_for_author(view, visibility, edits))
+    }
+
+    fn takes_turn(&self, _: &dyn View) -> bool {
+        matches!(self, Self::Proposed(_))
+    }
+}

@@ -1,0 +1,112 @@
+//! How much the reader of a description may learn about a row or a document.
+
+use std::sync::Arc;
+
+use meridian_core::rejection::Rejection;
+use meridian_core::verb::Verb;
+use meridian_secret_value::detect::inspect;
+
+use crate::binding::{CompiledSchema, SchemaReader};
+use crate::change::impact::Effect;
+use crate::format::json;
+use crate::key::{self, Key};
+use crate::pointer::Pointer;
+use crate::reader::{RowReader, Rows as _};
+use crate::row::ChangedRow;
+use crate::value::Value;
+use crate::visibility::{Disclosure, Visibility};
+
+/// The maximum length of a value in a sentence, in bytes.
+const VALUE_BYTES_MAX: usize = 100;
+
+#[derive(Clone)]
+pub enum Detail {
+    /// Only that it was created, changed or deleted.
+    Name,
+    /// Also which of its values.
+    Paths,
+    /// For messages, which reach more people than the console and stay in their chat: single values that none of these schemas marks
+    /// as sensitive, and that look like neither a credential nor personal data.
+    Harmless(Vec<Arc<CompiledSchema>>),
+    Values,
+}
+
+impl Detail {
+    /// `None` if it is hidden.
+    pub(super) fn of(disclosure: Disclosure) -> Option<Self> {
+        match disclosure {
+            Disclosure::Full => Some(Self::Values),
+            Disclosure::PathsOnly => Some(Self::Paths),
+            Disclosure::Hidden => None,
+        }
+    }
+
+    /// What a caller may learn about a row; `None` if it is hidden.
+    pub fn of_row(visibility: Visibility<'_>, key: &Key) -> Option<Self> {
+        let name = || visibility.allows_row(Verb::ReadMeta, key).then_some(Self::Name);
+        Self::of(visibility.row_disclosure(key)).or_else(name)
+    }
+
+    /// What reports and messages say about a row: how protection has changed, but nothing that users have stored.
+    pub fn of_published_row(key: &Key) -> Self {
+        match key {
+            Key::Content(_) | Key::Setting { .. } => Self::Name,
+            _ => Self::Values,
+        }
+    }
+
+    /// What a message says about a document that its subscribers may read. With references it has no values, because the schema of
+    /// their source is not known here. `rows` are those of the change: the present ones do not show a reference that it has removed.
+    pub fn of_published_document(
+        reader: &RowReader<'_>,
+        rows: &[ChangedRow],
+        effect: &Effect,
+    ) -> Result<Self, Rejection> {
+        let mut states = rows.iter().flat_map(|row| row.before.iter().chain(&row.after));
+        let mut refers = states.any(|state| has_reference(state));
+        let (schemas, mut bound) = (SchemaReader::new(reader), vec![]);
+        // Also the schemas of other environments, which may inherit the same value.
+        for application in [None, Some(&effect.application)] {
+            for (_, schema, _) in schemas.bindings(application, &effect.document)?.iter() {
+                bound.push(schemas.schema(schema)?);
+            }
+            let layers = reader.peek(&key::layers(application, &effect.document), false)?;
+            refers |= layers.iter().any(|(_, held)| has_reference(&held.row.state));
+        }
+        Ok(if refers { Self::Paths } else { Self::Harmless(bound) })
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        matches!(self, Self::Values)
+    }
+
+    /// Whether a sentence may contain a text that is derived from the value at a path.
+    pub(super) fn allows(&self, at: &Pointer, text: &str) -> bool {
+        match self {
+            Self::Name | Self::Paths => false,
+            Self::Values => true,
+            Self::Harmless(schemas) => {
+                let (path, name) = (at.to_string(), at.steps().last().map_or("", |step| &**step));
+                !schemas.iter().any(|compiled| compiled.schema.is_sensitive(&path))
+                    && inspect(name, text).is_none()
+            }
+        }
+    }
+
+    /// A value for a sentence; empty if it is long or may not be shown.
+    pub(super) fn show(&self, at: &Pointer, value: &Value) -> String {
+        let written = json::write(value);
+        let is_shown = written.len() <= VALUE_BYTES_MAX
+            && match value {
+                Value::List(_) | Value::Object(_) => self.is_complete(),
+                Value::Text(text) => self.allows(at, text),
+                Value::Null | Value::Bool(_) | Value::Number(_) => self.allows(at, &written),
+            };
+        if is_shown { written } else { String::new() }
+    }
+}
+
+/// Whether the state of a row can take values from another document.
+fn has_reference(state: &[u8]) -> bool {
+    String::from_utf8_lossy(state).contains("${ref:")
+}

@@ -1,0 +1,254 @@
+//! The facts about flags, their rules, and segments. Conditions and lists of users can name people, so messages leave them out.
+
+use meridian_core::text::shorten;
+use meridian_flags::definition::FlagDefinition;
+
+use super::served::{Served, definition};
+use super::values::{Origin, Sides, below, changed_members, of_value, of_values};
+use super::{Action, Detail, Fact, Subject};
+use crate::change::rule_words;
+use crate::format::json;
+use crate::pointer::Pointer;
+use crate::value::Value;
+
+/// The maximum length of a rule or a condition in a sentence, in characters.
+const WORDS_CHARS_MAX: usize = 300;
+/// The fields that decide what users get.
+const DECIDING: [&str; 7] = ["enabled", "killed", "default", "off", "requires", "users", "rules"];
+
+pub(super) fn of_document(
+    document: &Fact,
+    sides: Sides<'_>,
+    origin: Origin,
+    detail: &Detail,
+) -> Vec<Fact> {
+    let mut found = vec![];
+    for (section, sides) in changed_members(sides) {
+        let at = Pointer::root().child(section);
+        let subject = match section {
+            "flags" => Subject::Flag,
+            "segments" => Subject::Segment,
+            _ => {
+                found.extend(of_values(document, &at, sides, detail));
+                continue;
+            }
+        };
+        for (name, sides) in changed_members(sides) {
+            let about = Fact::about(subject, document.application.as_ref(), name);
+            let label = format!("{} {}", subject.name(), about.full_name());
+            found
+                .extend(Edited { about, label, at: at.child(name), sides, origin, detail }.facts());
+        }
+    }
+    found
+}
+
+/// A flag or a segment that differs.
+struct Edited<'e> {
+    about: Fact,
+    /// `flag shop/pay`.
+    label: String,
+    at: Pointer,
+    sides: Sides<'e>,
+    origin: Origin,
+    detail: &'e Detail,
+}
+
+impl Edited<'_> {
+    fn facts(&self) -> Vec<Fact> {
+        // A layer without the variants only overrides a flag, and neither creates nor deletes it.
+        let is_whole =
+            self.origin == Origin::Effective || below(self.sides, "variants") != [None; 2];
+        match self.sides {
+            [None, _] if is_whole => return self.created(),
+            [_, None] if is_whole => return vec![self.about.whole(&self.label, Action::Deleted)],
+            _ => {}
+        }
+        let mut found = Vec::from_iter(self.outcome());
+        let is_switched = found.iter().any(|fact| fact.action != Action::Changed);
+        for (field, sides) in changed_members(self.sides) {
+            match field {
+                "enabled" | "killed" if is_switched => {}
+                "enabled" | "killed" => found.push(self.switch(field, sides)),
+                "rules" if self.detail.allows(&self.at.child(field), "") => {
+                    found.extend(self.rules());
+                }
+                _ => found.extend(self.field(field, sides)),
+            }
+        }
+        found
+    }
+
+    fn created(&self) -> Vec<Fact> {
+        let mut fact = self.about.whole(&self.label, Action::Created);
+        let [_, flag] = self.definitions();
+        let Some(flag) = flag else {
+            let fields = changed_members(self.sides).filter(|_| fact.subject == Subject::Segment);
+            let fields: Vec<_> =
+                fields.flat_map(|(field, sides)| self.field(field, sides)).collect();
+            return [vec![fact], fields].concat();
+        };
+        let (served, switch) = (Served::of(&flag), if flag.is_on() { "" } else { "disabled, " });
+        fact.after = served.words().into();
+        fact.tail = match served {
+            Served::Everybody(variant) => format!(": {switch}everybody gets {variant}"),
+            Served::Some(words) => format!(": {words}"),
+        };
+        [vec![fact], self.rules()].concat()
+    }
+
+    /// The complete definitions of a flag, if the reader may know what its users get.
+    fn definitions(&self) -> [Option<FlagDefinition>; 2] {
+        let is_known = self.about.subject == Subject::Flag
+            && self.origin == Origin::Effective
+            && DECIDING.iter().all(|field| self.detail.allows(&self.at.child(field), ""));
+        self.sides.map(|side| definition(side.filter(|_| is_known)?))
+    }
+
+    /// What users get before and after, if that or the switch differs.
+    fn outcome(&self) -> Option<Fact> {
+        let [Some(old), Some(new)] = self.definitions() else { return None };
+        let action = match (old.is_on(), new.is_on()) {
+            (false, true) => Action::Enabled,
+            (true, false) => Action::Disabled,
+            _ => Action::Changed,
+        };
+        let words = [&old, &new].map(|flag| Some(Served::of(flag).words().to_owned()));
+        let mut fact = Fact { action, ..self.about.transition(&format!("{}:", self.label), words) };
+        if fact.before == fact.after {
+            fact.head = format!("{}: {}", self.label, action.name());
+            fact.tail = match action {
+                Action::Enabled => format!("; everybody still gets {}", fact.after),
+                Action::Disabled => format!("; everybody got {} before, too", fact.after),
+                _ => return None,
+            };
+        } else if action != Action::Changed {
+            fact.tail = format!(" ({})", action.name());
+        }
+        Some(fact)
+    }
+
+    /// An edit of a switch that does not decide, or whose effect is unknown.
+    fn switch(&self, field: &str, [_, after]: Sides<'_>) -> Fact {
+        let is_general = field == "killed";
+        let name = if is_general { "switch for all environments" } else { "switch" };
+        let what = match after {
+            _ if !self.detail.allows(&self.at.child(field), "") => "changed",
+            Some(Value::Bool(value)) if *value == is_general => "set to disabled",
+            Some(Value::Bool(_)) => "set to enabled",
+            _ => "reset",
+        };
+        let tail = match self.definitions() {
+            [_, Some(flag)] if flag.is_on() => "; the flag stays enabled",
+            [_, Some(_)] => "; the flag stays disabled",
+            _ => "",
+        };
+        let head = format!("{}: {name} {what}", self.label);
+        Fact { head, tail: tail.into(), ..self.about.of_part(field) }
+    }
+
+    fn field(&self, field: &str, sides: Sides<'_>) -> Vec<Fact> {
+        let (about, at) = (self.about.of_part(field), self.at.child(field));
+        let label = |name: &str| format!("{}: {name}", self.label);
+        let members = |noun: &str| {
+            let each = changed_members(sides).map(|(name, sides)| {
+                of_value(
+                    &about,
+                    &label(&format!("{noun} {name}")),
+                    &at.child(name),
+                    sides,
+                    self.detail,
+                )
+            });
+            each.collect()
+        };
+        let words = |test: &Value| {
+            let words = self.detail.is_complete().then(|| rule_words::condition(test));
+            shorten(&words.unwrap_or_default(), WORDS_CHARS_MAX)
+        };
+        let name = match field {
+            "variants" => return members("variant"),
+            "users" if self.detail.is_complete() => return members("variant of user"),
+            "if" => {
+                return vec![about.transition(&label("condition"), sides.map(|it| it.map(words)))];
+            }
+            "keys" => {
+                return vec![
+                    about.transition(
+                        &label("stored keys"),
+                        sides.map(|it| it.map(|_| String::new())),
+                    ),
+                ];
+            }
+            "users" => "individual users",
+            "default" => "default variant",
+            "off" => "variant while disabled",
+            "include" => "included keys",
+            "exclude" => "excluded keys",
+            other => other,
+        };
+        vec![of_value(&about, &label(name), &at, sides, self.detail)]
+    }
+
+    fn rules(&self) -> Vec<Fact> {
+        let [old, new] = below(self.sides, "rules").map(named_rules);
+        let removed = old.iter().filter(|(name, _)| find(&new, name).is_none());
+        let each = new.iter().chain(removed).filter_map(|(name, _)| {
+            let (before, after) = (find(&old, name), find(&new, name));
+            (before != after).then(|| self.rule(name, [before, after]))
+        });
+        let mut found: Vec<Fact> = each.collect();
+        let [before, after] = [(&old, &new), (&new, &old)].map(|(own, other)| {
+            let names = own.iter().map(|(name, _)| *name);
+            names.filter(|name| find(other, name).is_some()).collect::<Vec<_>>()
+        });
+        if before != after {
+            let head = format!("{}: order of the rules changed", self.label);
+            found.push(Fact { subject: Subject::Rule, head, ..self.about.clone() });
+        }
+        found
+    }
+
+    fn rule(&self, name: &str, sides @ [old, new]: Sides<'_>) -> Fact {
+        let at = self.at.child("rules");
+        let name = if self.detail.allows(&at, name) { name } else { "(hidden)" };
+        let has_share = ["percent", "ramp"].iter().any(|field| below(sides, field) != [None; 2]);
+        let subject = if has_share { Subject::Rollout } else { Subject::Rule };
+        let about = Fact { subject, ..self.about.of_part(name) };
+        let label = format!("{}: rule {name}", self.label);
+        if let [("percent", shares @ [Some(_), Some(_)])] =
+            changed_members(sides).collect::<Vec<_>>()[..]
+        {
+            return about
+                .transition(&label, shares.map(|it| Some(format!("{} %", json::write(it?)))));
+        }
+        let [before, after] = sides.map(|side| {
+            let words = side.and_then(|rule| rule_words::terms(rule, self.detail.is_complete()));
+            let words = words.filter(|words| self.detail.allows(&at, words));
+            shorten(&words.unwrap_or_default(), WORDS_CHARS_MAX)
+        });
+        let tail = match (before.as_str(), after.as_str()) {
+            ("", "") => String::new(),
+            (before, "") => format!(" (was: {before})"),
+            (before, after) if before.is_empty() || before == after => format!(": {after}"),
+            (before, after) => format!(": {after} (was: {before})"),
+        };
+        let unshown = [old, new].map(|side| side.map(|_| String::new()));
+        Fact { before, after, tail, ..about.transition(&label, unshown) }
+    }
+}
+
+fn named_rules(rules: Option<&Value>) -> Vec<(&str, &Value)> {
+    let Some(Value::List(rules)) = rules else { return vec![] };
+    // A plan also describes definitions that are invalid.
+    let each =
+        rules.iter().take(meridian_flags::limits::RULES_MAX).map(|rule| match rule.step("name") {
+            Some(Value::Text(name)) => (&**name, rule),
+            _ => ("", rule),
+        });
+    each.collect()
+}
+
+fn find<'v>(rules: &[(&str, &'v Value)], name: &str) -> Option<&'v Value> {
+    rules.iter().find(|(own, _)| *own == name).map(|(_, rule)| *rule)
+}

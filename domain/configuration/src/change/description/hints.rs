@@ -1,0 +1,361 @@
+//! Likely mistakes of a write, and what it does beyond the values that its author has named.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::kv::Range;
+use meridian_core::shell::quote;
+use meridian_core::view::View;
+use meridian_schema::fields::closest;
+use meridian_secret_value::Versions;
+use similar::{Algorithm, ChangeTag, capture_diff_slices};
+
+use super::served::{Served, definition, off_variant};
+use super::values::{Sides, below, changed_members, differences, member_names, path};
+use super::{Detail, EffectDescription, Hint, HintKind, Selection, counted, listed, rows};
+use crate::change::impact::Effect;
+use crate::change::plan_notes::NoteKind;
+use crate::change::set::Edit;
+use crate::format::{Format, json};
+use crate::key::{self, Key, RowKind};
+use crate::layer::{Layer, Place};
+use crate::name::Application;
+use crate::pointer::Pointer;
+use crate::reader::{RowReader, Rows as _};
+use crate::row::ChangedRow;
+use crate::source::Content;
+use crate::value::Value;
+use crate::visibility::Visibility;
+
+/// The maximum number of rows, of effective documents, of their values and of edits that are examined. Larger changes are not typed.
+const EXAMINED_MAX: usize = 20;
+/// The maximum number of names with which a new one is compared.
+const NAMES_MAX: usize = 1_000;
+/// The maximum number of lines of a file that is compared.
+const LINES_MAX: usize = 5_000;
+const HINTS_MAX: usize = 200;
+
+impl Selection<'_> {
+    /// The statements with hints. `view` is that before or after the write; `edits` are empty if they are not known any more.
+    pub fn describe_for_author(
+        &self,
+        view: &dyn View,
+        visibility: Visibility<'_>,
+        edits: &[Edit],
+    ) -> EffectDescription {
+        let mut hints = Hints { selection: self, view, visibility, found: vec![] };
+        for (key, row, _) in self.rows.iter().take(EXAMINED_MAX) {
+            hints.of_row(key, row);
+        }
+        let readable = self.notable_documents().into_iter().filter(|(_, it)| it.is_complete());
+        readable.take(EXAMINED_MAX).for_each(|(effect, _)| hints.of_document(effect));
+        for edit in edits.iter().take(EXAMINED_MAX) {
+            hints.of_edit(edit);
+        }
+        let notes = self.impact.map(|impact| impact.notes.visible(visibility));
+        for (note, environments, shows_values) in notes.unwrap_or_default() {
+            let mut effects = self.documents.iter().map(|(effect, _)| effect);
+            let remains = |it: &&Effect| {
+                it.document == note.document
+                    && it.after.is_some()
+                    && it.document.as_str() != meridian_flags::DOCUMENT
+            };
+            // The deletion of a document, or of its last flag, is a statement.
+            if note.kind != NoteKind::BecomesEmpty || effects.any(remains) {
+                hints.add(HintKind::Note, note.sentence(&environments, shows_values));
+            }
+        }
+        EffectDescription { hints: hints.found, ..self.describe() }
+    }
+}
+
+struct Hints<'h> {
+    selection: &'h Selection<'h>,
+    view: &'h dyn View,
+    visibility: Visibility<'h>,
+    found: Vec<Hint>,
+}
+
+impl Hints<'_> {
+    fn add(&mut self, kind: HintKind, text: String) {
+        self.push(Hint { kind, text, command: String::new() });
+    }
+
+    fn push(&mut self, hint: Hint) {
+        if self.found.len() < HINTS_MAX && !self.found.contains(&hint) {
+            self.found.push(hint);
+        }
+    }
+
+    /// The names of the visible rows with a prefix that the write leaves alone.
+    fn other_names(&self, prefix: Bytes, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+        let all = Range::of(Space::CONFIG, KeyRange::prefix(prefix));
+        let found = self.view.range(&Range { keys_only: true, limit: NAMES_MAX as i64, ..all });
+        let edited: BTreeSet<&Key> = self.selection.rows.iter().map(|(key, ..)| key).collect();
+        let keys =
+            found.iter().flat_map(|found| &found.kvs).filter_map(|row| Key::decode(&row.key));
+        let keys = keys.filter(|key| {
+            Family::of(key).is_some_and(|it| is_wanted(&it.name))
+                && !edited.contains(key)
+                && Detail::of_row(self.visibility, key).is_some()
+        });
+        let reader = RowReader::of(self.view);
+        let keys = keys.filter(|key| {
+            // A deleted secret keeps its row for some days.
+            let versions = || reader.state::<Versions>(key).ok().flatten();
+            !matches!(key, Key::Secret(_)) || versions().is_some_and(|it| !it.is_deleted())
+        });
+        let names: BTreeSet<String> = keys.filter_map(|key| Some(Family::of(&key)?.name)).collect();
+        names.into_iter().collect()
+    }
+
+    fn of_row(&mut self, key: &Key, row: &ChangedRow) {
+        if let (None, Some(Family { prefix, label, name })) = (&row.before, Family::of(key)) {
+            let others = self.other_names(prefix, |other| could_be_misspelt(&name, other));
+            self.compare_name(&label, &name, others.iter().map(String::as_str).collect());
+        }
+        if let (Key::Application(application), None) = (key, &row.after) {
+            let secrets = self.other_names(key::secrets_of(application), |_| true);
+            let secrets: Vec<_> =
+                secrets.iter().map(|name| format!("{application}/{name}")).collect();
+            if !secrets.is_empty() {
+                let verb = if secrets.len() == 1 { "stays" } else { "stay" };
+                let text =
+                    format!("{} {verb}: {}", counted(secrets.len(), "secret"), listed(&secrets));
+                self.add(HintKind::SecretsStay, text);
+            }
+        }
+    }
+
+    /// `label` is what precedes both names in the sentence.
+    fn compare_name(&mut self, label: &str, name: &str, mut others: Vec<&str>) {
+        if others.contains(&name) {
+            return;
+        }
+        others.truncate(NAMES_MAX);
+        others.retain(|other| could_be_misspelt(name, other));
+        if let Some(other) = closest(name, &others) {
+            let text = format!("{label}{name} is new; did you mean {other}, which exists?");
+            self.add(HintKind::SimilarName, text);
+        }
+    }
+
+    fn of_document(&mut self, effect: &Effect) {
+        let sides @ [Some(before), Some(after)] =
+            [effect.before.as_deref(), effect.after.as_deref()]
+        else {
+            return;
+        };
+        if effect.document.as_str() == meridian_flags::DOCUMENT {
+            return self.of_flags(&effect.application, below(sides, "flags"));
+        }
+        let document = format!("{}/{}", effect.application, effect.document);
+        for leaf in differences(&Pointer::root(), sides, &Detail::Values).iter().take(EXAMINED_MAX)
+        {
+            for (depth, name) in leaf.pointer.steps().iter().enumerate() {
+                let parent = leaf.pointer.first_steps(depth);
+                let parents = [before.at(&parent), after.at(&parent)];
+                match below(parents, name) {
+                    [None, Some(_)] => {
+                        self.compare_name(
+                            &format!("{document} {}/", path(&parent)),
+                            name,
+                            kept_names(parents),
+                        );
+                    }
+                    [Some(old), Some(new)] if old.kind() != new.kind() => {
+                        let (at, old, new) = (path(&parent.child(name)), old.kind(), new.kind());
+                        self.add(
+                            HintKind::OtherType,
+                            format!("{document} {at} was {old}, and is {new} now"),
+                        );
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    fn of_flags(&mut self, application: &Application, flags: Sides<'_>) {
+        // The advice continues in the layer that the author has edited.
+        let place = self.selection.rows.iter().find_map(|(key, ..)| match key {
+            Key::Content(layer) if layer.document.as_str() == meridian_flags::DOCUMENT => {
+                Some(&layer.place)
+            }
+            _ => None,
+        });
+        for (name, sides) in changed_members(flags).take(EXAMINED_MAX) {
+            if let [None, _] = sides {
+                self.compare_name(&format!("flag {application}/"), name, kept_names(flags));
+            }
+            let ([Some(old), Some(new)], [_, Some(flag)], Some(place)) =
+                (sides.map(|side| definition(side?)), sides, place)
+            else {
+                continue;
+            };
+            let is_switched_on = old.killed && !new.killed
+                || old.enabled != new.enabled && new.enabled != Some(false);
+            let is_prepared = !old.is_on() && !new.is_on() && old.rules != new.rules;
+            if let Some(hint) = still_off(application, name, place, flag)
+                .filter(|_| is_switched_on && (new.is_on() || new.killed) || is_prepared)
+            {
+                self.push(hint);
+            }
+        }
+    }
+
+    fn of_edit(&mut self, edit: &Edit) {
+        let (Edit::SetPath { layer, pointer, .. } | Edit::UnsetPath { layer, pointer }) = edit
+        else {
+            return;
+        };
+        let Some([Some(before), Some(after)]) = self.readable(layer).map(rows::states::<Content>)
+        else {
+            return;
+        };
+        let at = path(pointer);
+        let mut parents = (1..pointer.steps().len()).map(|depth| pointer.first_steps(depth));
+        if let Some(parent) =
+            parents.find(|it| before.value.at(it).is_some() && after.value.at(it).is_none())
+        {
+            let text = format!("{} became empty, and is removed from {layer}, too", path(&parent));
+            self.add(HintKind::RemovedParent, text);
+        }
+        if let Some(count @ 1..) = copies_of_old_value(&before, &after, pointer) {
+            let places = counted(count, "other place");
+            let text = format!(
+                "{at} is in a YAML anchor: its old value is now written out in {places}; `meridian config edit` changes an anchor with all its uses"
+            );
+            self.add(HintKind::Anchor, text);
+        }
+    }
+
+    /// The row of a layer with ordinary values, if the author may read it.
+    fn readable(&self, layer: &Layer) -> Option<&ChangedRow> {
+        let wanted = Key::Content(layer.clone());
+        let (_, row, detail) = self.selection.rows.iter().find(|(key, ..)| *key == wanted)?;
+        (detail.is_complete() && layer.document.as_str() != meridian_flags::DOCUMENT)
+            .then_some(*row)
+    }
+}
+
+/// A name, and the rows with whose names it can be confused.
+struct Family {
+    prefix: Bytes,
+    label: String,
+    name: String,
+}
+
+impl Family {
+    fn of(key: &Key) -> Option<Self> {
+        let (prefix, label, name) = match key {
+            Key::Content(Layer { application, document, .. }) => {
+                let owner = application.as_ref().map_or("*", Application::as_str);
+                (key::documents(application.as_ref()), format!("{owner}/"), document.as_str())
+            }
+            Key::Secret(name) => {
+                let owner = &name.application;
+                (key::secrets_of(owner), format!("secret {owner}/"), name.key.as_str())
+            }
+            Key::Application(name) => {
+                (RowKind::Application.prefix(), "application ".into(), name.as_str())
+            }
+            Key::Environment(name) => {
+                (RowKind::Environment.prefix(), "environment ".into(), name.as_str())
+            }
+            Key::Schema(name) => (RowKind::Schema.prefix(), "schema ".into(), name.as_str()),
+            _ => return None,
+        };
+        Some(Self { prefix, label, name: name.into() })
+    }
+}
+
+/// The members that an object has before and after. Otherwise the correction of a name would be reported, too.
+fn kept_names([before, after]: Sides<'_>) -> Vec<&str> {
+    let names = member_names(before).into_iter();
+    names.filter(|name| after.is_some_and(|after| after.step(name).is_some())).collect()
+}
+
+/// Whether two names differ by no more than a slip. `db1` and `db2`, or `min_items` and `max_items`, are different on purpose.
+fn could_be_misspelt(name: &str, other: &str) -> bool {
+    let letters = |name: &str| -> Vec<char> {
+        name.chars().filter(|letter| letter.is_alphabetic()).flat_map(char::to_lowercase).collect()
+    };
+    let (name_letters, other_letters) = (letters(name), letters(other));
+    let (mut own, mut others) = (name_letters.as_slice(), other_letters.as_slice());
+    loop {
+        (own, others) = match (own, others) {
+            ([a, own @ ..], [b, others @ ..]) | ([own @ .., a], [others @ .., b]) if a == b => {
+                (own, others)
+            }
+            ([a, b], [c, d]) if (a, b) == (d, c) => break,
+            ([] | [_], [] | [_]) => break,
+            _ => return false,
+        };
+    }
+    name.matches(char::is_numeric).eq(other.matches(char::is_numeric))
+}
+
+/// In how many lines an edit of a YAML file has written the value that it replaces. It does so where aliases would change with it.
+fn copies_of_old_value(before: &Content, after: &Content, at: &Pointer) -> Option<usize> {
+    let (old, new) = (before.source.as_ref()?, after.source.as_ref()?);
+    let (is_yaml, old, new) = (new.format() == Format::Yaml, old.text(), new.text());
+    let is_short = old.lines().count().max(new.lines().count()) <= LINES_MAX;
+    if !(is_yaml && is_short && old.contains('*') && new.contains('&')) {
+        return None;
+    }
+    let value = match before.value.at(at)? {
+        Value::Text(text) => text.to_string(),
+        other => json::write(other),
+    };
+    let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
+    let steps = capture_diff_slices(Algorithm::Myers, &old, &new);
+    let count = |tag| {
+        let lines = steps.iter().flat_map(|step| step.iter_changes(&old, &new));
+        let edited = lines.filter(|line| line.tag() == tag);
+        let has_value = |line: &str| {
+            let code = line
+                .split(" #")
+                .next()
+                .unwrap_or_default()
+                .trim_end()
+                .trim_end_matches(['"', '\'']);
+            code.strip_suffix(&value).is_some_and(|rest| rest.ends_with([' ', '"', '\'']))
+        };
+        edited.filter(|line| has_value(line.value())).count()
+    };
+    (count(ChangeTag::Delete) > 0).then(|| count(ChangeTag::Insert))
+}
+
+/// The advice for somebody who wants to release a flag at a place, if everybody gets its variant for "off". `flag` is its effective
+/// definition.
+pub fn still_off(
+    application: &Application,
+    name: &str,
+    place: &Place,
+    flag: &Value,
+) -> Option<Hint> {
+    let flag = definition(flag)?;
+    let Served::Everybody(variant) = Served::of(&flag) else { return None };
+    if variant != off_variant(&flag) && flag.variants.get(&variant) != Some(&false.into()) {
+        return None;
+    }
+    let option = match place {
+        Place::Defaults => String::new(),
+        Place::Environment(name) => format!(" --env {name}"),
+        Place::Profile(_) | Place::Region(_) | Place::Labels(_) => return None,
+    };
+    let (full, is_boolean) =
+        (format!("{application}/{name}"), flag.variants.values().any(|it| *it == true));
+    let (text, command) = if flag.is_on() {
+        let choice = if is_boolean { "" } else { " --variant NAME" };
+        let text = format!("flag {full} is enabled, but everybody still gets {variant}");
+        (text, format!("meridian flag rollout {} 100{choice}{option}", quote(&full)))
+    } else {
+        let option = if flag.killed { " --everywhere" } else { &option };
+        let text = format!("flag {full} is disabled, so everybody still gets {variant}");
+        (text, format!("meridian flag on {}{option}", quote(&full)))
+    };
+    Some(Hint { kind: HintKind::StillOff, text, command })
+}

@@ -1,0 +1,258 @@
+//! What writes, plans and the timeline say, read as a user of the command line reads it.
+
+use std::io::Write as _;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use crate::access::SecuredMember;
+use crate::access::configuration::{run, run_all};
+use crate::access::team::{expect, join};
+
+async fn start() -> SecuredMember {
+    let secured = SecuredMember::with(&[("encryption", "true")]).await;
+    let lines = [
+        "env create prod",
+        "env create dev",
+        "app create shop",
+        "config set shop/settings /max_items 50",
+    ];
+    run_all(&secured, &lines).await;
+    secured
+}
+
+fn file(text: &str) -> tempfile::NamedTempFile {
+    let mut file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
+    file.write_all(text.as_bytes()).unwrap();
+    file
+}
+
+/// Runs the lines of a script that begin with `$`. The others are all that the command says on standard error.
+async fn transcript(secured: &SecuredMember, session: &str, script: &str) {
+    for step in script.split("$ ").skip(1) {
+        let mut lines = step.trim().lines().map(str::trim);
+        let command = lines.next().unwrap();
+        let (succeeded, output) = run(secured, session, command).await;
+        assert!(succeeded, "{command}: {output}");
+        let said: Vec<_> =
+            output.lines().filter_map(|line| line.strip_prefix("meridian: ")).collect();
+        assert_eq!(said, lines.collect::<Vec<_>>(), "{command}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_says_what_it_did_and_points_out_mistakes() {
+    let secured = start().await;
+    let (secret, anchors) =
+        (file("kq8Zr2vL0pXw"), file("base: &b\n  size: 1\none:\n  <<: *b\ntwo:\n  <<: *b\n"));
+    let (secret, anchors) = (secret.path().display(), anchors.path().display());
+    let script = format!(
+        r#"
+        $ config set shop/settings /max_items 50
+        nothing changes for anybody
+        $ config set shop/settings /max_items 50 --env dev
+        shop/settings /max_items: 50 (new) at environment/dev
+        nothing changes for anybody
+        $ config set shop/settings /max_items fifty
+        shop/settings /max_items: 50 → "fifty" in prod
+        note: shop/settings /max_items was a number, and is text now
+        note: shop/settings /max_items stays 50 in dev: environment/dev overrides it
+        $ config set shop/setings /max_items 1
+        new document shop/setings in dev, prod: /max_items = 1
+        note: shop/setings is new; did you mean settings, which exists?
+        $ config set shop/settings /max_itmes 1 --env prod
+        shop/settings /max_itmes: 1 (new) in prod
+        note: shop/settings /max_itmes is new; did you mean max_items, which exists?
+        $ config set shop/settings /min_items 1 --region eu
+        shop/settings /min_items: 1 (new) in dev, prod, only with region eu
+        $ config set shop/pools --file {anchors}
+        new document shop/pools in dev, prod: /base/size = 1, /one/size = 1, /two/size = 1
+        $ config set shop/pools /base/size 2
+        shop/pools /base/size: 1 → 2 in dev, prod
+        note: /base/size is in a YAML anchor: its old value is now written out in 2 other places; `meridian config edit` changes an anchor with all its uses
+        $ config set shop/pools /one/size 3 --env dev
+        shop/pools /one/size: 1 → 3 in dev
+        $ config unset shop/pools /one/size --env dev
+        shop/pools /one/size: 3 → 1 in dev
+        note: /one became empty, and is removed from shop/pools at environment/dev, too
+        $ secret put shop/db --file {secret}
+        secret shop/db: version 1 (new) in dev, prod
+        $ secret put shop/db --env prod --file {secret}
+        secret shop/db: version 1 of shop/db → version 1 of shop/db@prod in prod
+        $ secret rotate shop/db
+        secret shop/db: version 1 → version 2 in dev
+        $ secret put shop/old --file {secret}
+        secret shop/old: version 1 (new) in dev, prod
+        $ secret delete shop/old -o json
+        $ app delete shop
+        application shop deleted, with 3 documents
+        document shop/pools deleted in dev, prod
+        document shop/setings deleted in dev, prod
+        document shop/settings deleted in dev, prod
+        note: 1 secret stays: shop/db"#
+    );
+    transcript(&secured, &secured.root, &script).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_flag_is_described_by_what_its_users_get() {
+    let secured = start().await;
+    let script = r#"
+        $ flag create shop dark
+        new flag shop/dark in dev, prod: everybody gets off
+        $ flag on shop dark --env prod
+        flag shop/dark: switch set to enabled in prod; the flag stays enabled
+        note: flag shop/dark is enabled, but everybody still gets off; run `meridian flag rollout shop/dark 100 --env prod`
+        $ flag on shop dark --env prod
+        flag shop/dark is enabled, but everybody still gets off; run `meridian flag rollout shop/dark 100 --env prod`
+        nothing changes for anybody
+        $ flag rollout shop dark 25 --env prod
+        flag shop/dark: off → on for 25 % in prod
+        flag shop/dark: rule rollout added in prod: for 25 % of the users, serve on
+        $ flag rollout shop dark 100 --env prod
+        flag shop/dark: on for 25 % → on in prod
+        flag shop/dark: rule rollout 25 % → 100 % in prod
+        $ flag off shop dark --env prod
+        flag shop/dark: on → off in prod (disabled)
+        $ flag on shop dark --env prod
+        flag shop/dark: off → on in prod (enabled)
+        $ flag off shop dark --env dev
+        flag shop/dark: disabled in dev; everybody got off before, too
+        $ flag rule shop dark beta --attribute plan=beta --serve on --env dev
+        flag shop/dark: rule beta added in dev: if plan is "beta", serve on
+        note: flag shop/dark is disabled, so everybody still gets off; run `meridian flag on shop/dark --env dev`
+        $ flag remove shop dark
+        flag shop/dark deleted in dev, prod"#;
+    transcript(&secured, &secured.root, script).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn protection_is_described_with_its_numbers_and_dates() {
+    let secured = start().await;
+    let script = "
+        $ env create eu --parent prod
+        new environment eu: parent prod
+        $ env change prod --approvals 1
+        prod: approvals 0 → 1
+        $ env change prod --approvals 0 --propose=tidy
+        if applied: prod: approvals 1 → 0
+        $ freeze set holidays --env prod --from 2099-12-24T00:00:00Z --until 2099-12-27T00:00:00Z
+        new freeze holidays of prod: from 2099-12-24T00:00:00Z until 2099-12-27T00:00:00Z
+        $ freeze delete holidays --propose
+        if applied: freeze holidays of prod deleted (was from 2099-12-24T00:00:00Z until 2099-12-27T00:00:00Z)";
+    transcript(&secured, &secured.root, script).await;
+    let steps = [
+        (
+            &*secured.root,
+            "change plan tidy",
+            "ok needs 1 approval by others for environments eu, prod, has 0\nproposed",
+        ),
+        (&secured.root, "change list", "ok prod: approvals 1 → 0"),
+    ];
+    expect(&secured, &steps).await;
+}
+
+/// All sentences of the timeline, newest first, read one entry at a time.
+async fn timeline(secured: &SecuredMember, session: &str, options: &str) -> Vec<String> {
+    let (mut found, mut before) = (vec![], Some(0));
+    while let Some(revision) = before {
+        let line = format!("config history {options} --limit 1 --before {revision} -o json");
+        let (_, output) = run(secured, session, &line).await;
+        let page: Value = serde_json::from_str(&output).unwrap();
+        let statements = page["changes"][0]["description"]["statements"].as_array();
+        found.extend(
+            statements.into_iter().flatten().map(|it| it["text"].as_str().unwrap().to_owned()),
+        );
+        before = page["next"].as_i64();
+    }
+    found
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_timeline_has_everything_that_reached_an_environment() {
+    let (secured, secret) = (start().await, file("kq8Zr2vL0pXw"));
+    let lines = [
+        &format!("secret put shop/db --file {}", secret.path().display()),
+        "config set shop/settings /max_items 7 --env dev",
+        "config set shop/settings /max_items 60",
+        "env change prod --approvals 1",
+        "secret rotate shop/db",
+    ];
+    run_all(&secured, &lines).await;
+    let mut expected = vec![
+        "secret shop/db: version 1 → version 2 in prod",
+        "prod: approvals 0 → 1",
+        "shop/settings /max_items: 50 → 60 in prod",
+        "secret shop/db: version 1 (new) in prod",
+        "new document shop/settings in prod: /max_items = 50",
+        "new environment prod",
+    ];
+    let root = &secured.root;
+    assert_eq!(timeline(&secured, root, "--env prod --since 1h").await, expected);
+    assert_eq!(timeline(&secured, root, "shop/settings --env dev").await.len(), 2);
+    assert!(timeline(&secured, root, "--since 2099-01-01T00:00:00Z").await.is_empty());
+
+    let (_, label) = run(&secured, root, "label set now -o json").await;
+    let revision = &serde_json::from_str::<Value>(&label).unwrap()["revision"];
+    run_all(&secured, &[&format!("kv compact {revision}")]).await;
+    // Only the history of keys had the first write of the secret.
+    expected.remove(3);
+    assert_eq!(timeline(&secured, root, "--env prod").await, expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_description_has_nothing_that_its_reader_may_not_see() {
+    let secured = start().await;
+    let lines = [
+        "config set shop/payroll /bonus 4711 --env prod",
+        "config set shop/settings /max_items 60 -m confidential",
+        "access role put blind",
+        "access grant add blind write --config --path environment/dev",
+    ];
+    run_all(&secured, &lines).await;
+    let blind = join(&secured, "bl", &["blind"]).await;
+    // Neither the inherited value nor whether the guess was right.
+    let script = "
+        $ config set shop/settings /max_items 60 --env dev
+        you may not see all of its effect
+        $ config set shop/settings /max_items 61 --env dev
+        you may not see all of its effect";
+    transcript(&secured, &blind, script).await;
+    let developer =
+        join(&secured, "de", &["meridian:editor --config --path environment/dev"]).await;
+    let script = "
+        $ config set shop/payrol /a 1 --env dev
+        new document shop/payrol in dev: /a = 1";
+    transcript(&secured, &developer, script).await;
+    let (_, seen) = run(&secured, &developer, "config history --since 1h -o json").await;
+    assert!(seen.contains("/max_items: 50 → 60 in dev"), "{seen}");
+    for hidden in ["payroll", "prod", "confidential"] {
+        assert!(!seen.contains(hidden), "{hidden}: {seen}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: script"]
+async fn a_terminal_asks_before_an_application_with_content_is_deleted() {
+    let secured = start().await;
+    run_all(&secured, &["app create empty"]).await;
+    for (name, answer, is_asked, is_deleted) in
+        [("empty", "n\n", false, true), ("shop", "n\n", true, false), ("shop", "y\n", true, true)]
+    {
+        let typed = file(answer);
+        let output = Command::new("script")
+            .args(["-qec", &format!("\"$PROGRAM\" app delete {name}"), "/dev/null"])
+            .env("PROGRAM", env!("CARGO_BIN_EXE_meridian"))
+            .env("MERIDIAN_ENDPOINTS", secured.member.authority())
+            .env("MERIDIAN_TOKEN", &secured.root)
+            .stdin(Stdio::from(typed.reopen().unwrap()))
+            .output();
+        let shown = String::from_utf8(output.unwrap().stdout).unwrap();
+        let (_, listed) = run(&secured, &secured.root, "app list").await;
+        assert_eq!(
+            (shown.contains("Continue?"), !listed.contains(name)),
+            (is_asked, is_deleted),
+            "{shown}"
+        );
+    }
+}
