@@ -26,6 +26,7 @@ pub mod edit;
 pub mod encoding;
 pub mod flat;
 pub mod json;
+mod lenient_yaml;
 mod names;
 mod position;
 pub mod properties;

@@ -123,7 +123,7 @@ fn yaml_that_would_lose_values_is_rejected() {
         ("a: !!set {x, y}\n", "!!map"),
         ("a: !!binary [1]\n", "!!map"),
         ("a: !Join [x, y]\n", "!!map"),
-        ("a: \"x\ny\"\n", "indent each line"),
+        ("a: \"x\ny: 1\n", "close the quotes"),
     ] {
         let fault = Format::Yaml.read(text.as_bytes()).unwrap_err();
         assert!(fault.why.contains(why), "{text}: {fault}");

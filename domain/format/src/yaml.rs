@@ -1,4 +1,4 @@
-//! A YAML 1.2 parser and writer, based on the events of `saphyr-parser`.
+//! A YAML 1.2 parser and writer, based on the events of `saphyr-parser`. It also accepts the usual deviations (`lenient_yaml`).
 //!
 //! Plain scalars are resolved by the core schema and not by YAML 1.1: `yes` and `no` are text, except in files of Spring
 //! ([`read_for_spring`]).
@@ -22,10 +22,14 @@ use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
+use saphyr_parser::{Event, ScalarStyle, ScanError, Span, Tag};
 
 use super::{Bounds, ParseError, json, snake_yaml};
+use crate::lenient_yaml::StrictText;
 use crate::value::{Number, Object, Value};
+
+/// YAML's limit for names that are written out. Each use of an alias as a name makes a copy.
+const ALIASED_NAME_BYTES_MAX: usize = 1024;
 
 /// Parses one document. A document without content is an empty object.
 pub fn read(bytes: &[u8]) -> Result<Value, ParseError> {
@@ -74,7 +78,7 @@ fn repair(why: &str) -> Option<&'static str> {
         ),
         ("unexpected character", "put text that begins with this character in quotes"),
         ("':' must be followed", "write a space after the colon, not a tab"),
-        ("invalid indentation in quoted scalar", "indent each line of the text in quotes"),
+        ("invalid indentation in quoted scalar", "close the quotes"),
     ];
     let found = REPAIRS.iter().find(|(begin, _)| why.starts_with(begin));
     found.map(|(_, repair)| *repair)
@@ -130,7 +134,7 @@ impl Builder {
         let has_last_break = trimmed.is_empty() || trimmed.ends_with(['\n', '\r']);
         let text = if has_last_break { trimmed } else { &*text };
         self.open_end = (!has_last_break).then(|| text.chars().count());
-        for event in Parser::new_from_str(text) {
+        for event in StrictText::of(text).events() {
             let (event, span) = event.map_err(|error| syntax(&error))?;
             self.handle_event(event, span)?;
         }
@@ -204,7 +208,11 @@ impl Builder {
                     return Err(fault(span, "this alias is inside the value of its own anchor"));
                 };
                 if self.wants_name() {
-                    return Err(fault(span, NAME));
+                    let Value::Text(name) = value else { return Err(fault(span, NAME)) };
+                    if name.len() > ALIASED_NAME_BYTES_MAX {
+                        return Err(fault(span, "this alias is too long for the name of a member"));
+                    }
+                    return self.scalar(span, &name, ScalarStyle::DoubleQuoted, 0, None);
                 }
                 self.count(span, &value)?;
                 self.put(span, 0, value)?;
@@ -328,7 +336,7 @@ impl Builder {
 }
 
 const SECOND: &str = "a second document begins here, but a layer holds only one: write each to its own layer; \
-    a Spring file with profiles is imported with `meridian import spring`";
+    a Spring file with profiles is imported with `meridian import spring FILE --to APPLICATION/DOCUMENT`";
 
 /// The error for `port:8080`, and for properties, certificates and other texts that are read as YAML.
 const ONE_TEXT: &str = "YAML reads the whole file as one text, without names: write a space after each colon, select \
@@ -338,7 +346,8 @@ const ONE_TEXT: &str = "YAML reads the whole file as one text, without names: wr
 const NO_SPACE: &str =
     "the name before this has no value: write a space after its colon, or null as the value";
 
-const NAME: &str = "the name of a member must be text, not a list, a mapping or an alias";
+const NAME: &str =
+    "the name of a member must be text, not a list, a mapping or an alias of another type";
 
 /// Rejects an unquoted text whose meaning depends on an invisible character.
 fn check_visible(

@@ -31,6 +31,7 @@ YAML_LINES = [
     *(f"{name}: x" for name in NAMES),
     "value:", "value: !!str 12", "value: !!float 1", "value: !!binary aGk=", "value: !!set {a, b}", "value: {<<: {a: 1}, b: 2}",
     "value: 2024-01-31 10:00:00", 'value: "a\\tb\\u00e4"', "first: again",
+    'value: [\n  "a",\n]', "value:\n  inner: {\na: [1,\n2]}", 'value: "a\nb"', "value: [-f, -]#note", "value: &name a\n*name: 1",
 ]
 ENV_LINES = [
     "A=plain", "A=two words", "A=1.10", "A=007", "A=true", "A=TRUE", "A=", "A", "export A=1", "A = 1", "A=a#b", "A=a #b", "A=#fff",

@@ -1,6 +1,7 @@
 //! Notes about a file whose content replaces a layer: what is stored in another way than it may look.
 //!
 //! - YAML is read as version 1.2, where `no` and `0644` are texts. The program that has read the file so far may follow version 1.1.
+//! - In a properties file, every line is a key, also the fence of a block that was copied from Markdown.
 //! - Of a very large file, only the values are stored.
 //! - In properties and env files, `true` is a boolean, while `TRUE` and `"true"` are texts: programs receive a text as it was
 //!   typed. Schemas and references distinguish both.
@@ -23,6 +24,11 @@ pub(crate) fn report(file: &str, body: &[u8], format: &str) {
             scalars.join(", ")
         );
     }
+    if let Some(line) = markdown_fence(body, format) {
+        eprintln!(
+            "meridian: {file}: line {line} looks like a fence of Markdown, but is stored as a key; remove such lines"
+        );
+    }
     if is_too_large(body, format) {
         eprintln!(
             "meridian: {file} is too large to be stored with its comments; only its values are"
@@ -36,6 +42,14 @@ pub(crate) fn report(file: &str, body: &[u8], format: &str) {
             names.join(", ")
         );
     }
+}
+
+/// The number of the first line of a properties file that begins or ends a block of Markdown.
+fn markdown_fence(body: &[u8], format: &str) -> Option<usize> {
+    Format::named(format.trim_start_matches('.')).filter(|it| *it == Format::Properties)?;
+    let text = Format::Properties.decode(body).ok()?;
+    let is_fence = |line: &str| ["```", "~~~"].iter().any(|it| line.trim_start().starts_with(it));
+    Some(text.lines().position(is_fence)? + 1)
 }
 
 /// The paths of texts in a flat format that look like a boolean.
@@ -66,7 +80,9 @@ fn ambiguous_scalars(body: &[u8], format: &str) -> Vec<String> {
     let each = found.map(|(line, text)| {
         // Digits can be a credential.
         let is_word = text.bytes().all(|byte| byte.is_ascii_alphabetic());
-        format!("line {line}: {}", if is_word { &text } else { "a number" })
+        let is_date = text.get(4..5) == Some("-") && text.get(7..8) == Some("-");
+        let kind = if is_date { "a date" } else { "a number" };
+        format!("line {line}: {}", if is_word { &text } else { kind })
     });
     each.collect()
 }
@@ -88,10 +104,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_fence_of_markdown_is_named() {
+        assert_eq!(markdown_fence(b"\n```properties\na=1\n```\n", ".properties"), Some(2));
+        assert_eq!(markdown_fence(b"a=```\n", "properties"), None);
+    }
+
+    #[test]
     fn scalars_with_another_meaning_in_yaml_1_1_are_named_with_their_lines() {
         let text = "debug: no\nmode: 0644\nlimit: 10_000\nok: ['no', 10, true, 0x1F]\nerrors:\n  404: missing\n";
         let named = ["line 1: no", "line 2: a number", "line 3: a number", "line 6: a number"];
         assert_eq!(ambiguous_scalars(text.as_bytes(), "yaml"), named);
+        assert_eq!(ambiguous_scalars(b"at: 2026-01-05T09:00:00+01:00", "yaml"), ["line 1: a date"]);
         assert!(ambiguous_scalars(b"flags:\n  pay: {default: off}\n", "yaml").is_empty());
         assert!(ambiguous_scalars(b"debug=no\n", "properties").is_empty());
     }

@@ -91,7 +91,10 @@ impl Collector {
         for (key, after) in draft.changed() {
             let Some(Key::Content(layer)) = Key::decode(key) else { continue };
             let before = draft.stored().get(&Key::Content(layer.clone()))?;
-            if has_comments(before.as_ref())? && !has_comments(after)? {
+            if has_comments(before.as_ref())?
+                && !has_comments(after)?
+                && !is_edited_in_place(before.as_ref(), after)?
+            {
                 uncommented.insert(layer.clone());
             }
             let before = before.map(|held| held.content()).transpose()?;
@@ -173,6 +176,16 @@ fn hides(content: &Value, pointer: &Pointer) -> bool {
         }
     }
     true
+}
+
+/// Whether a file keeps everything except the edited values. Its only comments can have been among them.
+fn is_edited_in_place(
+    before: Option<&Arc<DecodedRow>>,
+    after: Option<&Arc<DecodedRow>>,
+) -> Result<bool, Rejection> {
+    let Some((before, after)) = before.zip(after) else { return Ok(false) };
+    let Some((old, new)) = before.source()?.zip(after.source()?) else { return Ok(false) };
+    Ok(old.patched(&*after.content()?) == Some(new))
 }
 
 /// What a `null` does to the values of lower layers at its path.

@@ -18,8 +18,8 @@ use std::sync::Arc;
 use super::{Format, dotenv};
 use crate::value::{Object, Value};
 
-/// The maximum number of times that a text is edited.
-const ROUNDS_MAX: usize = 3;
+/// The maximum number of times that a text is edited. Each level of YAML anchors that merge other anchors takes up to two.
+const ROUNDS_MAX: usize = 8;
 /// The maximum number of values that are replaced, added or removed. Each edit of a syntax tree can take linear time.
 const EDITS_MAX: usize = 1_000;
 

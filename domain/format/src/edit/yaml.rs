@@ -5,35 +5,46 @@
 //!     users: /api/users   a scalar is replaced, and its anchor and comment stay
 //!     hosts: [a, b]       in brackets, scalars are replaced; with other members or elements, the brackets are written again
 //! ```
+//!
+//! An alias whose anchor disappears is replaced by its value. So is a `<<` that would bring back a removed member.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use saphyr_parser::{Event, Parser, ScalarStyle, Span};
+use saphyr_parser::{Event, ScalarStyle, Span};
 
 use super::{Action, Child, Splices, align, with_last_break};
+use crate::lenient_yaml::StrictText;
 use crate::value::{Object, Value};
 use crate::yaml::{write, write_flow};
 
 pub(super) fn patch(text: String, old: &Value, new: &Value) -> Option<String> {
     let text = with_last_break(text);
-    let events: Vec<_> = Parser::new_from_str(&text).collect::<Result<_, _>>().ok()?;
+    let strict = StrictText::of(&text);
+    let events: Vec<_> = strict.events().collect::<Result<_, _>>().ok()?;
     let events = events.into_iter().filter(|(event, _)| {
         !matches!(event, Event::StreamStart | Event::DocumentStart(_) | Event::Nothing)
     });
     let offsets = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
-    let root = Scanner { text: &text, offsets, events: events.peekable() }.node(0);
-    let Some(root) = root.filter(|root| !root.place.is_empty()) else {
+    let mut scanner = Scanner { text: &text, offsets, events: events.peekable(), anchors: vec![] };
+    let Some(mut root) = scanner.node(0).filter(|root| !root.place.is_empty()) else {
         // The file has only comments.
         return Some(format!("{text}{}", write(new)));
     };
-    let mut splices = Splices { text: &text, all: vec![] };
-    if !splices.edit_inside(&root, old, new, false) {
-        let written = if *new == Value::empty() { String::new() } else { write(new) };
-        splices.all.push((root.place, written.trim_end().to_owned()));
-    }
-    splices.apply()
+    let edit = |root: &Node| {
+        let mut splices = Splices { text: &text, all: vec![] };
+        if !splices.edit_inside(root, old, new, false) {
+            let written = if *new == Value::empty() { String::new() } else { write(new) };
+            splices.all.push((root.place.clone(), written.trim_end().to_owned()));
+        }
+        splices
+    };
+    let splices = edit(&root);
+    let is_replaced = |at: &usize| splices.all.iter().any(|(place, _)| place.contains(at));
+    let lost = scanner.anchors.iter().filter(|(_, at)| is_replaced(at)).map(|(anchor, _)| *anchor);
+    root.mark_aliases_of(&lost.collect());
+    if root.has_lost_anchor { edit(&root) } else { splices }.apply()
 }
 
 /// A value in the text.
@@ -42,6 +53,20 @@ struct Node {
     place: Range<usize>,
     style: Style,
     entries: Vec<Entry>,
+    /// The anchor, if this is an alias.
+    alias_of: Option<usize>,
+    /// Whether it is or contains an alias whose anchor the edit removes.
+    has_lost_anchor: bool,
+}
+
+impl Node {
+    fn mark_aliases_of(&mut self, lost: &HashSet<usize>) {
+        self.has_lost_anchor = self.alias_of.is_some_and(|anchor| lost.contains(&anchor));
+        for entry in &mut self.entries {
+            entry.node.mark_aliases_of(lost);
+            self.has_lost_anchor |= entry.node.has_lost_anchor;
+        }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -70,6 +95,8 @@ struct Scanner<'t, E: Iterator> {
     /// The byte of each character.
     offsets: Vec<usize>,
     events: std::iter::Peekable<E>,
+    /// The anchors so far, each with its byte.
+    anchors: Vec<(usize, usize)>,
 }
 
 impl<'t, E: Iterator<Item = (Event<'t>, Span)>> Scanner<'t, E> {
@@ -81,6 +108,14 @@ impl<'t, E: Iterator<Item = (Event<'t>, Span)>> Scanner<'t, E> {
     fn node(&mut self, after: usize) -> Option<Node> {
         let (event, span) = self.events.next()?;
         let Range { start, end } = self.place(span)?;
+        if let Event::MappingStart(anchor @ 1.., _)
+        | Event::SequenceStart(anchor @ 1.., _)
+        | Event::Scalar(_, _, anchor @ 1.., _) = event
+        {
+            let mut words = words(self.text, after..end);
+            self.anchors.extend(words.find_map(|(at, word)| Some((anchor, at + word.find('&')?))));
+        }
+        let alias_of = if let Event::Alias(anchor) = event { Some(anchor) } else { None };
         let (place, is_replaceable) = match event {
             Event::MappingStart(..) => return self.collection(true, after, end),
             Event::SequenceStart(..) => return self.collection(false, after, end),
@@ -104,7 +139,7 @@ impl<'t, E: Iterator<Item = (Event<'t>, Span)>> Scanner<'t, E> {
             _ => return None,
         };
         let style = if is_replaceable { Style::Scalar } else { Style::Other };
-        Some(Node { place, style, entries: vec![] })
+        Some(Node { place, style, entries: vec![], alias_of, has_lost_anchor: false })
     }
 
     /// Reads the entries of a mapping or list. Its first event ends at `opening_end`, behind its bracket if it has one.
@@ -137,7 +172,7 @@ impl<'t, E: Iterator<Item = (Event<'t>, Span)>> Scanner<'t, E> {
             Some(start) => (start..self.place(closing)?.start + 1, Style::Flow),
             None => (entries.first()?.head.start..end, Style::Block),
         };
-        Some(Node { place, style, entries })
+        Some(Node { place, style, entries, alias_of: None, has_lost_anchor: false })
     }
 
     /// The bracket or brace with which a collection begins, behind its anchor and its tag.
@@ -183,7 +218,7 @@ fn quoted_length(text: &str) -> Option<usize> {
 impl Splices<'_> {
     /// Edits the members or elements of a node. Returns false if the node must be replaced instead.
     fn edit_inside(&mut self, node: &Node, old: &Value, new: &Value, in_flow: bool) -> bool {
-        if old.is_identical(new) {
+        if old.is_identical(new) && !node.has_lost_anchor {
             return true;
         }
         let (Some(actions), Some(first)) = (align(old, new), node.entries.first()) else {
@@ -203,14 +238,21 @@ impl Splices<'_> {
         let has_own_line =
             self.text.get(start..first.head.start).is_some_and(|it| it.trim().is_empty());
         let keeps = |action: &Action<'_>| matches!(action, Action::Keep { .. });
+        let removes_merged = |action: &Action<'_>| matches!(action, Action::Remove { index, name } if entry_of(*name, *index).is_none());
+        let merge = named.get("<<").copied();
+        let dissolved =
+            merge.filter(|it| it.node.has_lost_anchor || actions.iter().any(removes_merged));
         let is_editable = if in_flow {
-            actions.iter().all(keeps) && !named.contains_key("<<")
+            actions.iter().all(keeps) && merge.is_none()
         } else {
             actions.iter().any(|action| !matches!(action, Action::Remove { .. }))
-                && (has_own_line || actions.first().is_some_and(keeps))
+                && (has_own_line || actions.first().is_some_and(keeps) && dissolved.is_none())
         };
         if !is_editable {
             return false;
+        }
+        if let Some(entry) = dissolved {
+            self.remove_lines(&(entry.head.start..entry.node.place.end));
         }
         let mut at = if has_own_line { start } else { self.next_line(first.node.place.end) };
         for action in actions {
@@ -229,9 +271,9 @@ impl Splices<'_> {
                             at = at.max(self.next_line(entry.node.place.end));
                         }
                     }
+                    None if dissolved.is_some() => self.all.push((at..at, lines(new, column))),
                     None => {
-                        let merge = named.get("<<").map(|entry| entry.node.place.end);
-                        at = at.max(merge.map_or(at, |end| self.next_line(end)));
+                        at = at.max(merge.map_or(at, |it| self.next_line(it.node.place.end)));
                         if !old.is_identical(new.1) {
                             self.all.push((at..at, lines(new, column)));
                         }
@@ -289,4 +331,29 @@ fn lines((name, value): Child<'_>, column: usize) -> String {
 fn indented(text: &str, column: usize) -> String {
     let blanks = " ".repeat(column);
     text.split_inclusive('\n').flat_map(|line| [blanks.as_str(), line]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use crate::pointer::Pointer;
+    use crate::{Format, edit, yaml};
+
+    #[test]
+    fn a_removal_keeps_the_rest_of_the_file() {
+        let merged = "# top\na: &a\n  x: 1\n  z: 2\nb:\n  <<: *a\n  w: 3 # own\n";
+        for (text, removed, expected) in [
+            (merged, "/b/x", "# top\na: &a\n  x: 1\n  z: 2\nb:\n  z: 2\n  w: 3 # own\n"),
+            (merged, "/a", "# top\nb:\n  x: 1\n  z: 2\n  w: 3 # own\n"),
+            ("a:\n  x: &x 1\nb: [*x] # list\n", "/a", "b: [1] # list\n"),
+            ("a: [\n\"ä\", -,\n] # list\nb: 1\nc: 2\n", "/b", "a: [\n\"ä\", -,\n] # list\nc: 2\n"),
+        ] {
+            let old = yaml::read(text.as_bytes()).unwrap();
+            let mut new = old.clone();
+            new.remove_at(&Pointer::parse(removed).unwrap());
+            let found = edit::patch(Format::Yaml, text, &old, &new).map(|(text, _)| text);
+            assert_eq!(found.as_deref(), Some(expected), "{removed} in {text}");
+        }
+    }
 }
