@@ -205,6 +205,12 @@ features! {
     /// as such a member can answer.
     EFFECT_HASHES = 5, "one hash for approvals, which always includes the effect";
 
+    /// Waiting changes record which rules of flags they edit. Older members cannot read such changes.
+    RULE_INTENTIONS = 5, "waiting changes of different rules of one flag that can both be applied";
+
+    /// The record of an object of secrets has the versions of inherited keys. Older members cannot read such records.
+    INHERITED_KEYS = 5, "versions for Vault's clients that also count inherited keys";
+
     /// The times at which controls began and ceased to fail are stored. Older leaders would not continue them.
     CONTROL_PERIODS = 5, "verdicts of compliance controls for periods that have ended";
 }

@@ -58,20 +58,8 @@ pub struct StoredValue {
     pub subject: Option<Bytes>,
 }
 
-impl Read for ReadValue {
-    type Answer = StoredValue;
-
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(Requirements::from_iter([reveal_permission(&self.name)]))
-    }
-
-    fn answer(&self, call: Call<'_>) -> Result<StoredValue, Rejection> {
-        let view = call.view;
-        let reader = RowReader::of(view);
-        let environments = Resolver::new(&reader).lineage(self.name.environment.as_ref())?;
-        let Some(secret) = find(&reader, &environments, &self.name, self.selector)? else {
-            return Err(missing(view, &self.name)?.into());
-        };
+impl StoredValue {
+    fn of(view: &dyn View, secret: AppliedSecret) -> Result<Self, Rejection> {
         let sealed = rows::sealed_value(view, &secret.name, secret.version.number)?;
         let unreadable = |why: &str| SecretRejection::Unreadable {
             name: secret.name.to_string(),
@@ -88,7 +76,25 @@ impl Read for ReadValue {
         let subject = rows::subject_of_value(view, &sealed)?;
         let keys = rows::tenant_keys(view)?;
         let keys = keys.ok_or_else(|| unreadable("the keys of the tenant were destroyed"))?;
-        Ok(StoredValue { secret, sealed, keys, subject })
+        Ok(Self { secret, sealed, keys, subject })
+    }
+}
+
+impl Read for ReadValue {
+    type Answer = StoredValue;
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(Requirements::from_iter([reveal_permission(&self.name)]))
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<StoredValue, Rejection> {
+        let view = call.view;
+        let reader = RowReader::of(view);
+        let environments = Resolver::new(&reader).lineage(self.name.environment.as_ref())?;
+        let Some(secret) = find(&reader, &environments, &self.name, self.selector)? else {
+            return Err(missing(view, &self.name)?.into());
+        };
+        StoredValue::of(view, secret)
     }
 
     /// Every read of a value is recorded, whatever the policy of the tenant says; see the service.
@@ -98,6 +104,29 @@ impl Read for ReadValue {
 
     fn is_heavy(&self, _: &dyn View) -> bool {
         false
+    }
+}
+
+/// Reads a version that may be deleted, without inheritance. It is only for [dropped keys](crate::object::ObjectKey::is_dropped).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReadDropped(pub ReadValue);
+
+impl Read for ReadDropped {
+    type Answer = StoredValue;
+
+    fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
+        self.0.required_permissions(view, caller)
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<StoredValue, Rejection> {
+        let ReadValue { name, selector } = &self.0;
+        let (versions, _) = rows::versions(call.view, name)?;
+        let version = versions.find(*selector).map_err(|why| rows::rejected(name, why))?.clone();
+        StoredValue::of(call.view, AppliedSecret { name: name.clone(), version })
+    }
+
+    fn revealed_keys(&self, view: &dyn View) -> Result<KeyRanges, Rejection> {
+        self.0.revealed_keys(view)
     }
 }
 

@@ -10,6 +10,7 @@
 //!
 //! An object that a client of Vault has [written](write) also has an [`ObjectRecord`], with versions of the whole object.
 
+pub mod inheritance;
 mod record;
 mod rejection;
 mod state;
@@ -17,7 +18,7 @@ pub mod write;
 
 use std::collections::BTreeSet;
 
-use meridian_access::filter::{VisibleRange, filter};
+use meridian_access::filter::{VisibleRange, allowed_part, filter};
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::{Call, Read, Required};
 use meridian_configuration::layer::Place;
@@ -62,6 +63,8 @@ pub struct ObjectKey {
     pub versions: Versions,
     /// Whether the value is no text, so that the secret contains its JSON.
     pub is_json: bool,
+    /// Whether a later version of the object has left the key out. Its secret is deleted, but a rollback needs the value.
+    pub is_dropped: bool,
 }
 
 /// The keys that the caller may reveal.
@@ -70,6 +73,8 @@ pub struct SecretObject {
     pub keys: Vec<ObjectKey>,
     /// The number of keys that the caller may not reveal.
     pub hidden: usize,
+    /// Whether this is an earlier version in an environment that inherits keys. It has only those of the environment itself.
+    pub lacks_inherited: bool,
     /// The number of this version of the object.
     pub version: u64,
     /// The record of the object in this environment, if a client of Vault has written it.
@@ -119,16 +124,19 @@ impl ReadObject {
             return Ok(());
         };
         let at = self.permission_path();
-        let visible = |range| filter(&caller.rights, Verb::Reveal, Space::CONFIG, &range);
+        // The range of a pattern also contains paths that it cannot match.
+        let is_allowed = |range: &KeyRange| {
+            allowed_part(&caller.rights, Verb::Reveal, Space::CONFIG, range).is_some()
+        };
         let prefix = format!("{at}/");
         // Secrets further below belong to other objects.
         let has_key = |found: VisibleRange| {
             let key = found.range.start.get(prefix.len()..);
-            key.is_some_and(|key| !key.contains(&b'/'))
+            key.is_some_and(|key| !key.contains(&b'/')) && is_allowed(&found.range)
         };
-        let below = visible(KeyRange::prefix(prefix.clone().into()));
-        let whole = visible(KeyRange::single(at.clone().into()));
-        if !whole.is_empty() || below.into_iter().any(has_key) {
+        let below = KeyRange::prefix(prefix.clone().into());
+        let below = filter(&caller.rights, Verb::Reveal, Space::CONFIG, &below);
+        if is_allowed(&KeyRange::single(at.clone().into())) || below.into_iter().any(has_key) {
             return Ok(());
         }
         Err(Rejection::Forbidden { needs: Box::new(path(Verb::Reveal, at)) })
@@ -156,13 +164,10 @@ impl ReadObject {
         };
         let mut keys = vec![];
         for (key, recorded) in &version.keys {
-            let name = SecretName::parse(&format!("{}/{key}", self.path))?;
-            let found = state.key(key.clone(), &name, Selector::Number(recorded.number))?;
-            // An inherited secret, or a new one with the name of a destroyed one, can have a version with the same number.
-            let is_same = |found: &ObjectKey| {
-                found.secret.name.environment == self.environment
-                    && found.secret.version.created_unix_ms <= version.created_ms
-            };
+            let found = state.own_key(key, recorded.number)?;
+            // A new secret with the name of a destroyed one can have a version with the same number.
+            let is_same =
+                |found: &ObjectKey| found.secret.version.created_unix_ms <= version.created_ms;
             keys.push(found.filter(is_same).ok_or_else(gone)?);
         }
         Ok(keys)
@@ -190,12 +195,20 @@ impl Read for ReadObject {
         };
         let (keys, hidden) = split(state.keys.clone());
         let record = state.record().map(|(record, _)| record.clone());
-        let mut object = SecretObject { version: state.version(&keys), keys, hidden, record };
+        let mut object = SecretObject {
+            version: state.version(&keys),
+            keys,
+            hidden,
+            lacks_inherited: false,
+            record,
+        };
         let is_forbidden = object.keys.is_empty() && hidden > 0;
         if let Some(number) = self.version.filter(|one| u64::from(*one) != object.version)
             && !is_forbidden
         {
             object.version = number.into();
+            object.lacks_inherited = !object.is_whole()
+                && object.keys.iter().any(|key| key.secret.name.environment != self.environment);
             (object.keys, object.hidden) = split(self.earlier_keys(&state, &object, number)?);
         }
         if object.keys.is_empty() && object.hidden > 0 {
@@ -239,7 +252,7 @@ impl Read for ListObjects {
             // Others must not take a missing permission for an empty list.
             let at = permission_path(&prefix, self.environment.as_ref());
             let below = KeyRange::prefix(at.clone().into());
-            if filter(&caller.rights, Verb::List, Space::CONFIG, &below).is_empty() {
+            if allowed_part(&caller.rights, Verb::List, Space::CONFIG, &below).is_none() {
                 let needs = path(Verb::List, at.trim_end_matches('/').to_owned());
                 return Err(Rejection::Forbidden { needs: Box::new(needs) });
             }

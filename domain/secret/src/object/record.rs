@@ -5,7 +5,7 @@
 //! ```
 //!
 //! The secrets stay the only source of keys and values, and can be changed without the record. Such changes are added to its newest
-//! version number ([`ObjectRecord::version`]), so that a write with `cas` notices them.
+//! version number ([`ObjectRecord::version`]), so that a write with `cas` notices them. So are changes of inherited keys.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,12 @@ pub struct ObjectRecord {
     pub custom: BTreeMap<Box<str>, Box<str>>,
     /// Oldest first.
     pub versions: Vec<ObjectVersion>,
+    /// What the environment inherited when the newest version was written.
+    pub inherited: InheritedKeys,
 }
+
+/// The numbers of the versions of inherited secrets, by their names with environment.
+pub type InheritedKeys = BTreeMap<Box<str>, u32>;
 
 /// A version of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,9 +64,29 @@ pub struct RecordedKey {
 }
 
 encoding! {
-    struct ObjectRecord { created_ms, is_cas_required, versions_max, custom, versions }
+    struct ObjectRecord { created_ms, is_cas_required, versions_max, custom, versions, inherited as inherited }
     struct ObjectVersion { number, created_ms, deleted_ms, keys }
     struct RecordedKey { number, is_json }
+}
+
+/// Earlier versions cannot read the last field, so it is omitted if it is empty.
+mod inherited {
+    use meridian_core::codec::{Encoding as _, Reader, Writer};
+
+    use super::InheritedKeys;
+
+    pub fn write(keys: &InheritedKeys, row: &mut Writer) {
+        if !keys.is_empty() {
+            keys.write(row);
+        }
+    }
+
+    pub fn read(row: &mut Reader<'_>) -> Option<InheritedKeys> {
+        if row.is_at_end() {
+            return Some(InheritedKeys::new());
+        }
+        InheritedKeys::read(row).filter(|keys| !keys.is_empty())
+    }
 }
 
 impl StoredRow for ObjectRecord {}
@@ -100,22 +125,24 @@ impl ObjectRecord {
     }
 
     /// The number of the object's present version, which has these keys. `None` if no version was recorded.
-    pub(super) fn version(&self, present: &RecordedKeys) -> Option<u64> {
+    pub(super) fn version(&self, present: &RecordedKeys, inherited: &InheritedKeys) -> Option<u64> {
         let newest = self.versions.last()?;
         let none = RecordedKeys::new();
         let recorded = if newest.deleted_ms.is_some() { &none } else { &newest.keys };
-        let before = |key: &str| recorded.get(key).map_or(0, |key| key.number);
-        // A new value counts twice, so that deleting a secret and storing it again gives two versions.
-        let changed =
-            present.iter().map(|(key, now)| 2 * u64::from(now.number.abs_diff(before(key))));
-        let deleted = recorded.keys().filter(|key| !present.contains_key(*key)).count();
-        Some(newest.number + changed.sum::<u64>() + deleted as u64)
+        let own = distance(recorded, present, |key| key.number);
+        Some(newest.number + own + distance(&self.inherited, inherited, |number| *number))
     }
 
-    /// Whether a version of a key's secret was written as JSON.
+    /// Whether a version of a key's secret was written as JSON. One that was written in another way has the type of the one before it.
     pub(super) fn is_json(&self, key: &str, number: u32) -> bool {
-        let mut recorded = self.versions.iter().rev().filter_map(|version| version.keys.get(key));
-        recorded.find(|key| key.number == number).is_some_and(|key| key.is_json)
+        let recorded = self.versions.iter().filter_map(|version| version.keys.get(key));
+        let last = recorded.filter(|key| key.number <= number).max_by_key(|key| key.number);
+        last.is_some_and(|key| key.is_json)
+    }
+
+    /// Whether the deletion of a key's secret at this time was part of a new version, and not a deletion that somebody asked for.
+    pub(super) fn has_dropped(&self, key: &str, deleted_ms: u64) -> bool {
+        self.versions.iter().any(|it| it.created_ms == deleted_ms && !it.keys.contains_key(key))
     }
 
     /// Adds a version, and forgets the oldest ones beyond the limit.
@@ -126,6 +153,19 @@ impl ObjectRecord {
         let surplus = self.versions.len().saturating_sub(kept as usize);
         self.versions.drain(..surplus);
     }
+}
+
+/// The number of versions between two states of keys.
+fn distance<K>(
+    recorded: &BTreeMap<Box<str>, K>,
+    present: &BTreeMap<Box<str>, K>,
+    number: fn(&K) -> u32,
+) -> u64 {
+    let before = |key: &str| recorded.get(key).map_or(0, number);
+    // A new value counts twice, so that deleting a secret and storing it again gives two versions.
+    let changed = present.iter().map(|(key, now)| 2 * u64::from(number(now).abs_diff(before(key))));
+    let deleted = recorded.keys().filter(|key| !present.contains_key(*key)).count();
+    changed.sum::<u64>() + deleted as u64
 }
 
 #[cfg(test)]
@@ -142,9 +182,10 @@ mod tests {
     #[test]
     fn changes_of_single_secrets_change_the_version() {
         let mut record = ObjectRecord::default();
-        assert_eq!(record.version(&keys(&[("a", 1)])), None);
+        assert_eq!(record.version(&keys(&[("a", 1)]), &InheritedKeys::new()), None);
         record.add(7, keys(&[("a", 1), ("b", 4)]), 0);
-        let version = |numbers: &[(&str, u32)]| record.version(&keys(numbers));
+        let version =
+            |numbers: &[(&str, u32)]| record.version(&keys(numbers), &InheritedKeys::new());
         assert_eq!(version(&[("a", 1), ("b", 4)]), Some(7));
         assert_eq!(version(&[("b", 4)]), Some(8));
         assert_eq!(version(&[("a", 2), ("b", 4)]), Some(9));
@@ -159,6 +200,10 @@ mod tests {
         record.add(7, keys(&[("a", 2)]), 6);
         let frozen = b"\x01\x05\0\0\x01\x01k\x01v\x01\x07\x06\0\x01\x01a\x02\0";
         assert_eq!(record.encode(), &frozen[..]);
-        assert_eq!(ObjectRecord::decode(frozen), Some(record));
+        assert_eq!(ObjectRecord::decode(frozen), Some(record.clone()));
+        record.inherited.insert("s/b".into(), 3);
+        let frozen = [&frozen[..], b"\x01\x03s/b\x03"].concat();
+        assert_eq!(record.encode(), &frozen[..]);
+        assert_eq!(ObjectRecord::decode(&frozen), Some(record));
     }
 }

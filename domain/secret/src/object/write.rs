@@ -257,6 +257,8 @@ impl ObjectWrite {
                 if let Some(newest) = record.versions.last_mut() {
                     newest.deleted_ms = newest.deleted_ms.or(Some(call.now_ms));
                 }
+                // The keys that are inherited from now on make another version.
+                record.inherited.clear();
                 return Ok(Some(record));
             }
             ObjectOperation::Put { .. } => keys.clear(),
@@ -272,6 +274,7 @@ impl ObjectWrite {
         if keys.len() > KEYS_MAX {
             return Err(SecretRejection::TooManyValues { limit: KEYS_MAX }.into());
         }
+        record.inherited = state.inherited_beside(&keys)?;
         record.add(version + 1, keys, call.now_ms);
         Ok(Some(record))
     }

@@ -72,7 +72,12 @@ async fn an_object_is_written_as_a_whole_and_has_versions() {
         ("GET /v1/secret/data/shop/db?version=1", "", 200, r#""tls":{"on":true}"#),
         (put, r#"{"cas":0,"options":{"cas":2},"data":{"user":"new"}}"#, 200, r#""version":3"#),
         (get, "", 200, r#""data":{"user":"new"}"#),
-        ("GET /v1/secret/data/shop/db?version=1", "", 400, "cannot be read any more"),
+        (
+            "GET /v1/secret/data/shop/db?version=1",
+            "",
+            200,
+            r#"{"port":5432,"tls":{"on":true},"user":"app"}"#,
+        ),
         (put, r#"{"data":{"user":"x","a b":"y"}}"#, 400, "a b"),
         (put, r#"{"data":{"a/b":"y"}}"#, 400, "slash"),
         (put, r#"{"user":"x"}"#, 400, "no data"),
@@ -101,6 +106,7 @@ async fn an_object_is_written_as_a_whole_and_has_versions() {
         ("DELETE /v1/secret/data/shop/db", "", 204, ""),
         ("DELETE /v1/secret/data/shop/db", "", 204, ""),
         (get, "", 404, r#""version":5"#),
+        ("GET /v1/secret/data/shop/db?version=1", "", 400, "cannot be read any more"),
         (put, r#"{"options":{"cas":5},"data":{}}"#, 200, r#""version":6"#),
         (get, "", 200, r#""data":{}"#),
         ("DELETE /v1/secret/metadata/shop/db", "", 204, ""),
@@ -110,6 +116,63 @@ async fn an_object_is_written_as_a_whole_and_has_versions() {
     ];
     client.expect(&steps).await;
     writers_and_readers_see_whole_objects(&client).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn inheritance_survives_writes_and_is_named_in_warnings() {
+    let secured = start().await;
+    run_all(
+        &secured,
+        &["env create prod", "access grant add r write --config --path secret/environment/prod"],
+    )
+    .await;
+    let root = Client::root(&secured);
+    let prod = Client { headers: &["X-Vault-Namespace: prod"], ..root };
+    let (put, get) = ("PUT /v1/secret/data/shop/db", "GET /v1/secret/data/shop/db");
+    root.expect(&[(put, r#"{"data":{"pw":"old","debug":1}}"#, 200, r#""warnings":null"#)]).await;
+    prod.expect(&[(put, r#"{"data":{"pw":"old","debug":0}}"#, 200, "their changes: pw")]).await;
+    let version = async || prod.send(get, "").await.1["data"]["metadata"]["version"].as_u64();
+    let first = version().await;
+    let new = r#"{"data":{"pw":"new","debug":1}}"#;
+    root.expect(&[(put, new, 200, "prod keeps its own values of: debug")]).await;
+    prod.expect(&[(get, "", 200, r#"{"debug":0,"pw":"new"}"#)]).await;
+    assert!(version().await > first);
+
+    // A writer who may not reveal the password does not learn that a guess was right.
+    let alice = secured.log_in("alice").await;
+    Client { token: &alice, ..prod }.expect(&[(put, new, 200, r#""warnings":null"#)]).await;
+    prod.expect(&[(get, "", 200, r#""warnings":null"#)]).await;
+    let own = version().await;
+    let both = "their changes: debug, pw";
+    prod.expect(&[("DELETE /v1/secret/data/shop/db", "", 200, both), (get, "", 200, both)]).await;
+    assert!(version().await > own);
+
+    let other = join(&secured, "bob", &["meridian:secret-reader/pay"]).await;
+    let steps = [
+        (get, "", 403, ""),
+        ("GET /v1/secret/data/shop/none", "", 403, ""),
+        ("GET /v1/secret/data/pay/none", "", 404, ""),
+    ];
+    Client { token: &other, ..prod }.expect(&steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_keeps_its_type_and_its_deletion_when_the_command_line_changes_it() {
+    let secured = start().await;
+    let root = Client::root(&secured);
+    let (put, get) = ("PUT /v1/secret/data/shop/db", "GET /v1/secret/data/shop/db");
+    root.expect(&[(put, r#"{"data":{"port":5432}}"#, 200, "")]).await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (value, expected) in [("5433", r#"{"port":5433}"#), ("1e3", r#"{"port":"1e3"}"#)] {
+        std::fs::write(&file, value).unwrap();
+        run_all(&secured, &[&format!("secret put shop/db/port --file {}", file.path().display())])
+            .await;
+        root.expect(&[(get, "", 200, expected)]).await;
+    }
+    run_all(&secured, &["secret delete shop/db/port"]).await;
+    let first = "GET /v1/secret/data/shop/db?version=1";
+    root.expect(&[(put, r#"{"data":{"a":"1"}}"#, 200, ""), (first, "", 400, "secret restore")])
+        .await;
 }
 
 /// Writers add one to a pair of keys with `cas`, while they read it.

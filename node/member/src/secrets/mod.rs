@@ -40,7 +40,7 @@ use meridian_domain::access::Action;
 use meridian_domain::answer::Answer;
 use meridian_domain::encryption::root_key;
 use meridian_domain::name::TenantId;
-use meridian_domain::secret::read::{ReadMasked, ReadValue, StoredValue};
+use meridian_domain::secret::read::{ReadDropped, ReadMasked, ReadValue, StoredValue};
 use meridian_domain::secret::resolve::AppliedSecret;
 use meridian_domain::secret::write::{SealedWith, SecretOperation, SecretWrite, required_to_set};
 use meridian_domain::secret::{
@@ -234,7 +234,25 @@ impl Pipeline {
         read: &ReadValue,
     ) -> Result<(AppliedSecret, SecretBytes), RequestError> {
         let answer = self.read(ctx, read, Consistency::Linearizable).await?;
-        let (secret, value) = self.open_stored(ctx, answer.content).await?;
+        self.reveal_stored(ctx, answer.content).await
+    }
+
+    /// The same for a key that a client of Vault has dropped from its object.
+    pub async fn read_dropped_secret(
+        &self,
+        ctx: &RequestContext,
+        read: ReadValue,
+    ) -> Result<(AppliedSecret, SecretBytes), RequestError> {
+        let answer = self.read(ctx, &ReadDropped(read), Consistency::Linearizable).await?;
+        self.reveal_stored(ctx, answer.content).await
+    }
+
+    async fn reveal_stored(
+        &self,
+        ctx: &RequestContext,
+        stored: StoredValue,
+    ) -> Result<(AppliedSecret, SecretBytes), RequestError> {
+        let (secret, value) = self.open_stored(ctx, stored).await?;
         let tenant = self.known_tenant(ctx)?;
         let names = std::slice::from_ref(&secret.name);
         self.audit_revealed_secrets(&tenant, ctx, names).await?;

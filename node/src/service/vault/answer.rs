@@ -54,6 +54,11 @@ impl Answer {
         self.with("warnings", json!([warning]))
     }
 
+    /// The same for any number of texts.
+    pub fn with_warnings(self, warnings: &[String]) -> Self {
+        if warnings.is_empty() { self } else { self.with("warnings", json!(warnings)) }
+    }
+
     pub fn with_status(self, status: StatusCode) -> Self {
         Self { status, ..self }
     }

@@ -22,6 +22,7 @@ use meridian_domain::time::rfc3339_millis;
 use serde_json::{Value as Json, json};
 
 use super::answer::Answer;
+use super::inheritance::about_inherited;
 use super::{Fields, Target, Vault};
 use crate::pipeline::Consistency;
 use crate::request::RequestContext;
@@ -77,14 +78,29 @@ pub(super) fn version_json(version: &ObjectVersion, record: Option<&ObjectRecord
     })
 }
 
-/// Data, with a warning if a part of it is missing.
-fn answer(data: &Json, hidden: usize) -> Answer {
-    let warning = match hidden {
-        0 => return Answer::data(data),
-        1 => "1 key is missing, because the token may not reveal it".into(),
-        hidden => format!("{hidden} keys are missing, because the token may not reveal them"),
+/// Data, with warnings about keys that are missing or inherited.
+fn answer(data: &Json, object: &SecretObject, target: &Target) -> Answer {
+    let mut warnings = match object.hidden {
+        0 => vec![],
+        1 => vec!["1 key is missing, because the token may not reveal it".into()],
+        hidden => vec![format!("{hidden} keys are missing, because the token may not reveal them")],
     };
-    Answer::data(data).with_warning(&warning)
+    let inherited =
+        object.keys.iter().filter(|it| it.secret.name.environment != target.environment);
+    warnings.extend(about_inherited(&inherited.map(|it| it.key.clone()).collect::<Vec<_>>()));
+    if object.lacks_inherited {
+        warnings.push("an earlier version lacks the keys that this namespace inherits".into());
+    }
+    Answer::data(data).with_warnings(&warnings)
+}
+
+/// The value of a key that is no text. `meridian secret put` can store any text there, which must arrive unchanged.
+fn typed(value: &[u8]) -> Option<Json> {
+    serde_json::from_slice(value).ok().filter(|json| match json {
+        Json::String(_) => false,
+        Json::Number(number) => number.to_string().as_bytes() == value.trim_ascii_end(),
+        _ => true,
+    })
 }
 
 impl Vault {
@@ -105,7 +121,7 @@ impl Vault {
         if values.is_empty() && object.recorded().is_none_or(|one| !one.keys.is_empty()) {
             return Err(HttpError::NoSuchPath.into());
         }
-        Ok(answer(&json!({"data": values, "metadata": metadata}), object.hidden))
+        Ok(answer(&json!({"data": values, "metadata": metadata}), &object, target))
     }
 
     pub(super) async fn object_with_values(
@@ -116,7 +132,7 @@ impl Vault {
     ) -> Result<(SecretObject, Fields), Problem> {
         for _ in 0..READS_MAX {
             let object = self.object(ctx, target, version).await?;
-            if let Some(values) = self.values(ctx, target, &object).await? {
+            if let Some(values) = self.values(ctx, target, &object.keys).await? {
                 return Ok((object, values));
             }
         }
@@ -140,20 +156,25 @@ impl Vault {
     }
 
     /// The values of exactly these versions; `None` if one of them has been replaced.
-    async fn values(
+    pub(super) async fn values(
         &self,
         ctx: &RequestContext,
         target: &Target,
-        object: &SecretObject,
+        keys: &[ObjectKey],
     ) -> Result<Option<Fields>, Problem> {
         let mut values = Fields::new();
-        for ObjectKey { key, secret, is_json, .. } in &object.keys {
+        for ObjectKey { key, secret, is_json, is_dropped, .. } in keys {
             let read = ReadValue {
                 // The environment of the reader, on which the permission depends.
                 name: secret.name.at(target.environment.clone()),
                 selector: Selector::Number(secret.version.number),
             };
-            let (found, value) = match self.pipeline.read_secret(ctx, &read).await {
+            let found = if *is_dropped {
+                self.pipeline.read_dropped_secret(ctx, read).await
+            } else {
+                self.pipeline.read_secret(ctx, &read).await
+            };
+            let (found, value) = match found {
                 Ok(found) => found,
                 Err(RequestError::Rejection(why)) if is_missing(&why) => {
                     if why.code() == "SECRET_ERASED" {
@@ -166,7 +187,7 @@ impl Vault {
             if found.version.id != secret.version.id {
                 return Ok(None);
             }
-            let typed = is_json.then(|| serde_json::from_slice::<Json>(value.expose()).ok());
+            let typed = is_json.then(|| typed(value.expose()));
             let value = match (typed.flatten(), std::str::from_utf8(value.expose())) {
                 (Some(typed), _) => typed,
                 (None, Ok(text)) => text.into(),
@@ -209,7 +230,7 @@ impl Vault {
             "updated_time": rfc3339_millis(versions.last().map_or(created_ms, |last| last.created_ms)),
             "versions": listed.collect::<Fields>(),
         });
-        Ok(answer(&data, object.hidden))
+        Ok(answer(&data, &object, target))
     }
 
     /// The next parts of the paths below the target, of objects that the caller may list.

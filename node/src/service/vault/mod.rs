@@ -23,6 +23,7 @@
 mod answer;
 mod auth;
 mod engine;
+mod inheritance;
 mod mounts;
 mod system;
 mod write;

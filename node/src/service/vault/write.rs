@@ -2,6 +2,7 @@
 
 use http::{Method, StatusCode};
 use meridian_domain::secret::object::ObjectVersion;
+use meridian_domain::secret::object::inheritance::ReadInheritance;
 use meridian_domain::secret::object::write::{MetadataEdit, ObjectOperation, ObjectWrite};
 use serde_json::Value as Json;
 use zeroize::Zeroizing;
@@ -24,7 +25,7 @@ impl Vault {
         kind: &str,
         fields: Fields,
     ) -> Result<Answer, Problem> {
-        let (operation, data) = match (kind, method.as_str()) {
+        let (operation, mut data) = match (kind, method.as_str()) {
             ("data", "DELETE") => (ObjectOperation::Delete, Fields::new()),
             ("data", "PATCH") => self.patch(ctx, &target, fields).await?,
             ("data", _) => (ObjectOperation::Put { cas: cas(&fields)? }, data(fields)?),
@@ -42,8 +43,13 @@ impl Vault {
         };
         let has_version =
             matches!(operation, ObjectOperation::Put { .. } | ObjectOperation::Patch { .. });
-        let Target { path, environment } = target;
-        let write = ObjectWrite { path: path.into(), environment, operation, values: vec![] };
+        let (path, environment) = (target.path.as_str().into(), target.environment.clone());
+        let write = ObjectWrite { path, environment, operation, values: vec![] };
+        let inheritance = ReadInheritance(write.clone());
+        if target.environment.is_some() && matches!(write.operation, ObjectOperation::Put { .. }) {
+            self.keep_inherited(ctx, &target, &inheritance, &mut data).await?;
+        }
+        let is_of_metadata = matches!(write.operation, ObjectOperation::Configure(_));
         let plain: Vec<PlainKey> = data.into_iter().map(plain_key).collect();
         let (number, record) = self.pipeline.write_object(ctx, write, &plain).await?;
         if let Some(name) = &ctx.propose {
@@ -51,12 +57,20 @@ impl Vault {
             let waiting = Answer::data(&Json::Object(Fields::new())).with_warning(&warning);
             return Ok(waiting.with_status(StatusCode::ACCEPTED));
         }
-        if !has_version {
+        if is_of_metadata {
             return Ok(Answer::empty());
+        }
+        let written: Vec<&str> = plain.iter().map(|one| one.key.as_str()).collect();
+        let warnings = self.warnings_after(ctx, &inheritance, &written).await;
+        if !has_version {
+            // As in Vault, only a deletion with warnings has a body.
+            let answer =
+                if warnings.is_empty() { Answer::empty() } else { Answer::data(&Json::Null) };
+            return Ok(answer.with_warnings(&warnings));
         }
         let created_ms = record.versions.last().map_or_else(unix_ms, |newest| newest.created_ms);
         let version = ObjectVersion { number, created_ms, ..ObjectVersion::default() };
-        Ok(Answer::data(&version_json(&version, Some(&record))))
+        Ok(Answer::data(&version_json(&version, Some(&record))).with_warnings(&warnings))
     }
 
     /// Converts a merge patch (RFC 7396) to the keys that it sets and removes.
