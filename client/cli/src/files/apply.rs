@@ -11,6 +11,7 @@ use meridian_domain::hex::hex;
 use meridian_domain::limits::REASON_BYTES_MAX;
 use serde_json::json;
 
+use super::authors::Authors;
 use super::base::{self, Recorded};
 use super::compare::{CompareOptions, compare};
 use super::digest::hash;
@@ -94,14 +95,14 @@ impl Files {
             let recorded = Recorded::fetch(client, &self.owner).await?;
             let is_recorded =
                 |key: &_| recorded.of(&ConfigObject::Document(Clone::clone(key))).is_some();
-            current
-                .fetch_more(client, |key| key.1 == FLAGS || self.prune && is_recorded(key))
-                .await?;
+            current.fetch_more(client, |key| key.1 == FLAGS || is_recorded(key)).await?;
             let bases = base::find(client, &self.file, &owner, &current, &recorded).await;
             let switches = &Switches::find(client, &mut current, &self.owner, &owner).await?;
+            let authors = &Authors::find(client, files, &current.tree, &bases).await?;
             let (current, bases, recorded) = (&current, &bases, &recorded);
             let mut found =
-                Reconciliation { files, current, bases, recorded, switches, options }.outcome();
+                Reconciliation { files, current, bases, recorded, switches, authors, options }
+                    .outcome();
             found.files.extend(texts::changed(&self.file, files, recorded));
             found
         } else {

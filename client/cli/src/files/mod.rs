@@ -9,6 +9,7 @@
 //! ```
 
 mod apply;
+mod authors;
 mod base;
 mod compare;
 mod digest;

@@ -5,18 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use meridian_client::config::api;
 use meridian_domain::change::diff::diff;
 use meridian_domain::config::format::json;
+use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::Value;
 use meridian_domain::flags::DOCUMENT as FLAGS;
 
+use super::authors::Authors;
 use super::base::{Base, Recorded};
 use super::compare::{CompareOptions, Difference, compare, last_write, removals, values};
 use super::digest::Digest;
 use super::merge;
 use super::state::{ClusterState, ConfigObject};
-use super::switches::{Switches, without_ended};
+use super::switches::{self, Switches, without_ended};
 use super::tree::{LayerKey, Tree};
 
-/// The maximum number of paths that a note or a conflict names for one layer.
+/// The maximum number of paths that a note or a conflict names for one write of a layer.
 const PATHS_MAX: usize = 10;
 
 /// The three states.
@@ -26,6 +28,7 @@ pub(super) struct Reconciliation<'r> {
     pub(super) bases: &'r BTreeMap<ConfigObject, Base>,
     pub(super) recorded: &'r Recorded,
     pub(super) switches: &'r Switches,
+    pub(super) authors: &'r Authors,
     pub(super) options: CompareOptions<'r>,
 }
 
@@ -69,8 +72,14 @@ impl Reconciliation<'_> {
         }
         let options = CompareOptions { prune: false, overwrite: true, ..self.options };
         outcome.difference.edits = compare(&wanted, self.current, options).edits;
+        let spared = self.spared(&stored, &mut outcome.kept);
         if self.options.prune {
-            self.prune(&stored, &mut outcome);
+            let is_pruned = |object: &ConfigObject, stamp: &_| {
+                self.is_owned(object, stamp) && !spared.contains(object)
+            };
+            outcome.difference.edits.extend(removals(self.files, self.current, &is_pruned));
+            // Their records stay, so that every later plan names them, too.
+            keys.extend(spared.iter().filter_map(ConfigObject::key));
             let gone = self.recorded.keys().filter(|key| !keys.contains(*key));
             let gone =
                 gone.map(|key| api::AppliedFile { object: key.clone(), ..Default::default() });
@@ -85,6 +94,15 @@ impl Reconciliation<'_> {
 
     fn last_write(&self, object: &ConfigObject) -> String {
         self.current.stamps.get(object).map(last_write).unwrap_or_default()
+    }
+
+    /// Paths of a layer in words, for each write that has edited some of them last.
+    fn by_author(&self, key: &LayerKey, paths: &[Pointer]) -> Vec<(String, String)> {
+        let mut groups: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for path in paths {
+            groups.entry(written(self.authors.of(key, path))).or_default().push(path.to_string());
+        }
+        groups.into_iter().map(|(by, paths)| (by, listed(paths.into_iter()))).collect()
     }
 
     /// Whether somebody has removed a layer whose file is unchanged. With its application, a layer is created again.
@@ -133,24 +151,30 @@ impl Reconciliation<'_> {
         let (base, file, store) = (self.base(&object), of(self.files), of(&self.current.tree));
         let mut merged = file.clone();
         for flag in self.switches.keep(key, &mut merged, &store) {
-            outcome.kept.push(format!("{object}: {flag} stays off until `meridian flag on`"));
+            let at = switches::flag(flag);
+            let is_removed = file.at(&at).is_none() && store.at(&at.child("variants")).is_some();
+            let more = if is_removed {
+                "; the file has no such flag, and under a new name it is not disabled"
+            } else {
+                ""
+            };
+            outcome.kept.push(format!("{object}: {flag} stays off until `meridian flag on`{more}"));
         }
         if !self.options.overwrite {
             let store = without_ended(key, &base, &merged, &store);
             merged = match merge::three_way(&base, &merged, &store) {
                 Ok(merged) => merged,
                 Err(paths) => {
-                    let (paths, by) =
-                        (listed(paths.iter().map(ToString::to_string)), self.last_write(&object));
-                    outcome.difference.conflicts.push(format!("{object}{paths} ({by})"));
+                    for (by, paths) in self.by_author(key, &paths) {
+                        outcome.difference.conflicts.push(format!("{object}{paths} ({by})"));
+                    }
                     return;
                 }
             };
         }
-        let kept = diff(Some(&file), Some(&merged));
-        if !kept.is_empty() {
-            let (paths, by) =
-                (listed(kept.iter().map(|it| it.pointer.to_string())), self.last_write(&object));
+        let kept: Vec<Pointer> =
+            diff(Some(&file), Some(&merged)).into_iter().map(|it| it.pointer).collect();
+        for (by, paths) in self.by_author(key, &kept) {
             outcome.kept.push(format!("{object}{paths} stays as it is (last edited {by})"));
         }
         // An unchanged file also leaves the comments and the order of the store alone.
@@ -163,12 +187,16 @@ impl Reconciliation<'_> {
         }
     }
 
-    /// Deletes what the owner has applied and nobody has edited since.
-    fn prune(&self, stored: &BTreeMap<ConfigObject, Digest>, outcome: &mut Outcome) {
-        let is_owned = |object: &ConfigObject, stamp: &api::ConfigStamp| {
-            self.recorded.of(object).is_some()
-                || self.current.is_written_by(self.options.owner, stamp)
-        };
+    fn is_owned(&self, object: &ConfigObject, stamp: &api::ConfigStamp) -> bool {
+        self.recorded.of(object).is_some() || self.current.is_written_by(self.options.owner, stamp)
+    }
+
+    /// What the owner has applied and removed from the files, but somebody has edited since. It is not pruned.
+    fn spared(
+        &self,
+        stored: &BTreeMap<ConfigObject, Digest>,
+        kept: &mut Vec<String>,
+    ) -> BTreeSet<ConfigObject> {
         let is_edited = |object: &ConfigObject, stamp: &api::ConfigStamp| match stored.get(object) {
             Some(found) => !self.base(object).has_values_of(found),
             None => !self.current.is_written_by(self.options.owner, stamp),
@@ -184,20 +212,32 @@ impl Reconciliation<'_> {
         let mut spared = BTreeSet::new();
         for (object, stamp) in &self.current.stamps {
             let stays = has_switch(object) || !self.options.overwrite && is_edited(object, stamp);
-            if stays && !in_files.contains_key(object) && is_owned(object, stamp) {
-                outcome
-                    .kept
-                    .push(format!("{object} is not deleted (last edited {})", last_write(stamp)));
+            if stays && !in_files.contains_key(object) && self.is_owned(object, stamp) {
+                let edit = match object {
+                    ConfigObject::Document(key) => self.authors.of(key, &Pointer::root()),
+                    _ => Some(stamp),
+                };
+                let remedy = if has_switch(object) {
+                    "it stays while a flag of its application is disabled"
+                } else {
+                    "give it a file, or delete it with --prune --overwrite"
+                };
+                kept.push(format!(
+                    "{object} is not deleted (last edited {}), although it has no file: {remedy}",
+                    written(edit)
+                ));
                 spared.insert(object.clone());
                 if let ConfigObject::Document((application, ..)) = object {
                     spared.insert(ConfigObject::Application(application.clone()));
                 }
             }
         }
-        let is_pruned =
-            |object: &ConfigObject, stamp: &_| is_owned(object, stamp) && !spared.contains(object);
-        outcome.difference.edits.extend(removals(self.files, self.current, &is_pruned));
+        spared
     }
+}
+
+fn written(stamp: Option<&api::ConfigStamp>) -> String {
+    stamp.map_or_else(|| "by an earlier change".into(), last_write)
 }
 
 /// The first paths, after a colon. Nothing for the path of the whole layer.

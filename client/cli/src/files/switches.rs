@@ -6,24 +6,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_client::Client;
-use meridian_client::config::api;
 use meridian_domain::config::format::json;
-use meridian_domain::config::layer::Place;
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::Value;
 use meridian_domain::flags::DOCUMENT as FLAGS;
 
+use super::authors::last_writes;
 use super::compare::values;
 use super::digest::{Digest, hash};
 use super::state::ClusterState;
-use super::tree::{LayerKey, Tree, api_layer};
+use super::tree::LayerKey;
 use crate::failure::Failure;
 
 /// The switches of a tenant: for each layer the flags, with the field that switches them off.
 #[derive(Debug, Default)]
 pub(super) struct Switches(BTreeMap<LayerKey, Vec<(Box<str>, &'static str)>>);
 
-fn flag(name: &str) -> Pointer {
+pub(super) fn flag(name: &str) -> Pointer {
     Pointer::root().child("flags").child(name)
 }
 
@@ -119,46 +118,6 @@ fn of_layer(layer: &Value) -> Vec<(Box<str>, &'static str)> {
         fields.map(|(field, _)| (Box::from(&**name), field)).collect::<Vec<_>>()
     });
     each.collect()
-}
-
-/// The last writes of the values of a layer, by path. Empty if the caller may read no document to which the layer contributes.
-async fn last_writes(
-    client: &Client,
-    tree: &Tree,
-    key: &LayerKey,
-) -> Result<BTreeMap<String, api::ConfigStamp>, Failure> {
-    let mut target = api::ConfigTarget::default();
-    match Place::parse(&key.2) {
-        Ok(Place::Environment(name)) => target.environment = name.to_string(),
-        Ok(Place::Region(name)) => target.region = name.to_string(),
-        Ok(Place::Labels(labels)) => {
-            target
-                .labels
-                .extend(labels.iter().map(|(name, value)| (name.to_string(), value.to_string())));
-        }
-        Ok(Place::Profile(name)) => {
-            let mut all = tree.environments.iter();
-            let user = all.find(|(_, state)| state.profiles.iter().any(|it| it == name.as_str()));
-            target.environment = user.map(|(name, _)| name.clone()).unwrap_or_default();
-        }
-        _ => {}
-    }
-    let any = tree.applications.keys().next().filter(|_| key.0.is_empty());
-    let (application, target) = (any.unwrap_or(&key.0).clone(), Some(target));
-    let request = api::ExplainConfigRequest {
-        application,
-        document: FLAGS.into(),
-        target,
-        ..Default::default()
-    };
-    let leaves = match client.config_explain(request).await {
-        Ok(explained) => explained.leaves,
-        Err(error) if error.is_retryable() => return Err(error.into()),
-        Err(_) => vec![],
-    };
-    let layer = Some(api_layer(key));
-    let own = leaves.into_iter().flat_map(|leaf| leaf.said).filter(|said| said.layer == layer);
-    Ok(own.filter_map(|said| Some((said.path, said.stamp?))).collect())
 }
 
 #[cfg(test)]

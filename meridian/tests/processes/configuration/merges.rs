@@ -63,6 +63,31 @@ fn edits_of_files_and_of_the_store_both_take_effect() {
 }
 
 #[test]
+fn a_live_edit_keeps_its_author_and_stays_in_every_plan() {
+    let (member, folder) = exported(&["config set checkout/limits /old 1"]);
+    let [apply, plan] = ["apply", "plan"].map(|verb| format!("{verb} -f {folder} --prune"));
+    member.run_ok("ci", &apply);
+    member.run_ok("bob", "config set checkout/limits /wait 5");
+    member.run_ok("eve", "config unset checkout/limits /old");
+    member.conf(DEFAULTS, "max: 2\nwait: 1\nold: 1\n");
+    member.run_ok("ci", &apply);
+    let shown = member.run_ok("ci", &plan);
+    assert!(shown.contains("/wait stays as it is (last edited by as:bob"), "{shown}");
+    assert!(shown.contains("/old stays as it is (last edited by as:eve"), "{shown}");
+    member.conf(DEFAULTS, "max: 2\nwait: 7\n");
+    member.assert_rejected("ci", &apply, "/wait (by as:bob");
+
+    std::fs::remove_file(member.dir.path().join("conf").join(DEFAULTS)).unwrap();
+    member.run_ok("bob", "config set checkout/limits /wait 6");
+    for command in [&apply, &apply, &plan, &format!("plan -f {folder}")] {
+        let shown = member.run_ok("ci", command);
+        assert!(shown.contains("is not deleted (last edited by as:bob"), "{shown}");
+    }
+    member.run_ok("ci", &format!("{apply} --overwrite"));
+    assert!(!member.run_ok("ci", &plan).contains("is not deleted"));
+}
+
+#[test]
 fn a_kill_switch_survives_every_merge_and_blocks_none() {
     for place in ["--everywhere", "--env prod"] {
         let (member, folder) =
