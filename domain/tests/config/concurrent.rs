@@ -456,3 +456,15 @@ fn the_largest_document_is_explained() {
     assert_eq!(removed.filter(|leaf| leaf.values.len() == 2).count(), 40);
     assert!(leaves.iter().all(|leaf| !leaf.values.is_empty()));
 }
+
+#[test]
+fn an_emptied_parent_stays_unless_it_only_held_an_override() {
+    let mut fixture = cart();
+    let prod = "shop/cart@environment/prod";
+    let defaults = r#"{"a":{"x":1},"l":[{"dir":{"x":1}}],"n":7}"#;
+    fixture.commit("ann", vec![content(AT, defaults), content(prod, r#"{"n":{"x":1}}"#)]).unwrap();
+    fixture
+        .commit("ann", vec![unset(AT, "/a/x"), unset(AT, "/l/0/dir/x"), unset(prod, "/n/x")])
+        .unwrap();
+    assert_eq!(fixture.get("shop/cart", "prod").unwrap(), r#"{"a":{},"l":[{"dir":{}}],"n":7}"#);
+}

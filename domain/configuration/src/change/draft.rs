@@ -15,7 +15,9 @@ use crate::change::guard::refusals;
 use crate::change::plan::read_waiting;
 use crate::change::reapply::SamePath;
 use crate::change::set::Edit;
-use crate::change::{consistency, flat_names, history, revert, schema_edit, secret, waiting};
+use crate::change::{
+    consistency, flat_names, history, inherited_lists, revert, schema_edit, secret, waiting,
+};
 use crate::key::{self, Key};
 use crate::layer::Layer;
 use crate::name::{Application, ChangeId, Environment, Profile, RevisionLabel};
@@ -142,7 +144,7 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
     }
 }
 
-fn set_path(
+pub(super) fn set_path(
     draft: &mut Draft<'_, '_>,
     layer: &Layer,
     pointer: &Pointer,
@@ -172,7 +174,18 @@ fn unset_path(
     if pointer.steps().is_empty() {
         return set_content(draft, layer, None, now);
     }
-    if !content.remove_at(pointer) {
+    let parent = pointer.first_steps(pointer.steps().len() - 1);
+    let mut ancestors =
+        (0..parent.steps().len()).map(|depth| content.at(&parent.first_steps(depth)));
+    let is_in_list = ancestors.any(|value| matches!(value, Some(Value::List(_))));
+    let is_last = content.at(&parent).and_then(Value::as_object).is_some_and(|it| it.len() == 1);
+    if is_last
+        && content.at(pointer).is_some()
+        && content.flat_names().is_none()
+        && keeps_empty(draft, layer, &parent, is_in_list)?
+    {
+        content.set_at(&parent, Value::empty());
+    } else if !content.remove_at(pointer) {
         return Err(ConfigRejection::PathNotFound {
             path: pointer.to_string(),
             why: "this layer has no value there",
@@ -180,6 +193,23 @@ fn unset_path(
         .into());
     }
     set_content(draft, layer, Some(content), now)
+}
+
+/// Whether an object stays without its last member. It can have a meaning, such as `emptyDir: {}`, unless it only held an override.
+fn keeps_empty(
+    draft: &Draft<'_, '_>,
+    layer: &Layer,
+    object: &Pointer,
+    is_in_list: bool,
+) -> Result<bool, Rejection> {
+    // A flag without fields would be an invalid definition.
+    if object.steps().is_empty() || layer.document.as_str() == meridian_flags::DOCUMENT {
+        return Ok(false);
+    }
+    let lower = inherited_lists::lower_layers(draft, layer)?;
+    Ok(lower
+        .iter()
+        .all(|(_, it)| it.flat_names().is_none() && (is_in_list || it.at(object).is_none())))
 }
 
 /// Labels a revision; 0 is the present one.

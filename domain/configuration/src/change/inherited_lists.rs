@@ -24,7 +24,6 @@ use crate::value::Value;
 
 /// Returns an error if an edit would hide an inherited list, text or number behind a new object.
 pub(super) fn check(draft: &Draft<'_, '_>, edits: &[Edit]) -> Result<(), Rejection> {
-    let resolver = Resolver::new(draft);
     for edit in edits {
         let Edit::SetPath { layer, pointer, .. } = edit else {
             continue;
@@ -32,7 +31,7 @@ pub(super) fn check(draft: &Draft<'_, '_>, edits: &[Edit]) -> Result<(), Rejecti
         let Some(parent) = new_parent(draft, layer, pointer)? else {
             continue;
         };
-        let Some((lower, from)) = lower_value(draft, &resolver, layer)? else {
+        let Some((lower, from)) = lower_value(draft, layer)? else {
             continue;
         };
         for depth in parent.steps().len()..pointer.steps().len() {
@@ -79,20 +78,31 @@ fn new_parent(
 
 /// The merged value of all layers below one, with the highest of them. `None` if there are none, or if their names are flat: a
 /// value and names below it do not replace each other then.
-fn lower_value(
+fn lower_value(draft: &Draft<'_, '_>, layer: &Layer) -> Result<Option<(Value, Layer)>, Rejection> {
+    let layers = lower_layers(draft, layer)?;
+    if layer.application.is_some() && layers.iter().any(|(_, it)| it.flat_names().is_some()) {
+        return Ok(None);
+    }
+    let contents: Vec<&Value> = layers.iter().map(|(_, content)| &**content).collect();
+    let merged = merge::merge(&contents, &merge::Strategies::default());
+    let highest = layers.last().map(|(layer, _)| layer.clone());
+    Ok(merged.map(|merged| merged.value()).zip(highest))
+}
+
+/// The layers below one that has content, lowest first.
+pub(super) fn lower_layers(
     draft: &Draft<'_, '_>,
-    resolver: &Resolver<'_>,
     layer: &Layer,
-) -> Result<Option<(Value, Layer)>, Rejection> {
+) -> Result<Vec<(Layer, Arc<Value>)>, Rejection> {
     let Some(application) = &layer.application else {
         let place = Place::Defaults;
         let defaults = Layer { place, ..layer.clone() };
         if defaults == *layer {
-            return Ok(None);
+            return Ok(vec![]);
         }
         let held = draft.get(&Key::Content(defaults.clone()))?;
         let content = held.map(|held| held.content()).transpose()?;
-        return Ok(content.map(|content| ((*content).clone(), defaults)));
+        return Ok(content.map(|content| (defaults, content)).into_iter().collect());
     };
     let mut target = Target { environment: None, region: None, labels: Labels::default() };
     match &layer.place {
@@ -101,18 +111,11 @@ fn lower_value(
         Place::Labels(labels) => target.labels = labels.clone(),
         Place::Defaults | Place::Profile(_) => {}
     }
-    let (mut layers, _) = resolver.layers(application, &layer.document, &target)?;
+    let (layers, _) = Resolver::new(draft).layers(application, &layer.document, &target)?;
     let own = layers.iter().position(|filled| filled.layer == *layer);
     // A profile that nothing includes is above the defaults only.
     let count = own.unwrap_or_else(|| {
         layers.iter().take_while(|filled| filled.layer.place == Place::Defaults).count()
     });
-    layers.truncate(count);
-    if layers.iter().any(|filled| filled.content.flat_names().is_some()) {
-        return Ok(None);
-    }
-    let contents: Vec<&Value> = layers.iter().map(|filled| &*filled.content).collect();
-    let merged = merge::merge(&contents, &merge::Strategies::default());
-    let highest = layers.last().map(|filled| filled.layer.clone());
-    Ok(merged.map(|merged| merged.value()).zip(highest))
+    Ok(layers.into_iter().take(count).map(|filled| (filled.layer, filled.content)).collect())
 }

@@ -88,6 +88,7 @@ pub mod recent_activity;
 mod record;
 mod revert;
 pub mod review;
+mod rule_intention;
 mod rule_words;
 mod schema_edit;
 pub mod secret;
@@ -104,6 +105,7 @@ use crate::row::{RowState, WriteStamp, sized};
 
 use guard::approvals::SeenEffect;
 use review::Remark;
+use rule_intention::RuleIntention;
 use set::ChangeSet;
 
 /// A write of configuration, with data from the member that receives it.
@@ -157,6 +159,8 @@ pub struct WaitingChange {
     pub remarks: Vec<Remark>,
     /// What each approver has seen. Empty below the level [`GUARD_RECORDS`](meridian_core::level::GUARD_RECORDS).
     pub seen: Vec<SeenEffect>,
+    /// What it means to do to rules of flags. Empty below the level [`RULE_INTENTIONS`](meridian_core::level::RULE_INTENTIONS).
+    pub intentions: Vec<RuleIntention>,
 }
 
 impl WaitingChange {
@@ -175,7 +179,7 @@ encoding! {
     struct Approval { approver, at_ms }
 }
 
-/// Earlier versions cannot read the last two fields, so they are omitted if they are empty.
+/// Earlier versions cannot read the last three fields, so they are omitted if they are empty.
 impl Encoding for WaitingChange {
     fn write(&self, row: &mut Writer) {
         row.text(&self.author);
@@ -183,11 +187,15 @@ impl Encoding for WaitingChange {
         sized::write(&self.set, row);
         self.bases.write(row);
         self.approvals.write(row);
-        if !self.remarks.is_empty() || !self.seen.is_empty() {
+        let has_seen = !self.seen.is_empty() || !self.intentions.is_empty();
+        if !self.remarks.is_empty() || has_seen {
             self.remarks.write(row);
         }
-        if !self.seen.is_empty() {
+        if has_seen {
             self.seen.write(row);
+        }
+        if !self.intentions.is_empty() {
+            self.intentions.write(row);
         }
     }
 
@@ -200,6 +208,7 @@ impl Encoding for WaitingChange {
             approvals: Encoding::read(row)?,
             remarks: vec![],
             seen: vec![],
+            intentions: vec![],
         };
         if row.is_at_end() {
             return Some(waiting);
@@ -210,7 +219,11 @@ impl Encoding for WaitingChange {
             return (!waiting.remarks.is_empty()).then_some(waiting);
         }
         waiting.seen = Encoding::read(row)?;
-        (!waiting.seen.is_empty()).then_some(waiting)
+        if row.is_at_end() {
+            return (!waiting.seen.is_empty()).then_some(waiting);
+        }
+        waiting.intentions = Encoding::read(row)?;
+        (!waiting.intentions.is_empty()).then_some(waiting)
     }
 }
 

@@ -30,7 +30,7 @@ use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, applied_files, credentials, draft,
-    inherited_lists, ownership, revert, review, secret, waiting,
+    inherited_lists, ownership, revert, review, rule_intention, secret, waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -556,6 +556,7 @@ fn propose(
         approvals: vec![],
         remarks,
         seen: vec![],
+        intentions: rule_intention::of(&draft, set)?,
     };
     let row = Row { state: waiting.encode(), stamps: vec![now], blame: vec![] };
     let mut txn = guarded_txn(reader, vec![put(&key, &row)], &[])?;

@@ -75,12 +75,27 @@ pub(super) fn reapply(
                 }
             }
             None if path.steps().is_empty() => result = None,
-            None => drop(result.as_mut().map(|content| content.remove_at(&path))),
+            None => {
+                if let Some(content) = &mut result {
+                    remove(content, edit, &path);
+                }
+            }
         }
     }
     // The edit removed the layer, and others added nothing to it.
     let is_removed = edit.after.is_none() && result == Some(Value::empty());
     Ok(result.filter(|_| !is_removed))
+}
+
+/// Removes a value, but no parent that the edit has left as an empty object.
+fn remove(content: &mut Value, edit: &Edited<'_>, path: &Pointer) {
+    content.remove_at(path);
+    for parent in (1..path.steps().len()).map(|depth| path.first_steps(depth)) {
+        let stays = edit.after.and_then(|after| after.at(&parent)) == Some(&Value::empty());
+        if stays && content.at(&parent).is_none() {
+            content.set_at(&parent, Value::empty());
+        }
+    }
 }
 
 /// Replaces the nearest parent of a path that can be set. The others have put a text or a shorter list there.
@@ -174,10 +189,10 @@ fn differing(
     }
 }
 
-/// Whether an object without members was added or is what remains.
+/// Whether an object without members was added or removed.
 fn is_leaf(before: Option<&Value>, after: Option<&Value>, at: &Pointer) -> bool {
     let is_empty = |value: Option<&Value>| value.is_some_and(Value::is_leaf);
-    !at.steps().is_empty() && (is_empty(after) || (after.is_none() && is_empty(before)))
+    !at.steps().is_empty() && is_empty(before.xor(after))
 }
 
 /// Whether the objects and lists above a path are still there.
@@ -245,6 +260,7 @@ mod tests {
                 r#"{"a":{"x":2,"y":3}}"#,
             ),
             (r#"{"a":{"x":1}}"#, r#"{"a":{}}"#, r#"{"a":{"x":1},"b":1}"#, r#"{"a":{},"b":1}"#),
+            (r#"{"a":{"x":1}}"#, r#"{"a":{}}"#, r#"{"a":{"x":1,"y":1}}"#, r#"{"a":{"y":1}}"#),
             // A layer is created, or removed, while others add something to it.
             ("", r#"{"a":1}"#, r#"{"b":1}"#, r#"{"a":1,"b":1}"#),
             (r#"{"a":1}"#, "", r#"{"a":1,"b":1}"#, r#"{"b":1}"#),

@@ -2,7 +2,8 @@
 //!
 //! A waiting change has the revisions of the rows that it edits. If all are still the present ones, its edits are applied as they
 //! are. Otherwise they are applied to the rows of that time, and what they changed there is repeated on the present rows
-//! ([`reapply`]). Only another edit of the same path is a conflict.
+//! ([`reapply`]). Only another edit of the same path is a conflict. Rules of flags are repeated one by one
+//! ([`super::rule_intention`]).
 //!
 //! The earlier rows come from the history of configuration, so that changes which were stored by earlier versions profit, too.
 //! Without that history, a changed row is a conflict.
@@ -13,10 +14,11 @@ use bytes::Bytes;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
-use crate::change::draft::{apply_each, apply_edits, complete, conflict, set, set_layer};
+use crate::change::draft::{apply_each, apply_edits, complete, conflict, set, set_layer, set_path};
 use crate::change::history::{self, LaterEdits};
 use crate::change::layer_files::reapply_content;
 use crate::change::reapply::SamePath;
+use crate::change::rule_intention::{Repeated, RuleIntention};
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::{WaitingChange, secret};
@@ -27,6 +29,7 @@ use crate::reader::{Draft, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::row::{ApplicationState, EnvironmentState, Row, RowState, WriteStamp};
 use crate::source::Content;
+use crate::value::Value;
 
 /// Applies a waiting change to the present rows.
 pub(super) fn apply(
@@ -36,11 +39,53 @@ pub(super) fn apply(
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
     let moved = MovedRows::of(draft.stored(), waiting)?;
+    repeat_edits(draft, waiting, &moved, same_path, now)?;
+    repeat_rules(draft, waiting, &moved, same_path, now).map(drop)
+}
+
+/// Repeats the intentions for rules that others have changed, and returns the resulting lists.
+fn repeat_rules<'w>(
+    draft: &mut Draft<'_, '_>,
+    waiting: &'w WaitingChange,
+    moved: &MovedRows,
+    same_path: SamePath,
+    now: &WriteStamp,
+) -> Result<Vec<(&'w RuleIntention, Vec<Value>)>, Rejection> {
+    let mut lists = vec![];
+    for intention in &waiting.intentions {
+        let Some(Repeated { rules, replaces }) = intention.repeat(draft)? else { continue };
+        let (key, at) = (Key::Content(intention.layer.clone()), intention.pointer());
+        let bytes = key.encode();
+        // Replacing a rule of a lower layer is what a layer is for.
+        let stored = draft.stored().get(&key)?.map(|held| held.content()).transpose()?;
+        let is_own = stored.is_some_and(|content| content.at(&at).is_some());
+        if replaces
+            && same_path == SamePath::Conflicts
+            && let Some(row) = moved.rows.get(&bytes)
+            && (is_own || row.had(&at)?)
+            && !moved.later.is_plan_of(waiting, &bytes, &at)
+        {
+            return Err(moved.later.conflict(&key, &at, row.base).into());
+        }
+        set_path(draft, &intention.layer, &at, &Value::List(rules.clone()), now)?;
+        lists.push((intention, rules));
+    }
+    Ok(lists)
+}
+
+/// Repeats the edits, with the lists of rules as they were proposed.
+fn repeat_edits(
+    draft: &mut Draft<'_, '_>,
+    waiting: &WaitingChange,
+    moved: &MovedRows,
+    same_path: SamePath,
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
     if moved.rows.is_empty() || waiting.set.prepared().is_some() {
         return apply_edits(draft, &waiting.set.edits, now);
     }
     draft.is_revert = super::revert::is_revert(&waiting.set.edits);
-    let repetition = Repetition::of(draft.stored(), &moved, waiting, now)?;
+    let repetition = Repetition::of(draft.stored(), moved, waiting, now)?;
     let changed = repetition.proposed.changed().map(|(bytes, _)| Ok((decode(bytes)?, bytes)));
     let changed: Vec<(Key, &Bytes)> = changed.collect::<Result<_, ConfigRejection>>()?;
     // Documents can refer to secrets of the same change, so these come first.
@@ -87,6 +132,15 @@ pub(super) fn rebased(
             }
         }
     }
+    if !waiting.intentions.is_empty() {
+        let (mut draft, now) = (Draft::over(reader), waiting.stamp());
+        repeat_edits(&mut draft, waiting, &moved, SamePath::IsReplaced, &now)?;
+        for (intention, rules) in
+            repeat_rules(&mut draft, waiting, &moved, SamePath::IsReplaced, &now)?
+        {
+            intention.write_into(&mut set.edits, rules);
+        }
+    }
     Ok(set)
 }
 
@@ -114,6 +168,13 @@ pub(crate) fn conflicts(
             result => result?,
         }
     }
+    if found.is_empty()
+        && !waiting.intentions.is_empty()
+        && let Err(rejection) = apply(&mut Draft::over(reader), waiting, SamePath::Conflicts, &now)
+        && matches!(rejection.feature(), Some(ConfigRejection::Conflict { .. }))
+    {
+        found.push(rejection.to_string());
+    }
     Ok(found)
 }
 
@@ -128,6 +189,14 @@ struct MovedRow {
     base: Revision,
     /// The state at that revision, `Some(None)` if there was no row. `None`: the history does not go back that far.
     was: Option<Option<Bytes>>,
+}
+
+impl MovedRow {
+    /// Whether the layer had a value at a path when the change was proposed.
+    fn had(&self, at: &Pointer) -> Result<bool, ConfigRejection> {
+        let content = content_of(self.was.as_ref().and_then(Option::as_ref))?;
+        Ok(content.is_some_and(|content| content.value.at(at).is_some()))
+    }
 }
 
 impl MovedRows {
@@ -222,13 +291,17 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
         };
         match key {
             Key::Content(layer) => {
-                let named: Vec<Pointer> =
-                    self.edits.iter().filter_map(|edit| named_path(edit, layer)).collect();
+                // `repeat_rules` finds the conflicts in these lists.
+                let intentions = self.waiting.intentions.iter().filter(|it| it.layer == *layer);
+                let rules: Vec<Pointer> = intentions.map(RuleIntention::pointer).collect();
+                let named = self.edits.iter().filter_map(|edit| named_path(edit, layer));
+                let named: Vec<Pointer> = named.chain(rules.iter().cloned()).collect();
                 let (before, after) = (content_of(was)?, content_of(wanted.as_ref())?);
                 let present = content_of(present.as_ref())?;
                 let sides = [before.as_ref(), after.as_ref(), present.as_ref()];
-                let is_next_step =
-                    |path: &Pointer| self.moved.later.is_plan_of(self.waiting, bytes, path);
+                let is_next_step = |path: &Pointer| {
+                    rules.contains(path) || self.moved.later.is_plan_of(self.waiting, bytes, path)
+                };
                 let result = reapply_content(sides, &named, &is_next_step, same_path);
                 let result = result.map_err(|path| self.moved.later.conflict(key, &path, base))?;
                 set_layer(draft, layer, result, now)

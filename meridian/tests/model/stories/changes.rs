@@ -255,6 +255,23 @@ pub fn flag_by(play: &mut Play<'_, '_>, author: &str, is_emergency: bool) -> Tol
     if is_emergency { commit(play, author, &edits, true) } else { attempt(play, author, &edits) }
 }
 
+/// Two changes of the rules of one flag are approved, each without the other, and then applied.
+pub fn two_rules(play: &mut Play<'_, '_>) -> Told {
+    let mut waiting = vec![];
+    for _ in 0..2 {
+        let author = play.who("propose");
+        let rule = json!({"rule": play.name("r"), "serve": "on", "attributes": ["plan=beta"]});
+        let place = play.pick(&["", "environment/prod"]);
+        let request =
+            json!({"application": "shop", "place": place, "name": "basket", "rule": rule});
+        let Some(response) = play.call(&author, "Flag.Edits", request)? else { continue };
+        let Some(id) = propose(play, &author, list(&response["edits"]))? else { continue };
+        review(play, &id, 0)?;
+        waiting.push(id);
+    }
+    waiting.iter().try_for_each(|id| apply(play, id))
+}
+
 /// An administrator of the cluster exchanges the tenant with one that has other values and no protection.
 pub fn exchange(play: &mut Play<'_, '_>) -> Told {
     if play.chance(70) {

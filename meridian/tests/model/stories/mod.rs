@@ -44,6 +44,7 @@ const STORIES: &[(u32, Story)] = &[
     (2, changes::child_environment),
     (2, changes::retention),
     (3, changes::flag),
+    (2, changes::two_rules),
     (2, changes::exchange),
     (2, changes::transfer),
     (1, changes::announced),

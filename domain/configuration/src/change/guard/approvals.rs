@@ -338,6 +338,7 @@ mod tests {
             approvals: vec![],
             remarks: vec![],
             seen: vec![SeenEffect { approver: "b".into(), environments }],
+            intentions: vec![],
         };
         let frozen =
             b"\x01a\x01\x07\x01c\0\0\0\0\0\0\0\0\x01\x01b\x02\x03dev\0\x04prod\x010123456789abcdef";
