@@ -49,7 +49,7 @@ fn main() -> ExitCode {
     }
     match matches.subcommand() {
         Some(("server", matches)) => run::server(matches),
-        Some(("dev", matches)) => dev::run(matches),
+        Some(("dev", matches)) => dev::run(matches, run_demo),
         _ => meridian_cli::run(&matches, command, run_offline),
     }
 }
@@ -69,6 +69,13 @@ fn parse(arguments: &[OsString]) -> Result<ArgMatches, clap::Error> {
         return Ok(matches);
     }
     command().try_get_matches_from(arguments)
+}
+
+fn run_demo(endpoint: &str, ready: &dyn Fn()) {
+    if let Err(failure) = meridian_cli::demo::run(endpoint, ready) {
+        eprintln!("meridian dev: the demo is incomplete: {}", failure.message());
+        ready();
+    }
 }
 
 /// Runs a command that reads files and archives with the storage engine.

@@ -14,6 +14,12 @@ impl Clients {
         self.0.lock().ok()?.iter().rev().find_map(Client::last_revision)
     }
 
+    /// The client of the command, unless it has several: they can be for different tenants.
+    pub(super) fn only(&self) -> Option<Client> {
+        let clients = self.0.lock().ok()?;
+        clients.first().filter(|_| clients.len() == 1).cloned()
+    }
+
     pub(super) fn add(&self, client: &Client) {
         if let Ok(mut clients) = self.0.lock() {
             clients.push(client.clone());

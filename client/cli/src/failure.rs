@@ -90,6 +90,13 @@ impl Failure {
         self
     }
 
+    /// Adds a line before the next step.
+    #[must_use]
+    pub(crate) fn first_hint(mut self, hint: &str) -> Self {
+        self.hint = Some(self.hint.map_or_else(|| hint.into(), |rest| format!("{hint}\n{rest}")));
+        self
+    }
+
     /// Sets the next step after a change that can be repeated safely, if no member confirmed it.
     #[must_use]
     pub fn of_repeatable_change(self) -> Self {
@@ -167,20 +174,35 @@ impl Failure {
         }})
     }
 
+    /// The message without what only programs need: the operation, the kind of server, and the address unless it is the problem.
+    fn short_message(&self) -> String {
+        let mut message = self.message.clone();
+        if let Some(error) = &self.error {
+            message = without_prefix(&message, error.operation());
+            let is_about_member = error.code().is_none()
+                || matches!(self.code, 4 | 5)
+                || matches!(error.kind(), Kind::Unsupported | Kind::Damaged);
+            if let Some(endpoint) = error.endpoint().filter(|_| !is_about_member) {
+                message = message.replace(&format!(" ({endpoint})"), "");
+            }
+        }
+        ["meridian", "etcdserver", "mvcc"]
+            .iter()
+            .fold(message, |text, it| without_prefix(&text, it))
+    }
+
     /// The error as text for people.
     pub fn to_text(&self, colours: bool) -> String {
         let (red, bold, usual) =
             if colours { ("\x1b[31m", "\x1b[1m", "\x1b[0m") } else { ("", "", "") };
         let message = if self.error_code() == Some("CONFIG_INVALID") {
             // One line per violation.
-            self.message.replace("; ", "\n  ")
+            self.short_message().replace("; ", "\n  ")
         } else {
-            self.message.clone()
+            self.short_message()
         };
         // It can contain names and texts of others.
         let message = plain_lines(&message);
-        let endpoint = self.error.as_ref().and_then(Error::endpoint);
-        let message = endpoint_in_first_line(message, endpoint.unwrap_or_default());
         let mut text = format!("{red}Error:{usual} {message}\n");
         if let Some(hint) = &self.hint {
             for (n, line) in hint.lines().enumerate() {
@@ -209,12 +231,11 @@ impl Failure {
     }
 }
 
-/// Moves the endpoint at the end of a message with several lines to the first one, so that the others can be copied.
-fn endpoint_in_first_line(message: String, endpoint: &str) -> String {
-    let endpoint = format!(" ({endpoint})");
-    match message.strip_suffix(&endpoint) {
-        Some(rest) if rest.contains('\n') => rest.replacen('\n', &format!("{endpoint}\n"), 1),
-        _ => message,
+/// Removes `PREFIX: ` from the beginning of a message, also behind what [`Failure::within`] has added.
+fn without_prefix(message: &str, prefix: &str) -> String {
+    match message.strip_prefix(&format!("{prefix}: ")) {
+        Some(rest) => rest.into(),
+        None => message.replacen(&format!(": {prefix}: "), ": ", 1),
     }
 }
 
@@ -422,9 +443,12 @@ fn connection_step(error: &Error) -> String {
             format!("{endpoint} has no port; members usually listen on 2379: {endpoint}:2379")
         }
         Some(ConnectionProblem::Unreachable) if endpoint != DEFAULT_ENDPOINT => {
+            let start = match local_port(endpoint) {
+                Some(port) => format!("start a member with `meridian dev --port {port}`; in a cluster, "),
+                None => String::new(),
+            };
             format!(
-                "start this member again, or name others with --endpoints or MERIDIAN_ENDPOINTS; without a majority of \
-                 members, nothing can be written\n\
+                "{start}start this member again, or name others with --endpoints or MERIDIAN_ENDPOINTS\n\
                  (no connection to {endpoint}; use https:// and --cacert if it uses TLS)"
             )
         }
@@ -438,6 +462,11 @@ fn connection_step(error: &Error) -> String {
             format!("{status}; without a majority of members, nothing can be written")
         }
     }
+}
+
+/// The port of an endpoint that `meridian dev` could serve.
+fn local_port(endpoint: &str) -> Option<&str> {
+    ["http://127.0.0.1:", "http://localhost:"].iter().find_map(|host| endpoint.strip_prefix(host))
 }
 
 fn has_port(endpoint: &str) -> bool {
@@ -497,11 +526,10 @@ mod tests {
     }
 
     #[test]
-    fn the_endpoint_is_in_the_first_line() {
-        let moved = |text: &str| endpoint_in_first_line(text.into(), "http://a:1");
-        assert_eq!(moved("no (http://a:1)"), "no (http://a:1)");
-        assert_eq!(moved("no:\na = 1 (http://a:1)"), "no: (http://a:1)\na = 1");
-        assert_eq!(moved("no:\na = 1"), "no:\na = 1");
+    fn only_programs_get_the_prefixes() {
+        let failure = Failure::general("meridian: no").within("a.yaml");
+        assert_eq!(failure.to_text(false), "Error: a.yaml: no\n");
+        assert_eq!(failure.to_json()["error"]["message"], "a.yaml: meridian: no");
     }
 
     #[test]

@@ -76,7 +76,7 @@ pub(super) struct GlobalOptions {
 
     /// All clients that were created with these options
     #[arg(skip)]
-    clients: Clients,
+    pub(super) clients: Clients,
 
     #[arg(skip)]
     found: Found,

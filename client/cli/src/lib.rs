@@ -18,6 +18,7 @@ mod details;
 mod download;
 mod exceptions;
 pub mod failure;
+mod flag_name;
 mod github_actions;
 mod global_options;
 mod guard;
@@ -25,6 +26,7 @@ mod help;
 mod input;
 mod link;
 mod near;
+mod nearest_name;
 mod older_members;
 pub mod out;
 mod overview;
@@ -77,6 +79,7 @@ mod change;
 mod compliance;
 mod config;
 mod cost;
+pub mod demo;
 mod drift;
 mod env;
 mod experiment;
@@ -167,9 +170,10 @@ enum Commands {
     /// Manage schemas and their bindings
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Schema(WithGlobalOptions<schema::Schema>),
-    /// List, evaluate, explain, enable and disable feature flags
+    /// Create, roll out, explain, enable and disable feature flags
     ///
-    /// The flags of an application are its document `flags`. Change rules with `meridian config edit APPLICATION/flags`.
+    /// A flag is named APPLICATION/FLAG. `rollout` and `rule` decide which users get the variant `on`. `off` disables a flag for everybody,
+    /// and `on` enables it again, so that its rules apply.
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Flag(WithGlobalOptions<flag::Flag>),
     /// Measure which variant of a feature flag is better
@@ -383,36 +387,13 @@ enum Commands {
     Completion(completion::Completion),
 }
 
-/// All commands by their heading in `meridian --help` and in the reference. The headings are the parts of the manual.
-pub const GROUPS: [(&str, &[&str]); 5] = [
+/// All commands by their heading in `meridian --help` and in the reference.
+pub const GROUPS: [(&str, &[&str]); 8] = [
     ("Start", &["dev", "login", "logout", "status", "completion"]),
-    (
-        "Use",
-        &[
-            "config",
-            "secret",
-            "flag",
-            "run",
-            "agent",
-            "env",
-            "app",
-            "schema",
-            "change",
-            "freeze",
-            "label",
-            "validate",
-            "plan",
-            "apply",
-            "export",
-            "import",
-            "instances",
-            "drift",
-            "rollout",
-            "experiment",
-            "rotation",
-            "subject",
-        ],
-    ),
+    ("Use", &["config", "secret", "flag", "env", "app", "schema"]),
+    ("Review and release", &["change", "rollout", "freeze", "label"]),
+    ("Keep in files", &["validate", "plan", "apply", "export", "import"]),
+    ("Run programs", &["run", "agent", "instances", "drift"]),
     ("Connect", &["kv", "watch", "txn", "lease", "lock", "elect"]),
     (
         "Operate",
@@ -442,6 +423,8 @@ pub const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Further features",
         &[
+            "experiment",
+            "rotation",
             "alert",
             "slo",
             "incident",
@@ -452,6 +435,7 @@ pub const GROUPS: [(&str, &[&str]); 5] = [
             "forecast",
             "cost",
             "compliance",
+            "subject",
         ],
     ),
 ];
@@ -505,7 +489,12 @@ pub fn run(
         Ok(runtime) => runtime,
         Err(error) => return Failure::io("cannot start", &error).report(None),
     };
-    let outcome = runtime.block_on(command.run(whole, offline));
+    let clients = command.global_options().map(|global| global.clients.clone()).unwrap_or_default();
+    let outcome =
+        runtime.block_on(command.run(whole, offline)).map_err(|failure| match clients.only() {
+            Some(client) => runtime.block_on(nearest_name::complete(failure, &client)),
+            None => failure,
+        });
     // Background tasks that still send requests, such as the release of a lock, get a moment to finish.
     runtime.shutdown_timeout(std::time::Duration::from_millis(200));
     match outcome {

@@ -208,7 +208,9 @@ impl Rotations {
             Verb::Set(set) => {
                 let name = set.name.full();
                 client.rotation_set(&name, set.policy()).await?;
-                format!("{name} will be rotated; see `meridian rotation show {name}`")
+                let when =
+                    if set.every.is_some() { "" } else { " only on request, without a schedule" };
+                format!("{name} will be rotated{when}; see `meridian rotation show {name}`")
             }
             Verb::Remove { name, .. } => {
                 client.rotation_remove(name.full()).await?;

@@ -94,7 +94,7 @@ pub mod api {
     };
     pub use meridian_api::v1::{
         FlagChange, FlagEditsRequest, FlagEditsResponse, FlagFields, FlagHistoryRequest,
-        FlagHistoryResponse, FlagRemoval, FlagRollout, FlagRuleChange, FlagSwitch,
+        FlagHistoryResponse, FlagLaunch, FlagRemoval, FlagRollout, FlagRuleChange, FlagSwitch,
     };
 
     /// The response of [`Client::change_rebase`](crate::Client::change_rebase).

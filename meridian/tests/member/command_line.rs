@@ -281,7 +281,20 @@ async fn help_says_what_the_program_is_and_groups_its_commands() {
     let help = CommandOutput::of(command("", &["--help"]).output().await.unwrap());
     assert!(help.ok().starts_with("A replicated"), "{help:?}");
     let headings: Vec<&str> = help.out.lines().filter_map(|line| line.strip_suffix(':')).collect();
-    assert_eq!(headings, ["Start", "Use", "Connect", "Operate", "Further features", "Options"]);
+    assert_eq!(
+        headings,
+        [
+            "Start",
+            "Use",
+            "Review and release",
+            "Keep in files",
+            "Run programs",
+            "Connect",
+            "Operate",
+            "Further features",
+            "Options"
+        ]
+    );
     let secret = command("", &["kv", "get", "--help"])
         .env("MERIDIAN_USER", "root:s3cret")
         .env("MERIDIAN_PASSWORD", "s3cret")

@@ -17,6 +17,7 @@ mod clock;
 mod cluster;
 mod configuration;
 mod controls;
+mod dev;
 mod differential;
 mod emergencies;
 mod encryption;

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{Arg, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::dev::member::Member;
@@ -29,10 +29,20 @@ const NODES_MAX: u16 = 5;
 /// Time limit for the start of all members.
 const READY_WITHIN: Duration = Duration::from_mins(1);
 
+/// Fills the member at an endpoint with a small company, calls the function, and keeps the programs of the company running.
+pub type RunDemo = fn(&str, &dyn Fn());
+
 /// The command line of `meridian dev`.
 pub fn command() -> Command {
     Command::new("dev")
         .about("Start a member or a local cluster, for development")
+        .arg(
+            Arg::new("demo")
+                .long("demo")
+                .action(ArgAction::SetTrue)
+                .conflicts_with_all(["data-dir", "nodes"])
+                .help("Start with a small company: values, secrets, flags, waiting changes and running programs"),
+        )
         .arg(
             Arg::new("nodes")
                 .long("nodes")
@@ -72,7 +82,8 @@ pub fn command() -> Command {
 }
 
 /// Runs until interrupted.
-pub fn run(matches: &ArgMatches) -> ExitCode {
+pub fn run(matches: &ArgMatches, demo: RunDemo) -> ExitCode {
+    let demo = matches.get_flag("demo").then_some(demo);
     let nodes = matches.get_one::<u16>("nodes").copied().unwrap_or(1);
     let port = matches.get_one::<u16>("port").copied().unwrap_or(2379);
     let kept = matches.get_one::<PathBuf>("data-dir").cloned();
@@ -101,7 +112,8 @@ pub fn run(matches: &ArgMatches) -> ExitCode {
         eprintln!("meridian dev: {error}");
         return run::Failure::Directory(error.to_string()).exit_code();
     }
-    let outcome = if nodes == 1 { run_single(&plan, &flags) } else { run_cluster(&plan, &flags) };
+    let outcome =
+        if nodes == 1 { run_single(&plan, &flags, demo) } else { run_cluster(&plan, &flags) };
     drop(directory);
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -113,7 +125,11 @@ pub fn run(matches: &ArgMatches) -> ExitCode {
 }
 
 /// Runs one member in this process.
-fn run_single(plan: &[ports::PlannedMember], flags: &[String]) -> Result<(), run::Failure> {
+fn run_single(
+    plan: &[ports::PlannedMember],
+    flags: &[String],
+    demo: Option<RunDemo>,
+) -> Result<(), run::Failure> {
     let Some(member) = plan.first() else {
         return Ok(());
     };
@@ -130,7 +146,17 @@ fn run_single(plan: &[ports::PlannedMember], flags: &[String]) -> Result<(), run
         .map_err(|error| run::Failure::Settings(error.to_string()))?;
     let loaded = run::settings(&matches)?;
     let has_console = loaded.settings.console.enabled;
-    run::until_stopped(loaded, |_| show::print_members(plan, &[], has_console))
+    run::until_stopped(loaded, |_| {
+        let Some(demo) = demo else {
+            return show::print_members(plan, &[], has_console, show::FIRST_STEPS);
+        };
+        println!("creating the company of the demo");
+        let (endpoint, plan) = (member.client_url(), plan.to_vec());
+        // This thread must go on to handle signals.
+        std::thread::spawn(move || {
+            demo(&endpoint, &|| show::print_members(&plan, &[], has_console, show::DEMO_STEPS));
+        });
+    })
 }
 
 /// Runs several members, each as a process.
@@ -167,7 +193,7 @@ async fn supervise(plan: &[ports::PlannedMember], flags: &[String]) -> Result<()
     }
     let processes: Vec<u32> = members.iter().map(Member::process).collect();
     let has_console = !flags.iter().any(|flag| flag == "--console=false");
-    show::print_members(plan, &processes, has_console);
+    show::print_members(plan, &processes, has_console, show::FIRST_STEPS);
     loop {
         tokio::select! {
             _ = interrupt.recv() => break,

@@ -8,8 +8,24 @@ use crate::dev::member::ExitedMember;
 use crate::dev::ports::PlannedMember;
 use crate::version;
 
+/// The commands to try with an empty member.
+pub const FIRST_STEPS: &str = "\
+meridian app create shop
+meridian config set shop/settings /max_items 50
+printf s3cret | meridian secret put shop/db
+meridian flag create shop/dark --rollout 25
+meridian config get shop/settings";
+
+/// The commands to try with `--demo`.
+pub const DEMO_STEPS: &str = "\
+meridian config explain shop/settings --env prod-eu
+meridian secret list
+meridian flag list --env prod
+meridian change plan winter-sale
+meridian --as bob change approve winter-sale";
+
 /// Prints the addresses of the members and of the console, and some commands to try.
-pub fn print_members(members: &[PlannedMember], processes: &[u32], has_console: bool) {
+pub fn print_members(members: &[PlannedMember], processes: &[u32], has_console: bool, steps: &str) {
     let endpoints: Vec<_> =
         members.iter().map(|member| format!("127.0.0.1:{}", member.port)).collect();
     let all = endpoints.join(",");
@@ -25,25 +41,22 @@ pub fn print_members(members: &[PlannedMember], processes: &[u32], has_console: 
             member.data.display()
         );
     }
-    let endpoint_flag = if members.len() == 1 && all == "127.0.0.1:2379" {
-        String::new()
-    } else {
-        format!(" --endpoints {all}")
-    };
     let first = endpoints.first().map_or("127.0.0.1:2379", String::as_str);
     let meridian = program();
     if has_console {
         println!("\nConsole: http://{first}/ui/");
     }
     println!("\nTry, in another terminal:\n");
-    println!("  {meridian} watch greeting{endpoint_flag}");
-    println!("  {meridian} kv put greeting hello{endpoint_flag}");
-    println!("  ETCDCTL_API=3 etcdctl --endpoints={all} get greeting");
-    println!("  {meridian} status{endpoint_flag}");
-    println!("  curl http://{first}/health");
+    if all != "127.0.0.1:2379" {
+        println!("  export MERIDIAN_ENDPOINTS={all}");
+    }
+    for step in steps.lines() {
+        println!("  {}", step.replacen("meridian", &meridian, 1));
+    }
     if let Some(process) = processes.first() {
         println!("  kill -9 {process}        # the other members continue");
     }
+    println!("\nThe tutorial adds environments, approvals and a running program: docs/tutorial.md");
     println!("\nCtrl-C stops {}.\n", if members.len() == 1 { "it" } else { "them all" });
 }
 

@@ -8,8 +8,8 @@ use meridian_domain::config::name::Application;
 use meridian_domain::config::query::Disclosure;
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::flag_edit::{
-    FlagChange, FlagChanges, FlagEdits, FlagFields, FlagHistory, Operation, PreparedEdits, Rollout,
-    RuleChange, Switch,
+    FlagChange, FlagChanges, FlagEdits, FlagFields, FlagHistory, Launch, Operation, PreparedEdits,
+    Rollout, RuleChange, Switch,
 };
 
 use super::change::{difference, document, optional, write_done_change, write_layer};
@@ -23,29 +23,8 @@ pub fn edits(request: v1::FlagEditsRequest) -> Result<FlagEdits, ConfigRejection
     let operation = match operation {
         Wire::Create(create) => Operation::Create(fields(create)),
         Wire::Set(set) => Operation::Set(fields(set)),
-        Wire::Rule(rule) => Operation::Rule(RuleChange {
-            rule: rule.rule,
-            serve: rule.serve,
-            split: rule.split,
-            attributes: rule.attributes,
-            segments: rule.segments,
-            condition: rule.condition,
-            percent: rule.percent,
-            by: rule.by,
-            before: rule.before,
-            enabled: rule.enabled,
-            remove: rule.remove,
-        }),
-        Wire::Rollout(rollout) => Operation::Rollout(Rollout {
-            rule: rollout.rule,
-            percent: rollout.percent,
-            variant: rollout.variant,
-            ramp: rollout.ramp,
-            split: rollout.split,
-            by: rollout.by,
-            others: rollout.others,
-            enable: rollout.enable,
-        }),
+        Wire::Rule(rule) => Operation::Rule(rule_change(rule)),
+        Wire::Rollout(share) => Operation::Rollout(rollout(share)),
         Wire::Switch(v1::FlagSwitch { on, everywhere, pin }) => {
             Operation::Switch(Switch { on, everywhere, pin })
         }
@@ -53,13 +32,52 @@ pub fn edits(request: v1::FlagEditsRequest) -> Result<FlagEdits, ConfigRejection
         Wire::Replace(text) => Operation::Replace(document(text.as_bytes(), "json")?),
         Wire::Segment(text) => Operation::Segment(document(text.as_bytes(), "json")?),
     };
+    let place = optional(&request.place, Place::parse)?.unwrap_or(Place::Defaults);
+    let launch = match request.launch {
+        None => None,
+        Some(launch) => Some(Launch {
+            place: optional(&launch.place, Place::parse)?.unwrap_or_else(|| place.clone()),
+            rules: launch.rules.into_iter().map(rule_change).collect(),
+            rollout: launch.rollout.map(rollout),
+        }),
+    };
     Ok(FlagEdits {
         application: Application::new(&request.application)?,
-        place: optional(&request.place, Place::parse)?.unwrap_or(Place::Defaults),
+        place,
         name: request.name,
         base: request.base,
         operation,
+        launch,
     })
+}
+
+fn rule_change(rule: v1::FlagRuleChange) -> RuleChange {
+    RuleChange {
+        rule: rule.rule,
+        serve: rule.serve,
+        split: rule.split,
+        attributes: rule.attributes,
+        segments: rule.segments,
+        condition: rule.condition,
+        percent: rule.percent,
+        by: rule.by,
+        before: rule.before,
+        enabled: rule.enabled,
+        remove: rule.remove,
+    }
+}
+
+fn rollout(rollout: v1::FlagRollout) -> Rollout {
+    Rollout {
+        rule: rollout.rule,
+        percent: rollout.percent,
+        variant: rollout.variant,
+        ramp: rollout.ramp,
+        split: rollout.split,
+        by: rollout.by,
+        others: rollout.others,
+        enable: rollout.enable,
+    }
 }
 
 fn fields(fields: v1::FlagFields) -> FlagFields {

@@ -18,6 +18,7 @@ pub fn take(set: &mut v1::ChangeSet) -> Result<Vec<Transfer>, ConfigRejection> {
                 change: ChangeId::new(&promote.change)?,
                 from: optional(&promote.from_environment, Environment::new)?,
                 to: optional(&promote.environment, Environment::new)?,
+                only: promote.only.iter().cloned().collect(),
             })),
             Some(Edit::Copy(item)) => transfers.push(transfer(item, false)?),
             Some(Edit::Rename(item)) => transfers.push(transfer(item, true)?),

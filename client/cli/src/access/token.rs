@@ -4,8 +4,13 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use meridian_client::Client;
-use meridian_client::access::{AccessChange, Assignment, Issue, Network, TokenInfo};
+use meridian_client::access::{AccessChange, Assignment, Issue, Network, Scope, TokenInfo};
+use meridian_client::config::api;
 use meridian_domain::access::token::Token as IssuedToken;
+use meridian_domain::config::layer::Place;
+use meridian_domain::config::name::{Application, Environment};
+use meridian_domain::flags::DOCUMENT as FLAGS;
+use meridian_domain::key::Space;
 use meridian_proto::api::access as wire;
 use serde_json::{Value, json};
 
@@ -14,6 +19,11 @@ use super::{report_change, show};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 use crate::time::rfc3339_ms;
+
+/// The built-in roles with which a program reads values, flags and secrets.
+const PROGRAM_ROLES: [&str; 3] = ["reader", "flag-client", "secret-reader"];
+/// The validity of its token without `--ttl`.
+const PROGRAM_TTL: Duration = Duration::from_hours(30 * 24);
 
 #[derive(Debug, Args)]
 pub(super) struct Token {
@@ -42,14 +52,21 @@ enum Verb {
 #[derive(Debug, Args)]
 struct IssueArgs {
     /// Who uses the token: a user, `jwt:ISSUER|SUBJECT`, `certificate:NAME` or `program:NAME`. Any other name is that of a program.
-    /// The token ends with its holder
-    holder: String,
+    /// The token ends with its holder. With --app, the default is `program:APPLICATION`
+    #[arg(required_unless_present = "app")]
+    holder: Option<String>,
+    /// Instead of roles and a scope: the token reads the values, flags and secrets of this application in --env, and nothing else
+    #[arg(long, value_name = "APPLICATION", value_parser = Application::new, conflicts_with_all = ["role", "config", "SelectionArgs"])]
+    app: Option<Application>,
+    /// The environment of --app; without it, only the defaults
+    #[arg(long, short, value_name = "NAME", value_parser = Environment::new, requires = "app", conflicts_with = "role")]
+    env: Option<Environment>,
     /// A role of the token; can be repeated
-    #[arg(long, value_name = "ROLE", required = true)]
+    #[arg(long, value_name = "ROLE", required_unless_present = "app")]
     role: Vec<String>,
-    /// Validity, for example 30d; at most 90d
-    #[arg(long, value_parser = humantime::parse_duration, value_name = "TIME")]
-    ttl: Duration,
+    /// Validity, for example 30d; at most 90d. With --app, the default is 30d
+    #[arg(long, value_parser = humantime::parse_duration, value_name = "TIME", required_unless_present = "app")]
+    ttl: Option<Duration>,
     #[command(flatten)]
     scope: ScopeArgs,
     /// Accept the token only from this network, for example 10.0.0.0/8; can be repeated
@@ -87,14 +104,47 @@ impl Token {
 }
 
 impl IssueArgs {
+    fn holder(&self) -> String {
+        let program = || self.app.as_ref().map(|name| format!("program:{name}"));
+        self.holder.clone().or_else(program).unwrap_or_default()
+    }
+
+    /// Rejects a misspelt --app or --env, whose token would read nothing. An issuer who may not read configuration cannot know.
+    async fn check_names(&self, client: &Client) -> Result<(), Failure> {
+        let Some(application) = &self.app else { return Ok(()) };
+        let environment = self.env.as_ref().map(ToString::to_string).unwrap_or_default();
+        let request = api::GetConfigRequest {
+            application: application.to_string(),
+            document: FLAGS.into(),
+            target: Some(api::ConfigTarget { environment, ..Default::default() }),
+            ..Default::default()
+        };
+        match client.config_get(request).await {
+            Err(error) if matches!(error.missing(), Some("application" | "environment")) => {
+                Err(error.into())
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn roles(&self) -> Vec<Assignment> {
-        let scope = self.scope.scope().unwrap_or_default();
+        let (names, scope) = match &self.app {
+            Some(application) => {
+                let place = self.env.clone().map_or(Place::Defaults, Place::Environment);
+                let names = PROGRAM_ROLES.map(|role| format!("meridian:{role}/{application}"));
+                (
+                    names.to_vec(),
+                    Scope::Path { space: Space::CONFIG, path: place.to_string().into() },
+                )
+            }
+            None => (self.role.clone(), self.scope.scope().unwrap_or_default()),
+        };
         let role = |role: &String| Assignment {
             role: role.as_str().into(),
             scope: scope.clone(),
             ..Assignment::default()
         };
-        self.role.iter().map(role).collect()
+        names.iter().map(role).collect()
     }
 
     /// The token without the parts that the server generates.
@@ -102,10 +152,10 @@ impl IssueArgs {
         IssuedToken {
             id: "-".into(),
             digest: [0; 32],
-            holder: self.holder.as_str().into(),
+            holder: self.holder().into(),
             roles: self.roles(),
             issued_ms: 0,
-            expires_ms: self.ttl.as_secs().saturating_mul(1000),
+            expires_ms: self.ttl.unwrap_or(PROGRAM_TTL).as_secs().saturating_mul(1000),
             networks: self.network.clone(),
             bound_to: self.bound_to.as_deref().map(Into::into),
             origin: None,
@@ -113,10 +163,11 @@ impl IssueArgs {
     }
 
     async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+        self.check_names(client).await?;
         let issue = Issue {
-            holder: self.holder.clone(),
+            holder: self.holder(),
             roles: self.roles(),
-            ttl_seconds: self.ttl.as_secs(),
+            ttl_seconds: self.ttl.unwrap_or(PROGRAM_TTL).as_secs(),
             networks: self.network.clone(),
             bound_to: self.bound_to.clone(),
         };
@@ -134,6 +185,9 @@ impl IssueArgs {
                 holder(token),
                 rfc3339_ms(token.expires_ms)
             );
+if let Some(application) = &self.app {
+let place = self.env.as_ref().map_or("the defaults, but in no environment", Environment::as_str);
+eprintln!("it reads the values, flags and secrets of {application} in {place}"); }
             if token.is_unconfirmed {
                 eprintln!(
                     "it has only permissions that you have, unless another administrator runs `meridian access token confirm {}`",

@@ -6,6 +6,7 @@ use meridian_client::config::api;
 
 use super::{ChangeOptions, submit_edits};
 use crate::failure::Failure;
+use crate::flag_name::FlagName;
 use crate::out::Out;
 
 #[derive(Debug, Args)]
@@ -18,6 +19,9 @@ pub(crate) struct Promote {
     /// The environment whose values are taken, if the change has edited several
     #[arg(long, value_name = "ENVIRONMENT", default_value = "", hide_default_value = true)]
     from: String,
+    /// Only the values at and below this path, such as shop/settings/max_items; can be repeated
+    #[arg(long, value_name = "APPLICATION/DOCUMENT[/PATH]")]
+    only: Vec<String>,
     #[command(flatten)]
     options: ChangeOptions,
 }
@@ -28,6 +32,7 @@ impl Promote {
             change: self.change.clone(),
             environment: self.to.clone(),
             from_environment: self.from.clone(),
+            only: self.only.clone(),
         });
         submit_edits(client, out, &self.options, vec![edit]).await
     }
@@ -55,12 +60,9 @@ pub(crate) struct Named {
 /// A flag and its target.
 #[derive(Debug, Args)]
 pub(crate) struct NamedFlag {
-    /// The application; * is all applications
-    application: String,
-    /// The name of the flag
-    flag: String,
+    #[command(flatten)]
+    source: FlagName,
     /// The new name; default: the same name in another environment or application
-    #[arg(required_unless_present_any = ["to_env", "to_application"])]
     name: Option<String>,
     /// The application of the target, if it is another one
     #[arg(long, value_name = "NAME")]
@@ -103,16 +105,35 @@ impl Named {
 }
 
 impl NamedFlag {
+    /// After a source in the form `APPLICATION/FLAG`, the target can have that form, too.
+    pub(crate) fn split_names(&mut self) -> Result<(), Failure> {
+        let has_one_word = self.source.application.contains('/');
+        self.source.split(Some(&mut self.name))?;
+        if has_one_word
+            && self.to_application.is_none()
+            && let Some((application, name)) = self.name.as_ref().and_then(|it| it.split_once('/'))
+        {
+            (self.to_application, self.name) = (Some(application.into()), Some(name.into()));
+        }
+        if self.name.is_none() && self.to_application.is_none() && self.places.to_env.is_none() {
+            return Err(Failure::usage("the target is missing")
+                .hint("add a new name, --to-env or --to-application"));
+        }
+        Ok(())
+    }
+
     pub(crate) async fn run(
         &self,
         client: &Client,
         out: &mut Out,
         operation: Operation,
     ) -> Result<(), Failure> {
-        let application = self.to_application.as_ref().unwrap_or(&self.application);
-        let name = self.name.as_ref().unwrap_or(&self.flag);
-        let names =
-            [format!("{}/{}", self.application, self.flag), format!("{application}/{name}")];
+        let application = self.to_application.as_ref().unwrap_or(&self.source.application);
+        let name = self.name.as_ref().unwrap_or(&self.source.flag);
+        let names = [
+            format!("{}/{}", self.source.application, self.source.flag),
+            format!("{application}/{name}"),
+        ];
         self.places.submit(client, out, "flag", operation, names).await
     }
 }

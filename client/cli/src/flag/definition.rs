@@ -6,6 +6,7 @@ use meridian_client::config::api;
 use meridian_domain::flags::definition::Day;
 
 use super::edit::FlagPath;
+use super::rule::share;
 use crate::failure::Failure;
 use crate::out::Out;
 
@@ -35,15 +36,21 @@ struct Fields {
 #[derive(Debug, Args)]
 pub(super) struct Create {
     #[command(flatten)]
-    path: FlagPath,
+    pub(super) path: FlagPath,
     #[command(flatten)]
     fields: Fields,
+    /// Give the variant with the value true to this share of the users. It is one change, which is approved once
+    #[arg(long, value_name = "PERCENT", value_parser = share)]
+    rollout: Option<String>,
+    /// Create the flag for all environments, but roll it out only in this one
+    #[arg(long, value_name = "NAME", requires = "rollout", conflicts_with = "place")]
+    rollout_env: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub(super) struct Set {
     #[command(flatten)]
-    path: FlagPath,
+    pub(super) path: FlagPath,
     #[command(flatten)]
     fields: Fields,
     /// Remove a variant; can be repeated
@@ -79,7 +86,14 @@ impl Fields {
 
 impl Create {
     pub async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
-        self.path.perform(client, out, api::FlagOperation::Create(self.fields.to_api())).await
+        let place = self.rollout_env.as_ref().map(|name| format!("environment/{name}"));
+        let launch = self.rollout.clone().map(|percent| api::FlagLaunch {
+            place: place.unwrap_or_default(),
+            rules: vec![],
+            rollout: Some(api::FlagRollout { percent: Some(percent), ..Default::default() }),
+        });
+        let creation = api::FlagOperation::Create(self.fields.to_api());
+        self.path.perform_with(client, out, creation, launch).await
     }
 }
 

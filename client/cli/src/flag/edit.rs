@@ -11,18 +11,17 @@ use meridian_client::{Client, Error};
 use meridian_domain::flags::DOCUMENT;
 use serde_json::{Value, json};
 
-use super::query::check_application;
+use super::query::{check_application, find, unknown};
 use crate::config::{ChangeOptions, DocumentPath, LayerOptions, Target, set_content, submit_edits};
 use crate::failure::Failure;
+use crate::flag_name::FlagName;
 use crate::out::{Out, plain};
 
 /// A flag in a layer.
 #[derive(Debug, Args)]
 pub(super) struct FlagPath {
-    /// The application
-    pub(super) application: String,
-    /// The name of the flag
-    pub(super) flag: String,
+    #[command(flatten)]
+    pub(super) name: FlagName,
     #[command(flatten)]
     pub(super) layer: LayerOptions,
     #[command(flatten)]
@@ -34,7 +33,7 @@ pub(super) type Content = (Vec<u8>, i64);
 
 impl FlagPath {
     pub fn document(&self) -> DocumentPath {
-        DocumentPath { application: self.application.clone(), document: DOCUMENT.into() }
+        DocumentPath { application: self.name.application.clone(), document: DOCUMENT.into() }
     }
 
     /// Requests the edits of an operation.
@@ -42,13 +41,15 @@ impl FlagPath {
         &self,
         client: &Client,
         operation: api::FlagOperation,
+        launch: Option<api::FlagLaunch>,
     ) -> Result<Vec<api::Edit>, Error> {
         let request = api::FlagEditsRequest {
-            application: self.application.clone(),
+            application: self.name.application.clone(),
             place: self.layer.place(),
-            name: self.flag.clone(),
+            name: self.name.flag.clone(),
             base: None,
             operation: Some(operation),
+            launch,
         };
         let prepared = client.flag_edits(request).await?;
         for notice in prepared.notices {
@@ -64,8 +65,19 @@ impl FlagPath {
         out: &mut Out,
         operation: api::FlagOperation,
     ) -> Result<(), Failure> {
-        check_application(&self.application)?;
-        match self.edits(client, operation).await {
+        self.perform_with(client, out, operation, None).await
+    }
+
+    /// The same with the first rules of a new flag.
+    pub async fn perform_with(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        operation: api::FlagOperation,
+        launch: Option<api::FlagLaunch>,
+    ) -> Result<(), Failure> {
+        check_application(&self.name.application)?;
+        match self.edits(client, operation, launch).await {
             Ok(edits) if edits.is_empty() => Ok(out.line("nothing changed")?),
             Ok(edits) => submit_edits(client, out, &self.options, edits).await,
             Err(error) if error.missing() == Some("flag") => Err(self.missing(client).await),
@@ -80,12 +92,12 @@ impl FlagPath {
 
     /// The layers that mention the flag.
     async fn layers(&self, client: &Client) -> Result<Vec<api::ConfigLayer>, Failure> {
-        let path = format!("/flags/{}", escaped(&self.flag));
-        let request = api::ListDocumentsRequest { application: self.application.clone() };
+        let path = format!("/flags/{}", escaped(&self.name.flag));
+        let request = api::ListDocumentsRequest { application: self.name.application.clone() };
         let mut found = vec![];
         for listed in client.config_documents(request).await?.layers {
             let layer = listed.layer.unwrap_or_default();
-            if layer.document != DOCUMENT || layer.application != self.application {
+            if layer.document != DOCUMENT || layer.application != self.name.application {
                 continue;
             }
             let (body, _) = content(client, &layer).await?;
@@ -97,14 +109,20 @@ impl FlagPath {
         Ok(found)
     }
 
+    /// Whether the definitions for the selected layer can be read, and lack the flag.
+    pub async fn is_unknown(&self, client: &Client) -> bool {
+        let found = find(client, &self.name.application, &target_of(&self.layer), None).await;
+        found.is_ok_and(|all| all.is_none_or(|all| !all.flags.contains_key(&self.name.flag)))
+    }
+
     /// The error for a flag that the selected layer does not have. It names other layers that have it.
     pub async fn missing(&self, client: &Client) -> Failure {
         let elsewhere = self.layers(client).await.unwrap_or_default();
         let places: Vec<&str> = elsewhere.iter().map(|layer| &*layer.place).collect();
-        let message = format!("there is no flag {:?}", self.flag);
+        let message = format!("there is no flag {:?}", self.name.flag);
         if places.is_empty() {
-            let hint = format!("see `meridian flag list {}`", self.application);
-            return Failure::not_found(message).hint(hint);
+            let known = find(client, &self.name.application, &target_of(&self.layer), None).await;
+            return unknown(message, &self.name, &known.ok().flatten().unwrap_or_default());
         }
         let message = format!("{message} in {}, only in {}", self.layer.place(), places.join(", "));
         Failure::not_found(message).hint("select that layer, for example with --env NAME")

@@ -9,6 +9,7 @@ mod divide;
 mod edit;
 mod exchange;
 mod key_file;
+mod list;
 mod query;
 mod rule;
 mod segment;
@@ -27,13 +28,15 @@ use self::confirm::confirm;
 use self::definition::{Create, Set};
 use self::edit::{FlagPath, escaped};
 use self::exchange::{Check, Convert, Import};
-use self::query::{FlagQuery, find, read};
+use self::list::List;
+use self::query::{FlagQuery, read};
 use self::rule::{Rollout, RuleCommand};
 use self::segment::SegmentCommand;
 use self::usage::UsageByFlag;
 use super::config::transfer::{NamedFlag, Operation};
 use super::config::{ChangeOptions, LayerOptions, Target, submit_edits};
 use super::failure::Failure;
+use super::flag_name::FlagName;
 use super::out::Out;
 
 #[derive(Debug, Args)]
@@ -44,10 +47,8 @@ pub(super) struct Flag {
 
 #[derive(Debug, Args)]
 struct Switch {
-    /// The application
-    application: String,
-    /// The name of the flag
-    flag: String,
+    #[command(flatten)]
+    name: FlagName,
     #[command(flatten)]
     layer: LayerOptions,
     /// For all environments, including those that enable the flag themselves
@@ -63,17 +64,8 @@ struct Switch {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// List the flags of an application
-    List {
-        /// The application
-        application: String,
-        #[command(flatten)]
-        target: Target,
-        /// Show only flags that can be removed: expired ones, those with one variant for everybody, and those that nobody
-        /// has evaluated for 30 days
-        #[arg(long)]
-        stale: bool,
-    },
+    /// List flags, with their switch and what users get
+    List(List),
     /// Create a flag; by default with the variants on and off, of which everybody gets off
     Create(Create),
     /// Change variants, individual users, requirements or the description of a flag
@@ -101,13 +93,13 @@ enum Verb {
         #[command(flatten)]
         query: FlagQuery,
     },
-    /// Enable a flag
+    /// Enable a flag: its rules apply again. To give users the variant `on`, use `rollout` or `rule`
     On(Switch),
     /// Disable a flag: everybody gets the variant `off`, or the default of the program
     Off(Switch),
     /// Show how often each variant was returned, and when a flag was evaluated last
     Usage {
-        /// The application
+        /// The application, or one flag as APPLICATION/FLAG
         application: String,
         /// Only this flag
         flag: Option<String>,
@@ -148,14 +140,25 @@ impl Flag {
         Ok(ExitCode::SUCCESS)
     }
 
-    pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
+    /// Brings the names in the arguments into one form.
+    fn split_names(&mut self) -> Result<(), Failure> {
+        match &mut self.verb {
+            Verb::Create(Create { path, .. })
+            | Verb::Set(Set { path, .. })
+            | Verb::Remove(path) => path.name.split(None),
+            Verb::Rule(rule) => rule.split_name(),
+            Verb::Rollout(rollout) => rollout.split_name(),
+            Verb::Copy(flag) | Verb::Rename(flag) => flag.split_names(),
+            Verb::Evaluate { query } | Verb::Explain { query } => query.name.split(None),
+            Verb::On(switch) | Verb::Off(switch) => switch.name.split(None),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) async fn run(mut self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
+        self.split_names()?;
         match &self.verb {
-            Verb::List { application, target, stale } => {
-                let definitions = find(client, application, target, None).await?;
-                let definitions = definitions.unwrap_or_default();
-                let usage = UsageByFlag::read(client, application, &target.env).await;
-                show::list(out, application, &definitions, usage.as_ref().ok(), *stale)?;
-            }
+            Verb::List(list) => list.run(client, out).await?,
             Verb::Create(create) => create.run(client, out).await?,
             Verb::Set(set) => set.run(client, out).await?,
             Verb::Rule(rule) => rule.run(client, out).await?,
@@ -169,8 +172,11 @@ impl Flag {
             Verb::On(switch) => switch.set(client, out, true).await?,
             Verb::Off(switch) => switch.set(client, out, false).await?,
             Verb::Usage { application, flag, env } => {
-                let usage = UsageByFlag::read(client, application, env).await?;
-                usage.print(out, flag.as_deref())?;
+                let (application, flag) = match application.split_once('/') {
+                    Some((application, name)) if flag.is_none() => (application, Some(name)),
+                    _ => (application.as_str(), flag.as_deref()),
+                };
+                UsageByFlag::read(client, application, env).await?.print(out, flag)?;
             }
             Verb::Export { application, target } => {
                 exchange::export(out, &read(client, application, target, None).await?)?;
@@ -187,13 +193,12 @@ impl Switch {
     async fn set(&self, client: &Client, out: &mut Out, enabled: bool) -> Result<(), Failure> {
         let client = &client.urgent();
         let path = FlagPath {
-            application: self.application.clone(),
-            flag: self.flag.clone(),
+            name: self.name.clone(),
             layer: self.layer.clone(),
             options: self.options.clone(),
         };
         let switch = api::FlagSwitch { on: enabled, everywhere: self.everywhere, pin: true };
-        let edits = match path.edits(client, api::FlagOperation::Switch(switch)).await {
+        let edits = match path.edits(client, api::FlagOperation::Switch(switch), None).await {
             Ok(edits) => edits,
             Err(error) if error.missing() == Some("flag") => {
                 return Err(path.missing(client).await);
@@ -205,15 +210,21 @@ impl Switch {
                     if self.everywhere { ("killed", !enabled) } else { ("enabled", enabled) };
                 vec![api::Edit::SetPath(api::SetPath {
                     layer: Some(self.layer.wire(&path.document())),
-                    path: format!("/flags/{}/{field}", escaped(&self.flag)),
+                    path: format!("/flags/{}/{field}", escaped(&self.name.flag)),
                     value: json!(value).to_string(),
                 })]
             }
         };
         let submitted = submit_edits(client, out, &self.options, edits).await;
+        // The switch of a misspelt flag is an incomplete definition.
+        if submitted.as_ref().is_err_and(|it| it.error_code() == Some("CONFIG_INVALID"))
+            && path.is_unknown(client).await
+        {
+            return Err(path.missing(client).await);
+        }
         submitted.map_err(Failure::of_repeatable_change)?;
         match self.wait {
-            Some(wait) => confirm(client, &self.application, wait).await,
+            Some(wait) => confirm(client, &self.name.application, wait).await,
             None => Ok(()),
         }
     }

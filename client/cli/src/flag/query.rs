@@ -15,6 +15,8 @@ use serde_json::Value;
 
 use crate::config::{Target, api_when, check_when, failure_at, parse_when};
 use crate::failure::Failure;
+use crate::flag_name::FlagName;
+use crate::nearest_name;
 
 /// Stands for all applications.
 pub(super) const ALL: &str = "*";
@@ -32,10 +34,8 @@ struct ContextOptions {
 
 #[derive(Debug, Args)]
 pub(super) struct FlagQuery {
-    /// The application
-    application: String,
-    /// The name of the flag
-    flag: String,
+    #[command(flatten)]
+    pub(super) name: FlagName,
     #[command(flatten)]
     context: ContextOptions,
     #[command(flatten)]
@@ -64,20 +64,35 @@ impl FlagQuery {
     pub async fn explain(&self, client: &Client) -> Result<Explanation, Failure> {
         let context = self.context.context()?;
         let at = self.at.as_deref();
-        let definitions = read(client, &self.application, &self.target, at).await?;
-        let set =
-            compile(client, self.application.as_str(), &self.target, at, &definitions, &context)
-                .await?;
+        let definitions = read(client, &self.name.application, &self.target, at).await?;
+        let set = compile(
+            client,
+            self.name.application.as_str(),
+            &self.target,
+            at,
+            &definitions,
+            &context,
+        )
+        .await?;
         let time_s = match at.map(parse_when) {
             None => unix_s(),
             Some(api::When::UnixMs(unix_ms)) => unix_ms as i64 / 1_000,
             Some(when) => time_of(client, when).await?,
         };
-        set.explain(&self.flag, &context, time_s).map_err(|error| {
-            Failure::not_found(format!("flag {:?}: {error}", self.flag))
-                .hint(format!("see `meridian flag list {}`", self.application))
+        set.explain(&self.name.flag, &context, time_s).map_err(|error| {
+            unknown(format!("flag {:?}: {error}", self.name.flag), &self.name, &definitions)
         })
     }
+}
+
+/// The error for a flag that the definitions do not have, with the nearest one that they have.
+pub(super) fn unknown(message: String, name: &FlagName, definitions: &Definitions) -> Failure {
+    let FlagName { application, flag } = name;
+    let failure =
+        Failure::not_found(message).hint(format!("see `meridian flag list {application}`"));
+    let known: Vec<String> =
+        definitions.flags.keys().map(|it| format!("{application}/{it}")).collect();
+    nearest_name::suggest(failure, &format!("{application}/{flag}"), &known)
 }
 
 /// Compiles definitions for one context. Members check which of its attributes are stored keys, so that these need not be loaded.

@@ -14,7 +14,7 @@ pub(super) struct RuleCommand {
     #[command(flatten)]
     path: FlagPath,
     /// The name of the rule; a new one is tried after the others
-    rule: String,
+    rule: Option<String>,
     /// The variant of everybody to whom the rule applies
     #[arg(long, value_name = "VARIANT", conflicts_with = "split")]
     serve: Option<String>,
@@ -55,7 +55,6 @@ pub(super) struct Rollout {
     #[command(flatten)]
     path: FlagPath,
     /// The share of the users, for example 25 or 0.5
-    #[arg(required_unless_present_any = ["split", "ramp"], value_parser = share)]
     percent: Option<String>,
     /// The variant; default: the one with the value true
     #[arg(long, value_name = "NAME")]
@@ -75,9 +74,17 @@ pub(super) struct Rollout {
 }
 
 impl RuleCommand {
+    pub fn split_name(&mut self) -> Result<(), Failure> {
+        self.path.name.split(Some(&mut self.rule))
+    }
+
     pub async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         let rule = api::FlagRuleChange {
-            rule: self.rule.clone(),
+            rule: self.rule.clone().ok_or_else(|| {
+                Failure::usage("the name of the rule is missing").hint(
+                    "for example `meridian flag rule shop/dark staff --segment staff --serve on`",
+                )
+            })?,
             serve: self.serve.clone(),
             split: self.split.clone(),
             attributes: self.attributes.clone(),
@@ -94,6 +101,16 @@ impl RuleCommand {
 }
 
 impl Rollout {
+    /// Also checks the share, whose position depends on the form of the name.
+    pub fn split_name(&mut self) -> Result<(), Failure> {
+        self.path.name.split(Some(&mut self.percent))?;
+        if [&self.percent, &self.ramp, &self.split].into_iter().flatten().count() != 1 {
+            return Err(Failure::usage("a rollout needs one of a percentage, --ramp and --split")
+                .hint("for example `meridian flag rollout shop/dark 25`"));
+        }
+        self.percent.as_deref().map(share).transpose().map(drop).map_err(Failure::usage)
+    }
+
     pub async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         let rollout = api::FlagRollout {
             rule: self.rule.clone(),
@@ -109,6 +126,6 @@ impl Rollout {
 }
 
 /// Checks a share such as `25`, `0.5` or `25%`.
-fn share(text: &str) -> Result<String, String> {
+pub(super) fn share(text: &str) -> Result<String, String> {
     typed::share(text).map(|_| text.to_owned())
 }

@@ -4,7 +4,6 @@
 
 mod parse;
 
-#[cfg(test)]
 pub(crate) use self::parse::words;
 
 use std::io::{BufRead, IsTerminal as _};

@@ -1,5 +1,6 @@
 //! Why a request for a secret is rejected. Texts contain names and numbers, never values.
 
+use meridian_core::rejection::Detail;
 use meridian_core::rejections;
 use meridian_secret_value::{VALUE_BYTES_MAX, VersionRejection};
 
@@ -142,6 +143,13 @@ rejections! {
         #[error("meridian: the secrets of this tenant are locked with a key of the tenant")]
         TenantLocked => Precondition "SECRET_TENANT_LOCKED",
             "provide the key with `meridian secret key unlock`";
+    }
+
+    fn details(&self) -> Vec<(Detail, String)> {
+        match self {
+            Self::NotFound { name } => vec![(Detail::Name, name.clone())],
+            _ => vec![],
+        }
     }
 }
 

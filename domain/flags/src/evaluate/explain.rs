@@ -94,7 +94,9 @@ impl<'s> Evaluator<'s, '_> {
             Reason::Disabled if flag.off.is_some() => "the flag is disabled and serves `off`",
             Reason::Disabled => "the flag is disabled and has no variant `off`",
             Reason::TargetingMatch if has_own => "the user has an individual variant",
-            _ if flag.rules.is_empty() => "the flag has no rules",
+            _ if flag.rules.is_empty() => {
+                "the flag is enabled, but has no rules, so it serves its default"
+            }
             _ => "no rule applies",
         };
         ExplainedStep {

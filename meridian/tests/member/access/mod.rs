@@ -7,6 +7,7 @@ mod bypass;
 mod certificates;
 pub mod configuration;
 pub mod credentials;
+mod daily;
 mod etcdctl;
 mod github;
 mod guard;

@@ -14,6 +14,7 @@ mod promote;
 mod rewrite;
 mod secret;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use meridian_access::decide::is_allowed;
@@ -59,6 +60,8 @@ pub struct Promotion {
     pub from: Option<Environment>,
     /// `None`: the next one.
     pub to: Option<Environment>,
+    /// Only the values at and below these paths, such as `shop/settings/max_items`. Empty: all.
+    pub only: BTreeSet<String>,
 }
 
 /// Copies or renames something with a name of the type `N`.

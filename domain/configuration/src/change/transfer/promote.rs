@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_core::rejection::Rejection;
+use meridian_core::text::excerpt;
 use meridian_core::verb::Verb;
 
-use super::{Expander, Promotion, impossible};
+use super::{Expander, Promotion, full_name, impossible};
 use crate::change::diff::{Difference, diff};
 use crate::change::history;
 use crate::change::set::Edit;
@@ -56,20 +57,28 @@ impl Expander<'_, '_> {
             return Err(impossible(why, "name another environment with --to").into());
         }
         let count = self.found.edits.len();
+        let mut selection = Selection { only: &promotion.only, unused: promotion.only.clone() };
         for (_, layer, item) in &edited {
-            self.promote_layer(layer, item, &to)?;
+            self.promote_layer(layer, item, &to, &mut selection)?;
+        }
+        if let Some(unused) = selection.unused.first() {
+            let why = format!("the change {change} has not edited {:?} in {from}", excerpt(unused));
+            let remedy =
+                "name APPLICATION/DOCUMENT, followed by a path that `meridian change show` lists";
+            return Err(impossible(why, remedy).into());
         }
         if self.found.edits.len() == count {
             let why = format!("{to} has none of the values that the change {change} removed");
             return Err(impossible(why, "there is nothing to do").into());
         }
-        if items.iter().any(|item| !is_promoted(item, &from)) {
+        if promotion.only.is_empty() && items.iter().any(|item| !is_promoted(item, &from)) {
             self.found.warnings.push(format!(
                 "only the documents and flags of {from} are promoted, not the secrets, settings and other layers that {change} \
                  has changed"
             ));
         }
-        Ok(format!("promote {change} from {from} to {to}"))
+        let part = if promotion.only.is_empty() { "" } else { "a part of " };
+        Ok(format!("promote {part}{change} from {from} to {to}"))
     }
 
     fn next_environment(&self, from: &Environment) -> Result<Environment, Rejection> {
@@ -90,12 +99,17 @@ impl Expander<'_, '_> {
         source: &Layer,
         item: &ChangedRow,
         to: &Environment,
+        selection: &mut Selection<'_>,
     ) -> Result<(), Rejection> {
         let before = item.before.as_deref().map(Value::decode).transpose()?;
         let after = item.after.as_deref().map(Value::decode).transpose()?;
         let layer = Layer { place: Place::Environment(to.clone()), ..source.clone() };
-        self.own_target(&layer)?;
         let mut differences = diff(before.as_ref(), after.as_ref());
+        differences.retain(|difference| selection.takes(source, &difference.pointer));
+        if differences.is_empty() {
+            return Ok(());
+        }
+        self.own_target(&layer)?;
         let present = self.content(source)?;
         let is_outdated = |difference: &Difference| {
             let at = &difference.pointer;
@@ -117,6 +131,7 @@ impl Expander<'_, '_> {
             let layer = layer.clone();
             match value {
                 None if held.is_some_and(Value::is_leaf) => {
+                    let pointer = with_removed_parents(pointer, content.as_deref(), after.as_ref());
                     self.add(Edit::UnsetPath { layer, pointer })?;
                 }
                 None => {}
@@ -128,6 +143,36 @@ impl Expander<'_, '_> {
         }
         Ok(())
     }
+}
+
+/// The values that a promotion names.
+struct Selection<'p> {
+    only: &'p BTreeSet<String>,
+    /// The entries that have selected nothing so far.
+    unused: BTreeSet<String>,
+}
+
+impl Selection<'_> {
+    fn takes(&mut self, layer: &Layer, at: &Pointer) -> bool {
+        let document = full_name(layer.application.as_ref(), layer.document.as_str());
+        let mut is_taken = self.only.is_empty();
+        for depth in 0..=at.steps().len() {
+            let entry = format!("{document}{}", at.first_steps(depth));
+            is_taken |= self.only.contains(&entry);
+            self.unused.remove(&entry);
+        }
+        is_taken
+    }
+}
+
+/// Extends a removal to the parents that would be empty in the target, and that the source does not have any more.
+fn with_removed_parents(at: Pointer, target: Option<&Value>, source: Option<&Value>) -> Pointer {
+    let parents = (1..at.steps().len()).rev().map(|depth| at.first_steps(depth));
+    let removed = parents.take_while(|parent| {
+        let members = target.and_then(|target| target.at(parent)?.as_object());
+        members.is_some_and(|it| it.len() == 1) && source.and_then(|it| it.at(parent)).is_none()
+    });
+    removed.last().unwrap_or(at)
 }
 
 fn only_environment(

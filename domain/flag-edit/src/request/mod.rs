@@ -4,6 +4,8 @@
 //! resulting fields since then, in this layer or in a lower one, that is a conflict. Changes of other fields and flags are kept.
 //! The edits expect the present revision of the layer, so that nothing is lost until they are applied.
 
+mod launch;
+
 use std::sync::Arc;
 
 use meridian_access::principal::Caller;
@@ -31,6 +33,7 @@ use meridian_flags::definition::FlagDefinition;
 use meridian_flags::effect::with_stored_keys;
 use meridian_flags::{DOCUMENT, Definitions, FlagSet};
 
+pub use self::launch::Launch;
 use crate::difference::{self, FieldChange};
 use crate::fields::FlagFields;
 use crate::rejection::FlagRejection;
@@ -68,6 +71,8 @@ pub struct FlagEdits {
     /// The revision of the tenant at which the user has read the definition; none means the present one.
     pub base: Option<Revision>,
     pub operation: Operation,
+    /// Only with [`Operation::Create`].
+    pub launch: Option<Launch>,
 }
 
 /// The answer to [`FlagEdits`].
@@ -83,13 +88,20 @@ impl Read for FlagEdits {
     type Answer = PreparedEdits;
 
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        let layer = self.layer()?;
-        let effective = effective_path(&self.application, &layer.document, &self.target());
-        let paths = [layer_path(&layer), effective];
-        Ok(Requirements::from_iter(paths.map(|name| path(Verb::Read, name))))
+        let launch = self.launch.as_ref().map(|launch| launch.request(self));
+        let mut required = Requirements::new();
+        for request in std::iter::once(self).chain(&launch) {
+            let layer = request.layer()?;
+            let effective = effective_path(&self.application, &layer.document, &request.target());
+            required.extend([layer_path(&layer), effective].map(|name| path(Verb::Read, name)));
+        }
+        Ok(required)
     }
 
     fn answer(&self, call: Call<'_>) -> Result<PreparedEdits, Rejection> {
+        if let Some(launch) = &self.launch {
+            return launch.edits(self, call);
+        }
         if let Operation::Switch(switch) = &self.operation {
             return self.switch(call.view, *switch);
         }

@@ -1,0 +1,97 @@
+//! The small company of `meridian dev --demo`.
+//!
+//! It is made as users would make it: by the commands in `company.txt`, an alert of an Alertmanager, and programs that use the SDK.
+
+use std::io::Write as _;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use http::{HeaderMap, HeaderValue, Method, header};
+use meridian_client::config::Live;
+use meridian_client::{Client, Options};
+use meridian_notifier::url::Url;
+use serde_json::{Value, json};
+
+use crate::failure::Failure;
+use crate::txn::words;
+
+const COMPANY: &str = include_str!("company.txt");
+/// The running programs: application, environment and instance.
+const PROGRAMS: [(&str, &str, &str); 4] = [
+    ("shop", "prod", "shop-1"),
+    ("shop", "prod-eu", "shop-eu-1"),
+    ("shop", "staging", "shop-test-1"),
+    ("payments", "prod", "payments-1"),
+];
+/// The time limit for sending the alert.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Fills an empty member, calls `ready`, and runs the programs of the company. It returns only after an error.
+pub fn run(endpoint: &str, ready: &dyn Fn()) -> Result<(), Failure> {
+    let lines = COMPANY.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let mut lines = lines.peekable();
+    while let Some(line) = lines.next() {
+        let input = std::iter::from_fn(|| lines.next_if(|it| it.starts_with("  "))?.get(2..));
+        run_command(endpoint, line, &input.collect::<Vec<_>>().join("\n"))?;
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.map_err(|error| Failure::io("cannot start", &error))?.block_on(async {
+        send_alert(endpoint).await?;
+        let _programs = start_programs(endpoint).await?;
+        ready();
+        std::future::pending().await
+    })
+}
+
+fn run_command(endpoint: &str, line: &str, input: &str) -> Result<(), Failure> {
+    let arguments = words(line).map_err(Failure::general)?;
+    let finished = std::env::current_exe().and_then(|program| {
+        // The variables of the user can name another tenant, and credentials for another cluster.
+        let mut child = Command::new(program)
+            .env_clear()
+            .args(["--endpoints", endpoint, "--timeout", "30s", "--as"])
+            .args(arguments)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped())
+            .spawn()?;
+        let written = child.stdin.take().map(|mut stdin| stdin.write_all(input.as_bytes()));
+        let output = child.wait_with_output()?;
+        written.transpose().map(|_| output)
+    });
+    let output = finished.map_err(|error| Failure::io(&format!("cannot run `{line}`"), &error))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    Err(Failure::general(String::from_utf8_lossy(&output.stderr).trim_end()).within(line))
+}
+
+async fn send_alert(endpoint: &str) -> Result<(), Failure> {
+    let failed = |why: String| Failure::general(why).within("cannot send the alert");
+    let url = Url::parse(endpoint).ok_or_else(|| failed(format!("{endpoint} is not a URL")))?;
+    let body = json!({"version": "4", "status": "firing", "alerts": [{
+        "status": "firing",
+        "labels": {"alertname": "RefundsFail", "application": "payments", "environment": "prod", "severity": "warning"},
+        "annotations": {"summary": "12 % of the refunds fail"},
+    }]});
+    let headers = HeaderMap::from_iter([(
+        header::CONTENT_TYPE,
+        HeaderValue::from_static("application/json"),
+    )]);
+    let (client, url) = (meridian_notifier::Client::new(TIMEOUT), url.join("/api/v2/alerts"));
+    let sent = client.request(Method::POST, &url, "", headers, body.to_string()).await;
+    let status = sent.map_err(|error| failed(error.to_string()))?.status;
+    if status.is_success() { Ok(()) } else { Err(failed(format!("status {status}"))) }
+}
+
+async fn start_programs(endpoint: &str) -> Result<Vec<Live<Value>>, Failure> {
+    let mut programs = vec![];
+    for (application, environment, instance) in PROGRAMS {
+        let client = Client::lazy([endpoint], Options::default())?;
+        for document in ["settings", "flags"] {
+            let config = client.config(application).environment(environment).instance(instance);
+            programs.push(config.document(document).live().await?);
+        }
+    }
+    Ok(programs)
+}

@@ -1,0 +1,107 @@
+//! The nearest name for one that does not exist.
+//!
+//! The candidates come from the lists of members, with the credentials of the command. So nobody learns a name that they could not list.
+
+use std::time::Duration;
+
+use meridian_client::config::api;
+use meridian_client::{Client, Error};
+use meridian_domain::rejection::Detail;
+use meridian_domain::schema::fields::closest;
+
+use crate::failure::Failure;
+
+/// How long an error waits for its suggestion.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Adds the nearest name to the error of a member, if it is about a missing object.
+pub(crate) async fn complete(failure: Failure, client: &Client) -> Failure {
+    let (Some(kind), Some(name)) = (failure.missing(), failure.details().get(Detail::Name)) else {
+        return failure;
+    };
+    let name = without_place(name).to_owned();
+    match tokio::time::timeout(PATIENCE, names(client, kind, &name)).await {
+        Ok(Ok(known)) => suggest(failure, &name, &known),
+        _ => failure,
+    }
+}
+
+/// Adds the nearest of some names to an error.
+pub(crate) fn suggest(failure: Failure, name: &str, known: &[String]) -> Failure {
+    match nearest(name, known) {
+        Some(other) => failure.first_hint(&format!("did you mean `{other}`?")),
+        None => failure,
+    }
+}
+
+/// Of `APPLICATION/NAME`, only one part may differ: a long application would make all its names similar.
+fn nearest(name: &str, known: &[String]) -> Option<String> {
+    // It exists in another environment.
+    if known.iter().any(|other| other == name) {
+        return None;
+    }
+    let Some((application, own)) = name.split_once('/') else {
+        let known: Vec<&str> = known.iter().map(String::as_str).collect();
+        return closest(name, &known).map(str::to_owned);
+    };
+    let parts = || known.iter().filter_map(|other| other.split_once('/'));
+    let names: Vec<&str> = parts().filter(|it| it.0 == application).map(|it| it.1).collect();
+    let owners: Vec<&str> = parts().filter(|it| it.1 == own).map(|it| it.0).collect();
+    let near_name = closest(own, &names).map(|own| format!("{application}/{own}"));
+    near_name.or_else(|| Some(format!("{}/{own}", closest(application, &owners)?)))
+}
+
+/// `shop/db` of `shop/db@prod` and of `shop/db at defaults`.
+fn without_place(name: &str) -> &str {
+    name.split(['@', ' ']).next().unwrap_or(name)
+}
+
+async fn names(client: &Client, kind: &str, missing: &str) -> Result<Vec<String>, Error> {
+    Ok(match kind {
+        "environment" => {
+            let all = client.config_environments(api::ListEnvironmentsRequest {}).await?;
+            all.environments.into_iter().map(|it| it.name).collect()
+        }
+        "application" => {
+            let all = client.config_applications(api::ListApplicationsRequest {}).await?;
+            all.applications.into_iter().map(|it| it.name).collect()
+        }
+        "document" | "layer" => {
+            let application = missing.split('/').next().unwrap_or_default().to_owned();
+            let all = client.config_documents(api::ListDocumentsRequest { application }).await?;
+            let layers = all.layers.into_iter().filter_map(|it| it.layer);
+            layers.map(|it| format!("{}/{}", it.application, it.document)).collect()
+        }
+        "secret" => {
+            client.secrets("").await?.iter().map(|it| without_place(&it.name).into()).collect()
+        }
+        "change" => {
+            let all = client.change_waiting(api::ListWaitingRequest {}).await?;
+            all.changes.into_iter().map(|it| it.id).collect()
+        }
+        "label" => {
+            let all = client.config_labels(api::ListLabelsRequest {}).await?;
+            all.labels.into_iter().map(|it| it.name).collect()
+        }
+        _ => vec![],
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_similar_name_is_suggested() {
+        let known = ["prod", "checkout/settings", "checkout/db"].map(str::to_owned);
+        for (name, expected) in [
+            ("prd", Some("prod")),
+            ("checkout/setings", Some("checkout/settings")),
+            ("chekout/db", Some("checkout/db")),
+            ("checkout/xy", None),
+            ("checkout/db", None),
+        ] {
+            assert_eq!(nearest(name, &known).as_deref(), expected, "{name}");
+        }
+    }
+}

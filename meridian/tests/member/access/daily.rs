@@ -1,0 +1,122 @@
+//! Daily work with the command line in a tenant with a protected environment: flags, tokens of programs, promotions and typing errors.
+
+use super::configuration::{run, run_all};
+use super::team::{expect, join, start};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_changes_of_different_rules_are_all_applied() {
+    let secured = start().await;
+    let (root, bob) = (&*secured.root, &*join(&secured, "bob", &["meridian:approver"]).await);
+    let list = "flag list --env prod -o json";
+    let steps = [
+        (root, "flag create shop/dark --rollout 5 --rollout-env prod", "no approval"),
+        (root, "flag create shop/dark --rollout 5 --rollout-env prod --propose=new", "ok"),
+        (bob, "change approve new", "ok"),
+        (root, "change apply new", "ok"),
+        (root, list, "ok \"on for 5 %, else off\""),
+        (root, "flag list --env dev -o json", "ok \"serves\":\"off\""),
+        (
+            root,
+            "flag rule shop/dark de --attribute c=DE --serve off --before rollout -e prod --propose=de",
+            "ok",
+        ),
+        (root, "flag rollout shop/dark 25 -e prod --propose=quarter", "ok"),
+        (root, "flag rollout shop/dark 50 -e prod --propose=half", "ok"),
+        (bob, "change approve de", "ok"),
+        (bob, "change approve quarter", "ok"),
+        (root, "change apply de", "ok"),
+        // Nobody has seen both rules together.
+        (root, "change apply quarter", "no approv"),
+        (bob, "change approve quarter", "ok"),
+        (root, "change apply quarter", "ok"),
+        (root, list, "ok \"off for de, on for 25 %, else off\""),
+        (bob, "change approve half", "ok"),
+        (root, "change apply half", "no /flags/dark/rules"),
+        (root, "change rebase half", "ok"),
+        (root, "change apply half", "no approv"),
+        (bob, "change approve half", "ok"),
+        (root, "change apply half", "ok"),
+        (root, list, "ok \"off for de, on for 50 %, else off\""),
+        // The first list of an environment must not hide a rule that it has inherited meanwhile.
+        (root, "flag rollout shop/dark 10 -e dev --propose=tenth", "ok"),
+        (root, "flag rule shop/dark qa --attribute team=qa --serve on", "ok"),
+        (root, "change apply tenth", "ok"),
+        (root, "flag list -e dev -o json", "ok \"on for qa, on for 10 %, else off\""),
+    ];
+    expect(&secured, &steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_token_of_a_program_reads_one_application_in_one_environment() {
+    let secured = start().await;
+    let furnish = [
+        "app create pay",
+        "config set pay/limits /max 1 --env dev",
+        "secret put shop/db --env dev --file Cargo.toml",
+        "secret put pay/db --env dev --file Cargo.toml",
+        "config set shop/limits /password ${secret:shop/db} --env dev",
+        "flag create shop/dark --rollout 100 --env dev",
+    ];
+    run_all(&secured, &furnish).await;
+    let (_, issued) = run(&secured, &secured.root, "access token issue --app shop --env dev").await;
+    let token = issued.lines().next().unwrap();
+    let steps = [
+        (token, "run shop/limits --env dev -- printenv PASSWORD", "ok"),
+        (token, "secret get shop/db --env dev", "ok"),
+        (token, "flag evaluate shop/dark --env dev --targeting-key a", "ok true"),
+        (token, "config get shop/limits --env prod", "no denied"),
+        (token, "config get pay/limits --env dev", "no denied"),
+        (token, "secret get shop/db --env prod", "no denied"),
+        (token, "secret get shop/db", "no denied"),
+        (token, "secret get pay/db --env dev", "no denied"),
+        (token, "config set shop/limits /max 2 --env dev", "no denied"),
+        (token, "kv get a", "no denied"),
+        (&secured.root, "access token issue --app shop --env prd", "no did you mean `prod`?"),
+        (&secured.root, "access token issue --app shop --whole-tenant", "no cannot be used"),
+    ];
+    expect(&secured, &steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_typing_error_gets_the_nearest_name_that_the_caller_may_see() {
+    let secured = start().await;
+    let furnish = [
+        "env create qa",
+        "config set shop/merger /max 1 --env qa",
+        "secret put shop/password --env dev --file Cargo.toml",
+        "flag create shop/dark --env dev",
+    ];
+    run_all(&secured, &furnish).await;
+    let root = &*secured.root;
+    let steps = [
+        (
+            root,
+            "config get shop/mergr -e dev",
+            "no Error: document \"shop/mergr\" does not exist\nNext: did you mean `shop/merger`?",
+        ),
+        (root, "config set shp/limits /max 1", "no did you mean `shop`?"),
+        (root, "secret get shop/pasword -e dev", "no did you mean `shop/password`?"),
+        (root, "flag off shop/drak -e dev", "no did you mean `shop/dark`?"),
+        (root, "flag explain shop drak -e dev", "no did you mean `shop/dark`?"),
+    ];
+    expect(&secured, &steps).await;
+    let reader = join(&secured, "re", &["meridian:reader --config --path environment/dev"]).await;
+    let (_, output) = run(&secured, &reader, "config get shop/mergr -e dev").await;
+    assert!(output.contains("does not exist") && !output.contains("merger"), "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promotion_takes_only_the_selected_values() {
+    let secured = start().await;
+    let root = &*secured.root;
+    let steps = [
+        (root, "env create qa", "ok"),
+        (root, r#"config set shop/db /db {"host":"dev","pool":5} -e dev --propose=db"#, "ok"),
+        (root, "change apply db", "ok"),
+        (root, "change promote db --only shop/db/db/po", "no has not edited"),
+        (root, "change promote db --only shop/db/db/pool", "ok"),
+        (root, "config get shop/db /db/pool -e qa", "ok 5"),
+        (root, "config get shop/db /db/host -e qa", "no"),
+    ];
+    expect(&secured, &steps).await;
+}

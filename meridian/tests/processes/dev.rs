@@ -1,0 +1,59 @@
+//! The commands that `meridian dev` suggests work as they are printed.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
+
+/// The output of the suggested commands and of further ones. `None` if the ports were taken in between.
+fn try_suggestions(options: &[&str], further: &[&str]) -> Option<String> {
+    let program = env!("CARGO_BIN_EXE_meridian");
+    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let mut member = Command::new(program)
+        .args(["dev", "--port", &port.to_string()])
+        .args(options)
+        .envs([crate::SMALL_LOG])
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(member.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let suggested = lines.by_ref().skip_while(|line| !line.starts_with("Try")).skip(2);
+    let mut script: Vec<String> = suggested.take_while(|line| !line.is_empty()).collect();
+    let output = (!script.is_empty()).then(|| {
+        script.extend(further.iter().map(|line| format!("'{program}' {line}")));
+        Command::new("sh").args(["-ec", &script.join("\n")]).output()
+    });
+    let id = rustix::process::Pid::from_child(&member);
+    let _ = rustix::process::kill_process(id, rustix::process::Signal::TERM);
+    member.wait().unwrap();
+    let output = output?.unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).ok()
+}
+
+fn suggestions(options: &[&str], further: &[&str]) -> String {
+    (0..5).find_map(|_| try_suggestions(options, further)).unwrap()
+}
+
+#[test]
+fn the_first_steps_store_a_value_a_secret_and_a_flag() {
+    let output = suggestions(&[], &["secret get shop/db", "flag list"]);
+    for part in ["max_items: 50", "s3cret", "on for 25 %"] {
+        assert!(output.contains(part), "{part}: {output}");
+    }
+}
+
+#[test]
+fn the_demo_has_something_for_every_main_screen() {
+    let lists = ["change list", "alert list", "incident list", "freeze list"];
+    let output = suggestions(&["--demo"], &lists);
+    for part in [
+        "EUR",
+        "provider-key",
+        "disabled",
+        "basket-for-half",
+        "RefundsFail",
+        "Refunds fail",
+        "stocktaking",
+    ] {
+        assert!(output.contains(part), "{part}: {output}");
+    }
+}
