@@ -71,6 +71,13 @@ impl Cohort {
         self.requests = self.requests.saturating_add(other.requests);
         self.errors = self.errors.saturating_add(other.errors);
     }
+
+    /// Whether its error rate is at most twice that of `usual`.
+    fn resembles(self, usual: Self) -> bool {
+        usual.requests > 0
+            && self.errors as f64 * usual.requests as f64
+                <= 2.0 * usual.errors as f64 * self.requests as f64
+    }
 }
 
 impl Counters {
@@ -78,13 +85,20 @@ impl Counters {
     pub fn add(&mut self, seen: &BTreeMap<String, Totals>, false_alarms: f64) -> Increase {
         self.0.retain(|key, _| seen.contains_key(key));
         let mut increase = Increase::default();
+        let mut usual = Cohort::default();
+        for now in seen.values().filter(|now| now.group != Group::Audience) {
+            usual.add(Cohort { requests: now.requests, errors: now.errors });
+        }
         for (key, now) in seen {
             let Some(known) = self.0.get_mut(key) else {
                 let totals = Cohort { requests: now.requests, errors: now.errors };
                 let is_new = now.group == Group::Audience;
+                // The first instances usually have the new values before the leader looks. Their totals are still their history,
+                // unless they are so bad that they may contain the damage.
+                let is_history = !is_new || totals.resembles(usual);
                 let known = Known {
                     totals: *now,
-                    history: if is_new { Cohort::default() } else { totals },
+                    history: if is_history { totals } else { Cohort::default() },
                     with_new: Cohort::default(),
                     pending: Cohort::default(),
                 };

@@ -34,6 +34,24 @@ fn only_increases_with_the_same_values_count() {
 }
 
 #[test]
+fn an_instance_that_switches_before_the_first_look_keeps_a_history_without_damage() {
+    // The other instance always has 10 % errors.
+    for (before, after, is_alarm) in [(100, 100, false), (100, 300, true), (900, 900, false)] {
+        let mut counters = Counters::default();
+        let mut add = |requests, errors| {
+            let other = ("b", Group::Others, requests, requests / 10);
+            counters.add(&observation(&[("a", Group::Audience, requests, errors), other]), 0.01)
+        };
+        add(1_000, before);
+        let increase = add(2_000, before + after);
+        let mut test = ErrorTest::default();
+        increase.comparison.iter().for_each(|comparison| test.add(comparison));
+        assert_eq!(test.evidence() >= 100.0, is_alarm, "{before} errors, then {after}");
+        assert_eq!(increase.failing, u64::from(after > 100), "{before} errors, then {after}");
+    }
+}
+
+#[test]
 fn the_quantiles_are_those_of_the_normal_distribution() {
     for (probability, expected) in [(0.5, 0.0), (0.05, 1.645), (0.01, 2.326), (0.001, 3.090)] {
         assert!((quantile(probability) - expected).abs() < 0.001, "{probability}");
