@@ -1,4 +1,4 @@
-"""The Debian package: the program with its systemd units, and a system user for members."""
+"""The Debian package: the program with its systemd units, and system users for members and agents."""
 
 import os
 import re
@@ -30,8 +30,10 @@ POSTINST = """\
 #!/bin/sh
 set -e
 if [ "$1" = configure ]; then
-  getent passwd meridian >/dev/null ||
-    useradd --system --user-group --no-create-home --home-dir /var/lib/meridian --shell /usr/sbin/nologin meridian
+  for user in meridian meridian-agent; do
+    getent passwd "$user" >/dev/null ||
+      useradd --system --user-group --no-create-home --home-dir "/var/lib/$user" --shell /usr/sbin/nologin "$user"
+  done
   install -d -m 0750 -o root -g meridian /etc/meridian
   if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 fi
