@@ -1,6 +1,6 @@
-//! Fields that a document has, but its schema does not.
+//! Fields that a document has, but its schema does not, or marks as ignored.
 //!
-//! Where a document is used, such a field has no effect: a misspelt protection is no protection. Each is therefore reported with its
+//! Where a document is used, an unknown field has no effect: a misspelt protection is no protection. Each is therefore reported with its
 //! place and the name that was probably meant:
 //!
 //! ```text
@@ -13,6 +13,7 @@
 use meridian_core::limits::VIOLATIONS_MAX;
 use serde_json::{Map, Value};
 
+use crate::keyword::IGNORED;
 use crate::lookup::{ApplicableSchemas, SchemaLookup, is_never};
 use crate::schema::Schema;
 use crate::violation::Place;
@@ -41,17 +42,27 @@ impl std::fmt::Display for UnknownField {
 
 /// Returns at most [`VIOLATIONS_MAX`] unknown fields, in the order of the document. Other violations are not looked for.
 pub fn unknown_fields(schema: &Schema, document: &Value) -> Vec<UnknownField> {
+    search(schema, document).found
+}
+
+/// Returns the JSON pointers of at most [`VIOLATIONS_MAX`] fields that are marked as [`IGNORED`].
+pub fn ignored_fields(schema: &Schema, document: &Value) -> Vec<String> {
+    search(schema, document).ignored
+}
+
+fn search<'s>(schema: &'s Schema, document: &Value) -> Search<'s> {
     let lookup = schema.lookup(false);
-    let mut search = Search { lookup, found: vec![] };
+    let mut search = Search { lookup, found: vec![], ignored: vec![] };
     let whole =
         Inside { place: Place::Document, applicable: &search.lookup.whole(), object_above: None };
     search.visit(document, &whole);
-    search.found
+    search
 }
 
 struct Search<'s> {
     lookup: SchemaLookup<'s>,
     found: Vec<UnknownField>,
+    ignored: Vec<String>,
 }
 
 /// The place of a value with its schemas.
@@ -102,6 +113,9 @@ impl<'s> Search<'s> {
                 });
                 continue;
             }
+            if self.ignored.len() < VIOLATIONS_MAX && is_ignored(&child, fields) {
+                self.ignored.push(place.to_string());
+            }
             self.visit(field, &Inside { place, applicable: &child, object_above: Some(at) });
         }
     }
@@ -129,6 +143,12 @@ impl<'s> Search<'s> {
         }
         format!("there is no field `{shown}`; the fields here are {}", listed.join(", "))
     }
+}
+
+fn is_ignored(field: &ApplicableSchemas<'_>, siblings: &Map<String, Value>) -> bool {
+    field.iter().filter_map(|(_, schema)| schema.get(IGNORED)).any(|mark| {
+        mark.get("unless").and_then(Value::as_str).is_none_or(|name| !siblings.contains_key(name))
+    })
 }
 
 /// The names of the fields of an object.

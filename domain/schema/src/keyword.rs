@@ -28,6 +28,8 @@ pub const BOUNDS: &str = "x-meridian-bounds";
 pub const MINIMUM: &str = "x-meridian-minimum";
 /// The maximum of a duration or quantity.
 pub const MAXIMUM: &str = "x-meridian-maximum";
+/// In the catalogue: Meridian reads the document, but not this field. `{"unless": FIELD}` makes an exception beside that field.
+pub const IGNORED: &str = "x-meridian-ignored";
 
 /// The value to which a subschema applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,6 +9,7 @@ use meridian_client::config::api::GetConfigRequest;
 use meridian_client::rollout::api::{RolloutPlan, RolloutStep, StartRolloutRequest};
 use meridian_domain::config::format::Format;
 use meridian_domain::config::pointer::Pointer;
+use meridian_domain::config::validation::purpose::Purpose;
 use meridian_domain::config::value::Value;
 use meridian_domain::rollout::Plan;
 use meridian_domain::schema::fields::UnknownField;
@@ -168,6 +169,9 @@ fn plan_of_file(path: &str, bytes: &[u8]) -> Result<Plan, Failure> {
     if !unknown.is_empty() {
         return Err(Failure::usage(unknown.join("\n"))
             .hint("`meridian schema catalogue canary --example` is a valid plan"));
+    }
+    for field in Purpose::RolloutPlan.new_ignored_fields(None, &value) {
+        eprintln!("meridian: {path}: Meridian ignores {field}");
     }
     let plan = Plan::from_document(&value);
     plan.map_err(|error| Failure::usage(format!("{path}: {error}")))

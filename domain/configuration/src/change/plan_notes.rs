@@ -1,4 +1,4 @@
-//! What the differences of a change do not show: where an edit does not arrive, and what a value that was left empty does.
+//! What the differences of a change do not show: where an edit does not arrive or is ignored, and what a value that was left empty does.
 //!
 //! Only plans collect notes; commits do not need them.
 
@@ -13,6 +13,7 @@ use crate::key::Key;
 use crate::layer::{Layer, Target};
 use crate::name::{Application, Document, Environment};
 use crate::pointer::Pointer;
+use crate::purpose::Purpose;
 use crate::reader::{DecodedRow, Draft, Rows as _};
 use crate::resolve::Effective;
 use crate::value::Value;
@@ -46,6 +47,8 @@ pub enum NoteKind {
     LosesComments { by: Layer },
     /// Programs get no document, or an empty one.
     BecomesEmpty,
+    /// Meridian reads the document, but not these fields of its schema.
+    Ignored { schema: &'static str, fields: Vec<String> },
 }
 
 /// The notes of a change, each with the environments to which it applies.
@@ -133,6 +136,9 @@ impl Collector {
             note(&Pointer::root(), NoteKind::BecomesEmpty);
         }
         let Some(new) = new else { return };
+        if let Some(kind) = ignored(document, old.map(|old| &*old.template), &new.template) {
+            note(&Pointer::root(), kind);
+        }
         for (index, edited) in new.layers.iter().enumerate() {
             let Some((changed, nulls)) = self.edits.get(&edited.layer) else { continue };
             if self.uncommented.contains(&edited.layer) {
@@ -158,6 +164,13 @@ impl Collector {
             }
         }
     }
+}
+
+fn ignored(document: &Document, before: Option<&Value>, after: &Value) -> Option<NoteKind> {
+    let figures = Some(Purpose::KeyFigures).filter(|it| it.schema() == document.as_str());
+    let purpose = Purpose::of(document, after).or(figures)?;
+    let fields = purpose.new_ignored_fields(before, after);
+    (!fields.is_empty()).then_some(NoteKind::Ignored { schema: purpose.schema(), fields })
 }
 
 fn has_comments(layer: Option<&Arc<DecodedRow>>) -> Result<bool, Rejection> {
@@ -236,6 +249,10 @@ impl Note {
                 )
             }
             NoteKind::BecomesEmpty => format!("{document} has no values any more {places}"),
+            NoteKind::Ignored { schema, fields } => format!(
+                "Meridian ignores {} in {document}; `meridian schema show catalogue:{schema}` describes the fields",
+                fields.join(", ")
+            ),
         }
     }
 
@@ -249,6 +266,38 @@ impl Note {
             (["flags", flag, "rules"], _) if is_flags => format!("flag {flag} keeps its rules"),
             (_, Some(value)) => format!("{document} {} stays {}", self.pointer, json::write(value)),
             (_, None) => format!("{document} {} stays as it is", self.pointer),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+    use crate::format::Format;
+
+    #[test]
+    fn ignored_fields_are_named_when_they_are_set() {
+        let yaml = |text: &str| Format::Yaml.read(text.as_bytes()).unwrap();
+        let plan = "{steps: [{setWeight: 1}], maxSurge: 1}";
+        let fault = "experiments: [{name: a, kind: PodChaos, duration: 1m, mode: one}]";
+        let for_tool = fault.replace("mode", "endpoint: mesh, schedule: daily, mode");
+        for (name, before, after, expected) in [
+            ("release", None, plan, "/maxSurge"),
+            ("release", Some("{steps: [{setWeight: 1}], maxSurge: 2}"), plan, "/maxSurge"),
+            ("release", Some("{steps: [{setWeight: 2}], maxSurge: 1}"), plan, ""),
+            ("limits", None, "maxSurge: 1", ""),
+            ("kpi-targets", None, "kpis: [{key: a, weight: 1}]", "/kpis/0/weight"),
+            ("faults", None, fault, "/experiments/0/mode"),
+            ("faults", None, &for_tool, "/experiments/0/schedule"),
+        ] {
+            let document = Document::new(name).unwrap();
+            let named = match ignored(&document, before.map(yaml).as_ref(), &yaml(after)) {
+                Some(NoteKind::Ignored { fields, .. }) => fields.join(" "),
+                _ => String::new(),
+            };
+            assert_eq!(named, expected, "{after}");
         }
     }
 }

@@ -17,7 +17,7 @@
 use std::collections::BTreeSet;
 
 use meridian_core::rejection::Rejection;
-use meridian_schema::fields::{UnknownField, unknown_fields};
+use meridian_schema::fields::{UnknownField, ignored_fields, unknown_fields};
 use serde_json::Value as Json;
 
 use super::{origin, readers};
@@ -49,6 +49,19 @@ impl Purpose {
             found.retain(|field| field.is_misspelt || !is_for_tool(document, &field.path));
         }
         Ok(found)
+    }
+
+    /// The pointers of the fields that a change sets although Meridian ignores them.
+    pub fn new_ignored_fields(self, before: Option<&Value>, after: &Value) -> Vec<String> {
+        let (Ok(compiled), Ok(after)) =
+            (compile_catalogue(self.schema()), plain_json::from_value(after))
+        else {
+            return vec![];
+        };
+        let before = before.and_then(|it| plain_json::from_value(it).ok()).unwrap_or_default();
+        let mut found = ignored_fields(&compiled.schema, &after);
+        found.retain(|path| before.pointer(path) != after.pointer(path));
+        found
     }
 
     /// Whether a document has only the name of ours, and none of its fields. Programs of tenants could use these names when

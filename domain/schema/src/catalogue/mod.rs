@@ -8,6 +8,7 @@
 //!
 //! Rules for schemas:
 //! - Field names are those of existing systems, for example Envoy. The schema lists these systems.
+//! - The description says who acts on the document. If Meridian does, the fields that it ignores have `x-meridian-ignored`.
 //! - Every field has a description.
 //! - Every number and duration has a unit, and bounds with a reason.
 //! - Dependencies between fields are rules of the schema.

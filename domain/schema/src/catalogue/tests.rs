@@ -9,7 +9,7 @@
 )]
 
 use super::*;
-use crate::keyword::{BOUNDS, MAXIMUM, MINIMUM, UNIT};
+use crate::keyword::{BOUNDS, IGNORED, MAXIMUM, MINIMUM, UNIT};
 use crate::resources::{Resources, for_each_subschema};
 use crate::schema::Schema;
 
@@ -166,4 +166,25 @@ fn a_schema_of_a_tenant_can_narrow_one_of_the_catalogue() {
     assert_eq!(unit, Some(&Value::from("ratio")));
     assert_eq!(schema.keyword_at(["numRetries"], "default"), Some(&Value::from(2)));
     assert_eq!(schema.keyword_at(["nothing"], "default"), None);
+}
+
+#[test]
+fn the_manual_and_the_schema_agree_on_who_acts_and_what_is_ignored() {
+    let page = include_str!("../../../../docs/catalogue.md");
+    let (own, others) = page.split_once("## A recipe").unwrap();
+    each_entry(|entry, faults| {
+        let is_delivered = entry.text("description").contains("your program must apply it");
+        let mut rows = if is_delivered { others.lines() } else { own.lines() };
+        let Some(row) = rows.find(|row| row.starts_with(&format!("| `{}` |", entry.noun))) else {
+            faults.push(format!("{}: not in its table", entry.noun));
+            return;
+        };
+        for_each_subschema(&entry.schema(), &mut |path, schema| {
+            let path = path.to_string();
+            let name = path.rsplit('/').next().unwrap();
+            if schema.get(IGNORED).is_some() && !row.contains(&format!("`{name}`")) {
+                faults.push(format!("{}{path}: not listed as ignored", entry.noun));
+            }
+        });
+    });
 }
