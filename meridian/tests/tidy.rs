@@ -661,7 +661,7 @@ fn documents() -> Vec<PathBuf> {
     ]
     .map(PathBuf::from)
     .into();
-    for folder in ["docs", "docs/clients"] {
+    for folder in ["docs", "docs/clients", "docs/recipes"] {
         for entry in std::fs::read_dir(root().join(folder)).unwrap() {
             found.push(Path::new(folder).join(entry.unwrap().file_name()));
         }

@@ -16,9 +16,6 @@ from typing import Any, TypeVar
 Json = dict[str, Any]
 T = TypeVar("T")
 
-STORE_URL = "http://127.0.0.1:24200"
-STORE_PEER_URL = "http://127.0.0.1:24201"
-API_PORT = 24202
 CONTROLLERS = "statefulset,serviceaccount,garbagecollector,pvc-protection"
 # Only a failing run waits this long.
 TIMEOUT_SECONDS = 240
@@ -37,7 +34,8 @@ def until(what: str, poll: Callable[[], T | None]) -> T:
 class Api:
     """A client of the API server, with all permissions."""
 
-    def __init__(self, token: str, authority: Path) -> None:
+    def __init__(self, port: int, token: str, authority: Path) -> None:
+        self._port = port
         self._token = token
         self._tls = ssl.create_default_context(cafile=authority)
 
@@ -45,7 +43,7 @@ class Api:
         """Sends a request. None means that the object is gone or has been replaced."""
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
         request = urllib.request.Request(
-            f"https://127.0.0.1:{API_PORT}{path}",
+            f"https://127.0.0.1:{self._port}{path}",
             data=None if body is None else json.dumps(body).encode(),
             headers={"Authorization": f"Bearer {self._token}", "Content-Type": kind},
             method=method,
@@ -78,14 +76,15 @@ def server(command: list[str], log: Path) -> Iterator[None]:
 
 
 @contextmanager
-def control_plane(program: Path, folder: Path) -> Iterator[Api]:
-    """Starts the servers, and sets KUBECONFIG for `helm` and `kubectl`."""
+def control_plane(program: Path, folder: Path, first_port: int = 24200) -> Iterator[Api]:
+    """Starts the servers on three ports, and sets KUBECONFIG for `helm` and `kubectl`."""
+    store_url, peer_url, api_port = f"http://127.0.0.1:{first_port}", f"http://127.0.0.1:{first_port + 1}", first_port + 2
     folder.mkdir()
     for arguments in (["authority"], ["member", "127.0.0.1"]):
         subprocess.run([program, "certificate", *arguments, "--directory", folder], check=True, capture_output=True)
     token = secrets.token_hex(16)
     (folder / "tokens.csv").write_text(f"{token},admin,admin,system:masters\n")
-    cluster = {"server": f"https://127.0.0.1:{API_PORT}", "certificate-authority": str(folder / "ca.pem")}
+    cluster = {"server": f"https://127.0.0.1:{api_port}", "certificate-authority": str(folder / "ca.pem")}
     settings = {
         "apiVersion": "v1",
         "kind": "Config",
@@ -99,13 +98,13 @@ def control_plane(program: Path, folder: Path) -> Iterator[Api]:
     kubeconfig.write_text(json.dumps(settings))
     os.environ |= {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(folder / "cache"), "HELM_CACHE_HOME": str(folder / "helm")}
     key = folder / "127.0.0.1-key.pem"
-    store = [str(program), "server", f"--data-dir={folder}/store", f"--listen-client-urls={STORE_URL}", f"--listen-peer-urls={STORE_PEER_URL}"]
+    store = [str(program), "server", f"--data-dir={folder}/store", f"--listen-client-urls={store_url}", f"--listen-peer-urls={peer_url}"]
     api_server = [
         "kube-apiserver",
-        f"--etcd-servers={STORE_URL}",
+        f"--etcd-servers={store_url}",
         "--bind-address=127.0.0.1",
         "--advertise-address=127.0.0.1",
-        f"--secure-port={API_PORT}",
+        f"--secure-port={api_port}",
         f"--tls-cert-file={folder}/127.0.0.1.pem",
         f"--tls-private-key-file={key}",
         f"--token-auth-file={folder}/tokens.csv",
@@ -117,7 +116,7 @@ def control_plane(program: Path, folder: Path) -> Iterator[Api]:
         "--enable-priority-and-fairness=false",
     ]
     controllers = ["kube-controller-manager", f"--kubeconfig={kubeconfig}", "--secure-port=0", "--leader-elect=false", f"--controllers={CONTROLLERS}"]
-    api = Api(token, folder / "ca.pem")
+    api = Api(api_port, token, folder / "ca.pem")
     with ExitStack() as running:
         running.enter_context(server(store, folder / "store.log"))
         running.enter_context(server(api_server, folder / "api-server.log"))
