@@ -1,27 +1,27 @@
-import{w as Y,y as q,s as X,p as Z,B as z,t as G,m as Q,g as i,o as J,E as x,F as W,j as b,q as C,h as m,D as ee,L as ne,f as c,a as te,k as N,l as E,H as _}from"./svelte.js";import{c as T,aY as ae,aj as ie,aZ as A,h,a7 as oe}from"./parts.js";import{P as re}from"./feed.js";const t=n=>JSON.stringify(n),S=n=>JSON.stringify(n??{}),D=({application:n,environment:e})=>`from meridian_config import Client
+import{w as V,y as q,s as Y,p as X,B as z,t as T,o as J,g as o,E as b,F as Q,j as N,q as C,h as l,D as U,L as W,f as d,a as Z,k as j,l as E,H as w}from"./svelte.js";import{c as M,$ as ee,as as ne,aB as te,a$ as P,h as I,af as ae}from"./parts.js";import{P as ie}from"./feed.js";const t=n=>JSON.stringify(n),D=n=>JSON.stringify(n??{}),A=({application:n,environment:e})=>`from meridian_config import Client
 
 with Client() as client:
-    config = client.config(${t(n)}${e&&`, environment=${t(e)}`})`,se={name:"Python",install:"pip install './meridian/client/python[flags]'",document:(n,e)=>`${D(n)}
+    config = client.config(${t(n)}${e&&`, environment=${t(e)}`})`,oe={name:"Python",install:"pip install './meridian/client/python[flags]'",document:(n,e)=>`${A(n)}
     values = config.document(${t(e)}).live()  # follows every change
-    print(values.get())`,flag:(n,e,a)=>`${D(n)}
+    print(values.get())`,flag:(n,e,a)=>`${A(n)}
     user = {"targetingKey": "ann"}
-    print(config.flag(${t(e)}, ${a===!1?"False":S(a)}, user))`},P=({application:n,environment:e})=>`import { Client } from "meridian-config";
+    print(config.flag(${t(e)}, ${a===!1?"False":D(a)}, user))`},F=({application:n,environment:e})=>`import { Client } from "meridian-config";
 
 const client = new Client();
-const config = client.config(${t(n)}${e&&`, { environment: ${t(e)} }`});`,le={name:"Node",install:'npm install "$(npm pack ./meridian/client/node)"',document:(n,e)=>`${P(n)}
+const config = client.config(${t(n)}${e&&`, { environment: ${t(e)} }`});`,re={name:"Node",install:'npm install "$(npm pack ./meridian/client/node)"',document:(n,e)=>`${F(n)}
 const values = await config.document(${t(e)}).live(); // follows every change
 console.log(values.get());
-await client.close();`,flag:(n,e,a)=>`${P(n)}
+await client.close();`,flag:(n,e,a)=>`${F(n)}
 const user = { targetingKey: "ann" };
-console.log(await config.flag(${t(e)}, ${S(a)}, user));
-await client.close();`},U="git.example.com/meridian.git/client/go",F=({application:n,environment:e},a,r)=>`package main
+console.log(await config.flag(${t(e)}, ${D(a)}, user));
+await client.close();`},B="git.example.com/meridian.git/client/go",L=({application:n,environment:e},a,r)=>`package main
 
 import (
 	"context"
 	"fmt"
 	"log"
 
-	meridian "${U}"
+	meridian "${B}"
 )
 
 func main() {
@@ -37,8 +37,8 @@ func main() {
 		log.Fatal(err)
 	}
 	${r}
-}`,ce={name:"Go",install:`go mod edit -replace=${U}=./meridian/client/go && go mod tidy`,document:(n,e)=>F(n,`values, err := meridian.OpenLive[any](ctx, config.Document(${t(e)})) // follows every change`,"fmt.Println(*values.Get())"),flag:(n,e,a)=>{const r=a===!1?`flags.Bool(ctx, ${t(e)}, false, user)`:`flags.Evaluate(ctx, ${t(e)}, user).Value`;return F(n,"flags, err := config.Flags(ctx, nil)",`user := map[string]any{"targetingKey": "ann"}
-	fmt.Println(${r})`)}},L=({application:n,environment:e},a,r)=>`import io.meridian.config.MeridianClient;
+}`,se={name:"Go",install:`go mod edit -replace=${B}=./meridian/client/go && go mod tidy`,document:(n,e)=>L(n,`values, err := meridian.OpenLive[any](ctx, config.Document(${t(e)})) // follows every change`,"fmt.Println(*values.Get())"),flag:(n,e,a)=>{const r=a===!1?`flags.Bool(ctx, ${t(e)}, false, user)`:`flags.Evaluate(ctx, ${t(e)}, user).Value`;return L(n,"flags, err := config.Flags(ctx, nil)",`user := map[string]any{"targetingKey": "ann"}
+	fmt.Println(${r})`)}},R=({application:n,environment:e},a,r)=>`import io.meridian.config.MeridianClient;
 import ${a};
 
 public class Main {
@@ -48,10 +48,10 @@ public class Main {
       ${r}
     }
   }
-}`,me={name:"Java",install:"mvn -f meridian/client/java install -DskipTests  # then depend on io.meridian:meridian-config",document:(n,e)=>L(n,"java.nio.charset.StandardCharsets",`// Follows every change. Pass your own parser, such as one of Jackson.
+}`,le={name:"Java",install:"mvn -f meridian/client/java install -DskipTests  # then depend on io.meridian:meridian-config",document:(n,e)=>R(n,"java.nio.charset.StandardCharsets",`// Follows every change. Pass your own parser, such as one of Jackson.
       var values = config.document(${t(e)}).live(json -> new String(json, StandardCharsets.UTF_8));
-      System.out.println(values.get());`),flag:(n,e)=>L(n,"java.util.Map",`var user = Map.of("targetingKey", "ann");
-      System.out.println(config.evaluate(${t(e)}, user).value());`)},R=(n,e)=>`use meridian_client::Client;
+      System.out.println(values.get());`),flag:(n,e)=>R(n,"java.util.Map",`var user = Map.of("targetingKey", "ann");
+      System.out.println(config.evaluate(${t(e)}, user).value());`)},K=(n,e)=>`use meridian_client::Client;
 use meridian_client::${n};
 
 #[tokio::main]
@@ -59,9 +59,9 @@ async fn main() -> meridian_client::Result<()> {
     let client = Client::from_env()?;
     ${e}
     Ok(())
-}`,K=({environment:n})=>n&&`.environment(${t(n)})`;function ge(n,e){return e===void 0?`user.explain(${t(n)})`:typeof e=="number"?`user.${Number.isSafeInteger(e)?"integer":"number"}(${t(n)}, ${e})`:`user.${typeof e}(${t(n)}, ${S(e)})`}const ue={name:"Rust",install:"cargo add meridian-client --path meridian/client && cargo add serde_json tokio --features tokio/full",document:(n,e)=>R("config::Live",`let document = client.config(${t(n.application)})${K(n)}.document(${t(e)});
+}`,G=({environment:n})=>n&&`.environment(${t(n)})`;function ce(n,e){return e===void 0?`user.explain(${t(n)})`:typeof e=="number"?`user.${Number.isSafeInteger(e)?"integer":"number"}(${t(n)}, ${e})`:`user.${typeof e}(${t(n)}, ${D(e)})`}const me={name:"Rust",install:"cargo add meridian-client --path meridian/client && cargo add serde_json tokio --features tokio/full",document:(n,e)=>K("config::Live",`let document = client.config(${t(n.application)})${G(n)}.document(${t(e)});
     let values: Live<serde_json::Value> = document.live().await?; // follows every change
-    println!("{}", *values.get());`),flag:(n,e,a)=>R("flags::Context",`let flags = client.flags(${t(n.application)})${K(n)}.await?;
+    println!("{}", *values.get());`),flag:(n,e,a)=>K("flags::Context",`let flags = client.flags(${t(n.application)})${G(n)}.await?;
     let user = flags.with_context(Context::new("ann"));
-    println!("{:?}", ${ge(e,a)});`)},w=[se,le,ce,me,ue];function de(n){return typeof n=="boolean"?!1:typeof n=="string"?"":typeof n=="number"?n:void 0}function fe(n,e,a){return"document"in a?n.document(e,a.document):n.flag(e,a.flag,de(a.variant))}const p=(n,e=_,a=_,r=_)=>{var s=ve(),l=N(s),u=N(l),$=C(u,!0),y=m(u);ae(y,{get text(){return a()},get what(){return r()}});var d=m(l,2),f=C(d,!0);G(()=>{x($,e()),J(d,"data-step",r()),x(f,a())}),b(n,s)};var ve=E('<div class="step m-19nfibl"><div class="row"><h3 class="m-19nfibl"> </h3><!></div> <pre class="data m-19nfibl"> </pre></div>'),pe=E('<button type="button"> </button>'),$e=E('<div class="form m-19nfibl"><div class="row" role="group" aria-label="Language"></div> <!> <!> <!> <!></div>');function we(n,e){q(e,!0);const a="language";let r=X(Z(localStorage.getItem(a)));const s=c(()=>w.find(o=>o.name===i(r))??w[0]),l=c(()=>h.environment),u=c(()=>[A("export",`MERIDIAN_ENDPOINTS=${location.origin}${re}`),...h.tenant===oe?[]:[A("export",`MERIDIAN_TENANT=${h.tenant}`)],...T.access.state==="open"?[]:["export MERIDIAN_TOKEN=…"]].join(`
-`)),$=c(()=>["reader","flag-client"].flatMap(o=>["--role",`meridian:${o}/${e.application}`])),y=c(()=>ie("access","token","issue",`program:${e.application}`,...i($),"--config","--path",i(l)?`environment/${i(l)}`:"defaults","--ttl","30d"));function d(o){te(r,o,!0),localStorage.setItem(a,o)}var f=$e(),k=N(f);z(k,21,()=>w,o=>o.name,(o,v)=>{var g=pe();let M;var B=C(g,!0);G(()=>{M=Q(g,1,"button",null,M,{primary:i(v)===i(s)}),J(g,"aria-pressed",i(v)===i(s)),x(B,i(v).name)}),W("click",g,()=>d(i(v).name)),b(o,g)});var O=m(k,2);p(O,()=>"Install the SDK from a clone of Meridian",()=>i(s).install,()=>"installation");var j=m(O,2);{var H=o=>{p(o,()=>"Ask an administrator for a token",()=>i(y),()=>"command for a token")};ee(j,o=>{T.access.state!=="open"&&o(H)})}var I=m(j,2);p(I,()=>"Say where Meridian is",()=>i(u),()=>"variables");var V=m(I,2);{let o=c(()=>fe(i(s),{application:e.application,environment:i(l)},e.subject));p(V,()=>`Read ${"flag"in e.subject?e.subject.flag:e.subject.document} in ${i(l)||"the defaults"}`,()=>i(o),()=>"program")}b(n,f),ne()}Y(["click"]);export{we as C};
+    println!("{:?}", ${ce(e,a)});`)},O=[oe,re,se,le,me];function ue(n){return typeof n=="boolean"?!1:typeof n=="string"?"":typeof n=="number"?n:void 0}function de(n,e,a){return"document"in a?n.document(e,a.document):n.flag(e,a.flag,ue(a.variant))}const x=(n,e=w,a=w,r=w,c=w)=>{var s=fe(),f=j(s),v=j(f),S=C(v,!0),p=l(v);ee(p,{get text(){return a()},get what(){return r()}});var m=l(f,2),$=C(m,!0),_=l(m,2);{var k=u=>{var y=ge(),i=C(y,!0);T(()=>b(i,c())),N(u,y)};U(_,u=>{c()&&u(k)})}T(()=>{b(S,e()),J(m,"data-step",r()),b($,a())}),N(n,s)};var ge=E('<p class="muted data"> </p>'),fe=E('<div class="step m-19nfibl"><div class="row"><h3 class="m-19nfibl"> </h3><!></div> <pre class="data m-19nfibl"> </pre> <!></div>'),ve=E('<button class="button" type="button"> </button>'),pe=E('<div class="form m-19nfibl"><div class="row" role="group" aria-label="Language"></div> <!> <!> <!> <!></div>');function he(n,e){q(e,!0);const a="language";let r=Y(X(localStorage.getItem(a)));const c=d(()=>O.find(i=>i.name===o(r))??O[0]),s=d(()=>I.environment),f=d(()=>[P("export",`MERIDIAN_ENDPOINTS=${location.origin}${ie}`),...I.tenant===ae?[]:[P("export",`MERIDIAN_TENANT=${I.tenant}`)],...M.access.state==="open"?[]:["export MERIDIAN_TOKEN=…"]].join(`
+`)),v=d(()=>ne("access","token","issue","--app",e.application,...te("env",o(s))));function S(i){Z(r,i,!0),localStorage.setItem(a,i)}var p=pe(),m=j(p);z(m,21,()=>O,i=>i.name,(i,g)=>{var h=ve(),H=C(h,!0);T(()=>{J(h,"aria-pressed",o(g)===o(c)),b(H,o(g).name)}),Q("click",h,()=>S(o(g).name)),N(i,h)});var $=l(m,2);x($,()=>"Install the SDK from a clone of Meridian",()=>o(c).install,()=>"installation");var _=l($,2);{var k=i=>{const g=d(()=>`For 30 days, it reads the values, flags and secrets of ${e.application} in ${o(s)||"the defaults"}, and nothing else.`);x(i,()=>"Issue a token, or ask an administrator to do so",()=>o(v),()=>"command for a token",()=>o(g))};U(_,i=>{M.access.state!=="open"&&i(k)})}var u=l(_,2);x(u,()=>"Say where Meridian is",()=>o(f),()=>"variables");var y=l(u,2);{let i=d(()=>de(o(c),{application:e.application,environment:o(s)},e.subject));x(y,()=>`Read ${"flag"in e.subject?e.subject.flag:e.subject.document} in ${o(s)||"the defaults"}`,()=>o(i),()=>"program")}N(n,p),W()}V(["click"]);export{he as C};

@@ -1,8 +1,8 @@
-import{y as l,h as p,k as c,H as d,j as u,g as _,L as h,f as g,l as f}from"./svelte.js";import{R as y,X as v,ah as x}from"./parts.js";import{R as b}from"./Review.js";import{r as k,e as w}from"./files.js";import"./feed.js";import"./WhoCan.js";import"./PlanView.js";import"./index.js";const L=`# A profile is a layer that applications share: the values of \`gold\` apply to both applications that use it.
+import{y as l,h as c,k as p,H as d,j as u,g as _,L as h,f as g,l as f}from"./svelte.js";import{R as y,W as v,aq as x}from"./parts.js";import{R as b}from"./Review.js";import{r as k,e as w}from"./files.js";import"./feed.js";import"./index.js";import"./PlanView.js";const R=`# A profile is a layer that applications share: the values of \`gold\` apply to both applications that use it.
 checkout: {profiles: [gold], description: accepts orders}
 payments: {profiles: [gold], description: processes payments}
 storefront: {description: shows the products}
-`,R=`# Bindings of documents to schemas. \`catalogue:\` selects a schema that is included in Meridian.
+`,L=`# Bindings of documents to schemas. \`catalogue:\` selects a schema that is included in Meridian.
 - {document: '*/retry', schema: 'catalogue:retry'}
 - {document: checkout/limits, schema: limits}
 - {document: payments/database, schema: 'catalogue:connection-pool'}
@@ -22,12 +22,12 @@ minimumIdle = 2
 connectionTimeout = 2000
 validationTimeout = 1000
 `,$=`maximumPoolSize = 40
-`,A='{"title": "Shop", "basket": {"max_items": "${ref:checkout/limits#/max_items}"}}\n',D=`# Environments for which documents are resolved. An environment inherits from its parent.
+`,q='{"title": "Shop", "basket": {"max_items": "${ref:checkout/limits#/max_items}"}}\n',A=`# Environments for which documents are resolved. An environment inherits from its parent.
 base: {description: values for all environments}
 staging: {parent: base}
 prod: {parent: base, approvals: 1, description: changes require the approval of another person}
 prod-eu: {parent: prod, approvals: 1}
-`,I=`title: Limits of an order
+`,D=`title: Limits of an order
 type: object
 required: [max_items, order_timeout_ms]
 additionalProperties: false
@@ -39,4 +39,4 @@ properties:
 x-meridian-rules:
   - rule: self.payment_timeout_ms < self.order_timeout_ms
     message: the payment timeout must be less than the order timeout
-`,q="../../../../client/examples/shop/",F=Object.assign({"../../../../client/examples/shop/applications.yaml":L,"../../../../client/examples/shop/bindings.yaml":R,"../../../../client/examples/shop/documents/_all/retry/defaults.yaml":T,"../../../../client/examples/shop/documents/_all/retry/profile/gold.yaml":E,"../../../../client/examples/shop/documents/checkout/limits/defaults.yaml":O,"../../../../client/examples/shop/documents/checkout/limits/environment/prod-eu.yaml":j,"../../../../client/examples/shop/documents/checkout/limits/environment/prod.yaml":P,"../../../../client/examples/shop/documents/payments/database/defaults.toml":S,"../../../../client/examples/shop/documents/payments/database/environment/prod.toml":$,"../../../../client/examples/shop/documents/storefront/page/defaults.json":A,"../../../../client/examples/shop/environments.yaml":D,"../../../../client/examples/shop/schemas/limits.yaml":I}),z=Object.entries(F).map(([t,e])=>({path:t.slice(q.length),text:e}));var H=f('<div class="form"><p class="muted">A shop with three applications, four environments of which two need approvals, shared defaults, and a schema. It is ordinary configuration that you can change and delete.</p> <!></div>');function U(t,e){l(e,!0);const n=new y(()=>k);v(t,{title:"Load the example",get onclose(){return e.onclose},wide:!0,children:(s,M)=>{var o=H(),i=p(c(o),2);x(i,{get of(){return n},children:(a,m=d)=>{{let r=g(()=>w(z,m()));b(a,{get edits(){return _(r)},name:"example",suggestion:"Load the example of a shop",isLong:!0,get oncancel(){return e.onclose}})}},$$slots:{default:!0}}),u(s,o)},$$slots:{default:!0}}),h()}export{U as default};
+`,I="../../../../client/examples/shop/",F=Object.assign({"../../../../client/examples/shop/applications.yaml":R,"../../../../client/examples/shop/bindings.yaml":L,"../../../../client/examples/shop/documents/_all/retry/defaults.yaml":T,"../../../../client/examples/shop/documents/_all/retry/profile/gold.yaml":E,"../../../../client/examples/shop/documents/checkout/limits/defaults.yaml":O,"../../../../client/examples/shop/documents/checkout/limits/environment/prod-eu.yaml":j,"../../../../client/examples/shop/documents/checkout/limits/environment/prod.yaml":P,"../../../../client/examples/shop/documents/payments/database/defaults.toml":S,"../../../../client/examples/shop/documents/payments/database/environment/prod.toml":$,"../../../../client/examples/shop/documents/storefront/page/defaults.json":q,"../../../../client/examples/shop/environments.yaml":A,"../../../../client/examples/shop/schemas/limits.yaml":D}),z=Object.entries(F).map(([t,e])=>({path:t.slice(I.length),text:e}));var H=f('<div class="form"><p class="muted">A shop with three applications, four environments of which two need approvals, shared defaults, and a schema. It is ordinary configuration that you can change and delete.</p> <!></div>');function Q(t,e){l(e,!0);const n=new y(()=>k);v(t,{title:"Load the example",get onclose(){return e.onclose},wide:!0,children:(s,M)=>{var o=H(),i=c(p(o),2);x(i,{get of(){return n},children:(a,m=d)=>{{let r=g(()=>w(z,m()));b(a,{get edits(){return _(r)},name:"example",suggestion:"Load the example of a shop",get oncancel(){return e.onclose}})}},$$slots:{default:!0}}),u(s,o)},$$slots:{default:!0}}),h()}export{Q as default};

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { go } from './browser.mjs';
+import { go, lastChange } from './browser.mjs';
 import { context, UNAPPROVED } from './context.mjs';
 
 const CONFLICT = 'Somebody changed this while you were editing it';
@@ -19,8 +19,7 @@ async function close(dialog) {
 
 async function apply(dialog) {
   await dialog.getByRole('button', { name: 'Apply', exact: true }).click();
-  await dialog.getByText('The change is in force.').waitFor();
-  await close(dialog);
+  await lastChange(dialog.page()).getByText('The change is in force.').waitFor();
 }
 
 async function addRule(dialog, attribute, value) {
@@ -39,13 +38,13 @@ export function again(visit) {
       const page = await visit.open(`flags?app=checkout&env=staging&flag=${name}&do=rules`);
       const dialog = page.getByRole('dialog');
       await addRule(dialog, 'team', 'qa');
-      await dialog.getByRole('button', { name: 'Apply', exact: true }).waitFor();
+      await dialog.getByRole('button', { name: 'Apply', exact: true, disabled: false }).waitFor();
       // A draft remembers what it began with.
       if (name === 'lower-layer') await close(dialog);
       await cli(`flag rule checkout ${name} block-fraud --attribute risk=high --serve off`, ...layer);
       if (name === 'lower-layer') await page.getByRole('button', { name: 'Edit the rules…' }).click();
       await dialog.getByRole('alert').filter({ hasText: CONFLICT }).getByText('block-fraud: risk is high: off').waitFor();
-      assert.equal(await dialog.getByRole('button', { name: 'Apply', exact: true }).count(), 0);
+      assert.equal(await dialog.getByRole('button', { name: 'Apply', exact: true, disabled: false }).count(), 0);
       await dialog.getByRole('button', { name: 'Take theirs' }).click();
       await addRule(dialog, 'team', 'qa');
       await apply(dialog);
@@ -137,21 +136,20 @@ export function again(visit) {
     const follow = dialog.getByRole('button', { name: 'Change it in prod-eu, too' });
     async function switchOff(result) {
       await dialog.getByLabel('Reason').fill('payments fail');
-      await dialog.getByRole('button', { name: 'Switch off now' }).click();
-      await dialog.getByText(result).waitFor();
+      await dialog.getByRole('button', { name: 'Disable now' }).click();
+      await page.getByText(result).waitFor();
     }
-    await dialog.getByText('pinned-a stays on in prod-eu').waitFor();
+    await dialog.getByText('pinned-a stays enabled in prod-eu').waitFor();
     await follow.click();
     await switchOff('The change is in force.');
     assert.deepEqual(await isOn('pinned-a'), [false, false]);
-    await close(dialog);
 
     // Switching on leaves nothing behind that would hide the next switch.
-    await page.getByRole('button', { name: 'Switch on in prod…' }).click();
+    await page.getByRole('button', { name: 'Enable in prod…' }).click();
     await dialog.getByRole('button', { name: 'Apply now, without approval…' }).click();
     await dialog.getByLabel('Reason').fill('repaired');
     await dialog.getByRole('button', { name: 'Apply now', exact: true }).click();
-    await dialog.getByText('The change is in force.').waitFor();
+    await lastChange(page).getByText('The change is in force.').waitFor();
     assert.ok(!('enabled' in (await definitions('prod-eu')).flags['pinned-a']));
 
     // The first person has overlooked it.
@@ -160,11 +158,10 @@ export function again(visit) {
     await follow.waitFor();
     await close(dialog);
     await go(page, 'flags?app=checkout&env=prod&flag=pinned-b&do=off');
-    await dialog.getByRole('link', { name: 'Switch off in prod-eu…' }).click();
-    await dialog.getByRole('heading', { name: 'Switch pinned-b off in prod-eu' }).waitFor();
+    await dialog.getByRole('link', { name: 'Disable in prod-eu…' }).click();
+    await dialog.getByRole('heading', { name: 'Disable pinned-b in prod-eu' }).waitFor();
     await switchOff('The change is in force.');
     assert.deepEqual(await isOn('pinned-b'), [false, false]);
-    await close(dialog);
     await visit.close(page);
   });
 
@@ -174,18 +171,18 @@ export function again(visit) {
     const page = await visit.open('flags?app=checkout&env=staging');
     await page.keyboard.press('Control+k');
     for (const [text, expected] of [
-      ['switch off lighthouse', 'Switch lighthouse off in staging'],
-      ['enable lighthouse', 'lighthouse is already on in staging'],
-      ['kill lighthouse everywhere', 'Switch lighthouse off everywhere'],
-      ['switch on lighthouse in prod', 'Switch lighthouse on in prod'],
-      ['switch off lighthouse prod', /lighthouse is already off in prod, by .*bob/],
+      ['switch off lighthouse', 'Disable lighthouse in staging'],
+      ['enable lighthouse', 'lighthouse is already enabled in staging'],
+      ['kill lighthouse everywhere', 'Disable lighthouse everywhere'],
+      ['switch on lighthouse in prod', 'Enable lighthouse in prod'],
+      ['switch off lighthouse prod', /lighthouse is already disabled in prod, by .*bob/],
     ]) {
       await page.getByRole('combobox', { name: 'Find' }).fill(text);
       await page.locator('[role=option][aria-selected=true]', { hasText: expected }).waitFor();
     }
     await page.keyboard.press('Enter');
     const dialog = page.getByRole('dialog');
-    await dialog.getByText(/Already off in prod, by .*bob/).waitFor();
+    await dialog.getByText(/Already disabled in prod, by .*bob/).waitFor();
     await close(dialog);
     await visit.close(page);
   });
@@ -201,25 +198,23 @@ export function again(visit) {
     await dialog.getByRole('button', { name: 'Propose for approval' }).click();
     await unknown.waitFor();
     await dialog.getByRole('button', { name: 'Propose for approval' }).click();
-    await dialog.getByText('The change waits for approval.').waitFor();
+    await lastChange(page).getByText('The change waits for approval.').waitFor();
     const { changes } = await fetch(`${context.member.url}/v1/waiting`).then((answer) => answer.json());
     const proposed = changes.filter((one) => one.reason === 'payments fail');
     assert.equal(proposed.length, 1);
-    assert.match(await dialog.getByRole('link', { name: 'Show it' }).getAttribute('href'), new RegExp(`waiting=${proposed[0].id}`));
+    assert.match(await lastChange(page).getByRole('link', { name: 'Show it' }).getAttribute('href'), new RegExp(`waiting=${proposed[0].id}`));
     await cli(`change withdraw ${proposed[0].id}`);
-    await close(dialog);
 
-    await page.getByRole('button', { name: 'Switch off in prod…' }).click();
+    await page.getByRole('button', { name: 'Disable in prod…' }).click();
     await dialog.getByLabel('Reason').fill('payments fail');
     await page.route('**/v1/changes', (route) => route.abort(), { times: 1 });
     const sent = page.waitForRequest((request) => request.method() === 'POST' && request.url().endsWith('/v1/changes'));
-    await dialog.getByRole('button', { name: 'Switch off now' }).click();
+    await dialog.getByRole('button', { name: 'Disable now' }).click();
     assert.equal((await sent).headers()['meridian-urgent'], 'true');
     assert.doesNotMatch(await unknown.innerText(), /tries again/);
-    await dialog.getByRole('button', { name: 'Switch off now' }).click();
-    await dialog.getByText('The change is in force.').waitFor();
+    await dialog.getByRole('button', { name: 'Disable now' }).click();
+    await lastChange(page).getByText('The change is in force.').waitFor();
     assert.equal((await definitions('prod')).flags.away.enabled, false);
-    await close(dialog);
     await visit.close(page);
   });
 }

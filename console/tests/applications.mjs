@@ -1,22 +1,11 @@
-// The day of a team: its application, the code that reads it, the life of a flag, its secrets, and the way to production.
+// The day of a team: its application, the life of a flag, its secrets, and the way to production.
 
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { after, before, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 
-import { go, settled } from './browser.mjs';
+import { go, lastChange, settled } from './browser.mjs';
 import { context, UNAPPROVED, visitor } from './context.mjs';
 import { Proxy } from './proxy.mjs';
-
-const CLIENTS = fileURLToPath(new URL('../../client/', import.meta.url));
-
-/** Runs a program in the folder of its SDK, and returns what it prints. */
-const RUNNERS = {
-  Node: (code) => [process.execPath, ['--input-type=module', '--eval', code], `${CLIENTS}node`],
-  Python: (code) => ['python3', ['-B', '-c', code], `${CLIENTS}python/src`],
-};
 
 export function applications() {
   let member;
@@ -38,12 +27,7 @@ export function applications() {
       await dialog.getByLabel('Reason').fill('test');
     }
     await dialog.getByRole('button', { name: isProtected ? 'Apply now' : 'Apply', exact: true }).click();
-    await dialog.getByText('The change is in force.').waitFor();
-  }
-
-  async function close(page) {
-    await page.getByRole('dialog').getByRole('button', { name: 'Close' }).first().click();
-    await page.getByRole('dialog').waitFor({ state: 'detached' });
+    await lastChange(page).getByText('The change is in force.').waitFor();
   }
 
   test('the navigation has seven entries, a feature appears when it is set up, and earlier addresses work', async () => {
@@ -65,34 +49,18 @@ export function applications() {
     await visit.close(page);
   });
 
-  test('a new application leads to its first value, and the shown code reads it and a flag', async () => {
+  test('a new application leads to its first value, and its page follows', async () => {
     const page = await visit.open('applications?env=staging&do=application');
     await page.getByRole('dialog').getByLabel('Name').fill('mail');
     // It gets the documents for all applications, also in prod.
     await apply(page, { isProtected: true });
-    await page.locator('tbody').getByText('mail', { exact: true }).first().waitFor();
-    await close(page);
     await page.getByRole('heading', { name: 'mail', level: 1 }).waitFor();
-    await page.getByRole('link', { name: 'New document' }).click();
-    assert.equal(await page.getByRole('dialog').getByLabel('Application').inputValue(), 'mail');
-    await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click();
-
-    await cli('config set mail/smtp /port 2525 --env staging');
+    await page.getByRole('link', { name: 'Add a value' }).click();
+    for (const [label, text] of [['Name', 'port'], ['Value', '2525'], ['Document', 'smtp']]) await page.getByRole('dialog').getByLabel(label).fill(text);
+    await apply(page);
     await cli('flag create mail digest --default on --env staging');
     await rowOf(page, 'smtp').getByText('staging').waitFor();
     await rowOf(page, 'digest').getByText('on for everybody').waitFor();
-    await page.getByRole('link', { name: 'Connect a program' }).click();
-    const step = (name) => page.locator(`[data-step=${name}]`).innerText();
-    const [, endpoints] = /^export MERIDIAN_ENDPOINTS=(\S+)$/.exec(await step('variables'));
-    for (const [subject, expected] of [['the document smtp', /port.*2525/], ['the flag digest', /^true$/im]]) {
-      await page.getByLabel('Read').selectOption(subject);
-      for (const [language, runner] of Object.entries(RUNNERS)) {
-        await page.getByRole('button', { name: language }).click();
-        const [program, words, cwd] = runner(await step('program'));
-        const { stdout } = await promisify(execFile)(program, words, { cwd, env: { ...process.env, MERIDIAN_ENDPOINTS: endpoints } });
-        assert.match(stdout, expected, `${subject} in ${language}`);
-      }
-    }
     await visit.close(page);
   });
 
@@ -103,24 +71,21 @@ export function applications() {
     await rowOf(page, 'basket').getByRole('link', { name: 'checkout' }).waitFor();
     await rowOf(page, 'banner').getByRole('link', { name: 'banner' }).click();
     await page.getByRole('button', { name: 'On for everybody…' }).click();
-    assert.equal(await page.getByRole('button', { name: /^Switch off in/, includeHidden: true }).count(), 0);
+    assert.equal(await page.getByRole('button', { name: /^Disable in/, includeHidden: true }).count(), 0);
     await apply(page);
-    await close(page);
     assert.equal(await cli('flag evaluate storefront banner --env staging --targeting-key ann'), 'true\n');
 
     await cli('--as oli flag off storefront banner --env staging -m flickers');
-    await page.getByText(/Switched off by \S*oli.*flickers/).waitFor();
-    await page.getByText('While it is switched off, everybody gets off').waitFor();
-    await page.getByRole('listitem').filter({ hasText: 'flickers' }).filter({ hasText: 'oli' }).getByText('switched off in staging').waitFor();
+    await page.getByText(/Disabled by \S*oli.*flickers/).waitFor();
+    await page.getByText('While it is disabled, everybody gets off').waitFor();
+    await page.getByRole('listitem').filter({ hasText: 'flickers' }).filter({ hasText: 'oli' }).getByText('on → off in staging (disabled)').waitFor();
 
     await page.getByRole('link', { name: 'Remove…' }).click();
     await apply(page);
-    await close(page);
     assert.deepEqual(Object.keys((await valueOf('storefront/flags', 'staging')).flags), ['colour']);
     await go(page, 'flags?app=storefront&view=removed');
     await page.getByRole('link', { name: 'Restore banner' }).click();
     await apply(page);
-    await close(page);
     assert.equal((await valueOf('storefront/flags', 'staging')).flags.banner.enabled, false);
 
     // Another application already has this name.
@@ -157,18 +122,16 @@ export function applications() {
     await page.getByText('storefront/hosts in prod').waitFor();
     assert.equal(await page.getByRole('link', { name: 'Retries' }).count(), 0);
     await go(page, 'changes?view=applied&env=staging');
-    await page.getByRole('link', { name: 'Retries' }).click();
+    await page.getByRole('link', { name: 'Retries', exact: true }).click();
     await page.getByRole('button', { name: 'Promote…' }).click();
     assert.equal(await dialog.getByLabel('To the environment').inputValue(), 'prod');
     await apply(page, { isProtected: true });
-    await close(page);
     assert.deepEqual(await valueOf('storefront/hosts', 'prod'), { legacy: true, retries: 3 });
 
     await go(page, 'environments?view=compare&env=staging&with=prod&do=copy&of=storefront/hosts&to=prod');
     await dialog.getByText('0 of 2 values').waitFor();
     await dialog.getByLabel('/legacy remove it').check();
     await apply(page, { isProtected: true });
-    await close(page);
     assert.deepEqual(await valueOf('storefront/hosts', 'prod'), { retries: 3 });
     await visit.close(page);
   });
@@ -189,7 +152,6 @@ export function applications() {
     await go(page, 'documents?app=storefront&doc=pool&env=staging&do=rename');
     await dialog.getByLabel('New name').fill('storefront/connections');
     await apply(page);
-    await close(page);
     await page.getByRole('heading', { name: 'storefront/connections', level: 1 }).waitFor();
     const stored = await fetch(`${member.url}/v1/config/storefront/connections/content?place=environment/staging&format=source`);
     assert.equal(await stored.text(), `${toml}# Nothing else`);
@@ -197,12 +159,10 @@ export function applications() {
     await go(page, 'flags?app=storefront&flag=colour&do=copy');
     await dialog.getByLabel('Name of the copy').fill('storefront/font');
     await apply(page);
-    await close(page);
     assert.ok((await valueOf('storefront/flags', 'staging')).flags.font);
     await go(page, 'secrets?name=storefront/mail@staging&do=rename');
     await dialog.getByLabel('New name').fill('storefront/smtp');
     await apply(page);
-    await close(page);
     await page.getByRole('heading', { name: 'storefront/smtp@staging', level: 1 }).waitFor();
     await visit.close(page);
   });

@@ -69,6 +69,17 @@ export class Person {
     return page;
   }
 
+  /** Opens an address of a member with authentication. */
+  async signIn(url, name, password, address = '') {
+    const page = await this.open(url, address);
+    await page.getByLabel('Name').fill(name);
+    await page.getByLabel('Password').fill(password);
+    await page.keyboard.press('Enter');
+    await page.getByRole('button', { name: 'Sign out', includeHidden: true }).waitFor({ state: 'attached' });
+    await settled(page);
+    return page;
+  }
+
   /** The faults of all pages that are not closed. */
   get faults() {
     return [...this.#faults.values()].flat();
@@ -100,6 +111,9 @@ export async function settled(page) {
     return main?.querySelector('h1') && main.getAttribute('aria-busy') !== 'true' && !document.querySelector('.loading');
   });
 }
+
+/** The result of the change that a dialog has made. */
+export const lastChange = (page) => page.getByRole('region', { name: 'Your last change' });
 
 /** Reads again and again until the result is right. Returns the last result. */
 export async function eventually(read, isRight) {

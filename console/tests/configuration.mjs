@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { go } from './browser.mjs';
+import { go, lastChange } from './browser.mjs';
 import { context } from './context.mjs';
 
 const DOCUMENTS = ['checkout/limits', 'checkout/retry', 'payments/database', 'payments/retry', 'storefront/page'];
@@ -32,10 +32,10 @@ export function configuration(visit) {
 
     await page.getByRole('button', { name: 'Try another value…' }).click();
     await dialog.getByLabel('Value').fill('300');
-    await dialog.locator('.added', { hasText: '300' }).first().waitFor();
+    await dialog.locator('.after', { hasText: '300' }).first().waitFor();
     await dialog.getByRole('button', { name: 'Cancel' }).click();
     await page.getByRole('button', { name: 'Restore 50…' }).click();
-    await dialog.locator('.added', { hasText: '50' }).first().waitFor();
+    await dialog.locator('.after', { hasText: '50' }).first().waitFor();
     await dialog.getByRole('button', { name: 'Cancel' }).click();
 
     await page.getByRole('button', { name: 'Who may change it?' }).click();
@@ -54,7 +54,7 @@ export function configuration(visit) {
     await go(page, 'documents?app=checkout&doc=limits');
     assert.match(await page.locator('footer code').innerText(), /--env staging/);
     await go(page, 'flags?app=storefront&flag=colour');
-    await page.getByRole('button', { name: 'Switch off in staging…' }).waitFor();
+    await page.getByRole('button', { name: 'Disable in staging…' }).waitFor();
 
     // A later visit begins with the same environment.
     await page.evaluate(() => (location.hash = ''));
@@ -89,12 +89,14 @@ export function configuration(visit) {
   test('a plan reaches what `meridian change plan` lists', async () => {
     await context.member.cli(['config', 'set', 'checkout/limits', '/max_items', '200', '--env', 'prod', '--propose=sale', '-m', 'the sale']);
     const plan = await context.member.cli(['change', 'plan', 'sale', '-o', 'json']);
-    const { effects } = JSON.parse(plan);
+    const { description, effects } = JSON.parse(plan);
     const page = await visit.open('changes?waiting=sale');
-    const documents = new Set(effects.map((effect) => `${effect.application}/${effect.document}`));
-    const environments = new Set(effects.map((effect) => effect.environment));
-    const counts = await page.locator('.reach dd').allInnerTexts();
-    assert.deepEqual(counts, [String(documents.size), String(environments.size), '0']);
+    const sentences = await page.locator('.sentences p').allInnerTexts();
+    assert.deepEqual(sentences, description.statements.map(({ text }) => text));
+    await page.getByText('Details', { exact: true }).click();
+    for (const { application, document, environment } of effects) {
+      await page.getByRole('heading', { name: new RegExp(`^${application}/${document} in .*${environment}`) }).first().waitFor();
+    }
     assert.equal(await page.getByRole('button', { name: 'Apply' }).count(), 0, 'approvals are missing');
     await page.getByRole('button', { name: 'Withdraw' }).click();
     await page.getByText('No change waits for approval').waitFor();
@@ -144,11 +146,10 @@ export function configuration(visit) {
     await page.getByText('in force').waitFor();
     await page.getByRole('button', { name: 'Restore "Shop"…' }).click();
     const dialog = page.getByRole('dialog');
-    await dialog.locator('.removed', { hasText: 'Sale' }).waitFor();
-    await dialog.locator('.added', { hasText: 'Shop' }).waitFor();
+    await dialog.locator('.before', { hasText: 'Sale' }).waitFor();
+    await dialog.locator('.after', { hasText: 'Shop' }).waitFor();
     await dialog.getByRole('button', { name: 'Apply', exact: true }).click();
-    await dialog.getByText('The change is in force').waitFor();
-    await page.keyboard.press('Escape');
+    await lastChange(page).getByText('The change is in force').waitFor();
     await page.locator('td', { hasText: '"Shop"' }).first().waitFor();
     await visit.close(page);
   });

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 
-import { go } from './browser.mjs';
+import { go, lastChange } from './browser.mjs';
 import { context } from './context.mjs';
 
 /** The names and contents in a ZIP archive without compression, found by its central directory. */
@@ -24,9 +24,7 @@ export function daily(visit) {
   async function apply(page) {
     const dialog = page.getByRole('dialog');
     await dialog.getByRole('button', { name: 'Apply', exact: true }).click();
-    await dialog.getByText('The change is in force.').waitFor();
-    await page.keyboard.press('Escape');
-    await dialog.waitFor({ state: 'detached' });
+    await lastChange(page).getByText('The change is in force.').waitFor();
   }
 
   test('a freeze window is planned and removed', async () => {
@@ -59,7 +57,7 @@ export function daily(visit) {
     await page.getByRole('row', { name: /^release\/1/ }).waitFor();
     await set('Second');
     await page.getByRole('button', { name: 'Back to it: release/1' }).click();
-    await page.getByRole('dialog').locator('.removed', { hasText: 'Second' }).waitFor();
+    await page.getByRole('dialog').locator('.before', { hasText: 'Second' }).waitFor();
     await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click();
     await page.getByRole('button', { name: 'Remove release/1' }).click();
     await apply(page);
@@ -131,9 +129,10 @@ export function daily(visit) {
 
     await go(page, 'documents?app=storefront&doc=copied&env=demo&path=/colours/main&do=change');
     await dialog.getByLabel('Value').fill('blue');
+    await dialog.getByText('Ticket and schedule').click();
     await dialog.getByLabel('Apply at').fill('2099-12-24T08:00');
     await dialog.getByRole('button', { name: 'Schedule' }).click();
-    await dialog.getByText(/^The change is applied at .*2099/).waitFor();
+    await lastChange(page).getByText(/^The change is applied at .*2099/).waitFor();
     assert.deepEqual(await read(), { colours: { main: 'red' } });
     await page.keyboard.press('Escape');
     await visit.close(page);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
-import { go } from './browser.mjs';
+import { go, lastChange } from './browser.mjs';
 import { context, DIST, SHOP, visitor } from './context.mjs';
 import { Member } from './member.mjs';
 
@@ -21,14 +21,11 @@ export function first() {
     const page = await visit.open();
     const dialog = page.getByRole('dialog');
     for (const name of ['Load the example…', 'Create an application…', 'Import files…']) await page.getByRole('button', { name }).waitFor();
-    await go(page, 'documents');
-    await page.getByRole('button', { name: 'Create the first document' }).click();
+    await page.getByRole('link', { name: 'Add the first value…' }).click();
     await dialog.getByLabel('Application').fill('web');
     await dialog.getByText('it is created with the same change').waitFor();
-    await dialog.getByLabel('Document').fill('settings');
-    await dialog.getByRole('button', { name: 'Continue' }).click();
-    await page.getByRole('textbox', { name: 'Content of defaults' }).click();
-    await page.keyboard.insertText('limit: 5');
+    await dialog.getByLabel('Name').fill('limit');
+    await dialog.getByLabel('Value').fill('5');
     await page.getByRole('button', { name: 'Apply', exact: true }).click();
     await page.getByText('The change is in force.').waitFor();
     assert.deepEqual(await get('web/settings'), { limit: 5 });
@@ -38,8 +35,7 @@ export function first() {
     await dialog.getByLabel('Application').fill('shop');
     await dialog.getByLabel('Name').fill('new-basket');
     await dialog.getByRole('button', { name: 'Apply', exact: true }).click();
-    await dialog.getByText('The change is in force.').waitFor();
-    await page.keyboard.press('Escape');
+    await lastChange(page).getByText('The change is in force.').waitFor();
     await page.getByRole('link', { name: 'new-basket' }).waitFor();
     await visit.close(page);
   });
@@ -50,14 +46,16 @@ export function first() {
     const file = (name, text) => ({ name, mimeType: 'text/plain', buffer: Buffer.from(text) });
     const apply = async () => {
       await dialog.getByRole('button', { name: 'Apply', exact: true }).click();
-      await dialog.getByText('The change is in force.').waitFor();
+      await lastChange(page).getByText('The change is in force.').waitFor();
     };
     await dialog.getByLabel('Files…').setInputFiles([file('pool.toml', 'size = 5'), file('mail.properties', 'smtp.host=a.example')]);
     await dialog.getByLabel('Application').fill('imported');
     await apply();
     assert.deepEqual([await get('imported/pool'), await get('imported/mail')], [{ size: 5 }, { smtp: { host: 'a.example' } }]);
 
+    await go(page, 'home?do=import');
     await dialog.getByLabel('Files…').setInputFiles([file('broken.json', '{')]);
+    await dialog.getByLabel('Application').fill('imported');
     await dialog.getByText('broken.json:').waitFor();
     await dialog.getByLabel('A directory…').setInputFiles(SHOP);
     await apply();
@@ -71,15 +69,15 @@ export function first() {
     await visit.close(page);
   });
 
-  test('the dialog of the example stays open with its result when the first environments exist', async () => {
+  test('the result of loading the example stays when the first environments exist', async () => {
     await member.cli(['tenant', 'create', 'trial']);
     const page = await visit.open('home?tenant=trial');
     const dialog = page.getByRole('dialog');
     await page.getByRole('button', { name: 'Load the example…' }).click();
     await dialog.getByRole('button', { name: 'Apply', exact: true }).click();
     await page.waitForFunction(() => /[?&]env=prod/.test(location.hash));
-    await dialog.getByText('The change is in force.').waitFor();
-    await dialog.getByRole('link', { name: 'Undo…' }).waitFor();
+    await lastChange(page).getByText('The change is in force.').waitFor();
+    await lastChange(page).getByRole('link', { name: 'Undo…' }).waitFor();
     await page.keyboard.press('Escape');
     await visit.close(page);
   });

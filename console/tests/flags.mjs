@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { go } from './browser.mjs';
+import { go, lastChange } from './browser.mjs';
 import { context, UNAPPROVED } from './context.mjs';
 
 export function flags(visit) {
@@ -41,7 +41,7 @@ export function flags(visit) {
     // The first rule that applies decides, so the order matters.
     await dialog.getByRole('button', { name: 'Move rule-2 up' }).click();
     await dialog.getByRole('button', { name: 'Apply' }).click();
-    await dialog.getByText('The change is in force.').waitFor();
+    await lastChange(page).getByText('The change is in force.').waitFor();
     const { value } = JSON.parse(await context.member.cli(['config', 'get', 'storefront/flags', '--env', 'staging', '-o', 'json']));
     assert.deepEqual(value.flags.tested.rules, [{ name: 'rule-2', if: { attribute: 'country', in: ['DE', 'FR'] }, serve: 'on' }, ...rules]);
     await page.keyboard.press('Escape');
@@ -66,7 +66,7 @@ export function flags(visit) {
     const dialog = page.getByRole('dialog');
     const apply = async () => {
       await dialog.getByRole('button', { name: 'Apply' }).click();
-      await dialog.getByText('The change is in force.').waitFor();
+      await lastChange(page).getByText('The change is in force.').waitFor();
       const { value } = JSON.parse(await member.cli(['config', 'get', 'storefront/flags', '--env', 'staging', '-o', 'json']));
       return value.flags.nested.rules;
     };
@@ -105,10 +105,7 @@ export function flags(visit) {
     const dialog = page.getByRole('dialog');
     const apply = async () => {
       await dialog.getByRole('button', { name: 'Apply' }).click();
-      await dialog.getByText('The change is in force.').waitFor();
-      // Escape can also close the suggestions of a field.
-      await dialog.getByRole('button', { name: 'Close' }).first().click();
-      await dialog.waitFor({ state: 'detached' });
+      await lastChange(page).getByText('The change is in force.').waitFor();
     };
     await dialog.getByLabel('Owner').fill('shop team');
     await dialog.getByRole('button', { name: 'Add a user' }).click();
@@ -155,10 +152,7 @@ export function flags(visit) {
     const dialog = page.getByRole('dialog');
     const apply = async () => {
       await dialog.getByRole('button', { name: 'Apply' }).click();
-      await dialog.getByText('The change is in force.').waitFor();
-      // Escape can also close the suggestions of a field.
-      await dialog.getByRole('button', { name: 'Close' }).first().click();
-      await dialog.waitFor({ state: 'detached' });
+      await lastChange(page).getByText('The change is in force.').waitFor();
     };
     await page.getByRole('button', { name: 'New flag' }).click();
     await dialog.getByLabel('Name').fill('colour');
@@ -171,26 +165,25 @@ export function flags(visit) {
     const row = page.getByRole('row').filter({ has: page.getByRole('link', { name: 'search', exact: true }) });
     await row.getByRole('link', { name: 'off for everybody' }).click();
     await dialog.getByLabel('Share of the users').fill('25');
-    // The dialog keeps its result while a slow member returns the changed flag.
+    // The result stays while a slow member returns the changed flag.
     const isFlags = ({ pathname }) => pathname === '/v1/config/storefront/flags';
     await page.route(isFlags, (route) => setTimeout(() => route.continue().catch(() => {}), 400));
     await dialog.getByRole('button', { name: 'Apply' }).click();
     await page.locator('main').getByText('on 25 %').first().waitFor();
     await page.unroute(isFlags);
-    await dialog.getByText('The change is in force.').waitFor();
-    await dialog.getByRole('button', { name: 'Close' }).first().click();
+    await lastChange(page).getByText('The change is in force.').waitFor();
 
-    await page.getByRole('button', { name: 'Switch off in staging…' }).click();
-    await dialog.getByRole('button', { name: 'Switch off now' }).waitFor();
+    await page.getByRole('button', { name: 'Disable in staging…' }).click();
+    await dialog.getByRole('button', { name: 'Disable now' }).waitFor();
     await context.member.cli(['flag', 'off', 'storefront', 'search', '--env', 'staging']);
-    await dialog.getByRole('button', { name: 'Switch off now' }).waitFor({ state: 'hidden' });
-    await page.getByRole('heading', { name: 'Switch search off in staging' }).waitFor();
+    await dialog.getByRole('button', { name: 'Disable now' }).waitFor({ state: 'hidden' });
+    await page.getByRole('heading', { name: 'Disable search in staging' }).waitFor();
     await visit.close(page);
   });
 
   for (const [button, action] of [
-    ['Switch off in prod…', 'Switch off now'],
-    ['Switch off everywhere…', 'Switch off everywhere now'],
+    ['Disable in prod…', 'Disable now'],
+    ['Disable everywhere…', 'Disable everywhere now'],
   ]) {
     test(`“${button}” works at once in protected environments, with a reason`, async () => {
       const name = action.replaceAll(' ', '-').toLowerCase();
@@ -218,13 +211,13 @@ export function flags(visit) {
     });
   }
 
-  test('a flag says what users get, and only a disabled one is switched off', async () => {
+  test('a flag says what users get, or that it is disabled', async () => {
     const variants = { on: true, off: false };
     const rule = { name: 'qa', if: { attribute: 'team', equals: 'qa' }, serve: 'on' };
     const states = {
       'state-on': [{ variants, default: 'on' }, 'on for everybody'],
       'state-off': [{ variants, default: 'off' }, 'off for everybody'],
-      'state-disabled': [{ variants, default: 'on', off: 'off', enabled: false }, 'switched off'],
+      'state-disabled': [{ variants, default: 'on', off: 'off', enabled: false }, 'disabled'],
       'state-share': [{ variants, default: 'off', rules: [{ name: 'rollout', serve: 'on', percent: 10 }] }, 'on 10 %, else off'],
       'state-team': [{ variants, default: 'off', rules: [rule] }, 'on if team is qa, else off'],
     };
@@ -246,7 +239,7 @@ export function flags(visit) {
     const { id } = await context.member.post('/v1/waiting', { edits: [{ set_path: { layer, path: '/flags/waiting', value: flag } }] });
     const page = await visit.open('documents?app=storefront&doc=flags&env=prod');
     await page.getByText('waits for approval').first().waitFor();
-    await page.getByRole('link', { name: /^storefront\/flags: .*waiting/ }).first().click();
+    await page.getByRole('link', { name: /^new flag storefront.waiting/ }).first().click();
     await page.getByText(id).first().waitFor();
     await context.member.cli(['change', 'withdraw', id]);
     await visit.close(page);

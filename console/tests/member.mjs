@@ -119,8 +119,8 @@ export class Member {
   }
 
   /** Runs a command line as a shell would. Returns its exit code and its errors. */
-  shell(line) {
-    return run('sh', ['-c', line.replace(/^meridian/, '"$0"'), this.program], { env: { MERIDIAN_ENDPOINTS: this.url } });
+  shell(line, env = {}) {
+    return run('sh', ['-c', line.replace(/^meridian/, '"$0"'), this.program], { env: { MERIDIAN_ENDPOINTS: this.url, ...env } });
   }
 
   /** Sends a request with a JSON body, and returns the answer. */

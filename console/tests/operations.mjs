@@ -14,7 +14,7 @@ export function operations(visit) {
     await page.getByRole('dialog').getByRole('button', { name: 'Start' }).click();
     await page.getByRole('heading', { name: 'Rollout of trial' }).waitFor();
     await page.getByText(/running, step 1 of \d/).waitFor();
-    await page.locator('section', { hasText: 'Effect' }).locator('.added', { hasText: '90' }).first().waitFor();
+    await page.locator('section', { hasText: 'Effect' }).locator('.after', { hasText: '90' }).first().waitFor();
     await page.keyboard.press('s');
     await page.getByRole('dialog').getByRole('button', { name: 'Stop' }).click();
     await page.getByText(/^aborted/).first().waitFor();

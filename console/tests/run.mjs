@@ -23,7 +23,9 @@ import { hostile } from './hostile.mjs';
 import { keys } from './keys.mjs';
 import { lists } from './lists.mjs';
 import { operations } from './operations.mjs';
+import { programs } from './programs.mjs';
 import { provider } from './provider.mjs';
+import { release } from './release.mjs';
 import { screens } from './screens.mjs';
 import { secrets } from './secrets.mjs';
 import { spoken } from './spoken.mjs';
@@ -45,6 +47,7 @@ describe('console', { concurrency: true }, () => {
     after(() => member?.remove());
     for (const tests of [spoken, screens]) tests(visit);
     topic('teams', teams);
+    topic('programs', programs);
   });
   topic('documents and operation', () => {
     const visit = visitor();
@@ -54,6 +57,7 @@ describe('console', { concurrency: true }, () => {
     const visit = visitor();
     for (const tests of [keys, values, lists, connections]) tests(visit);
     topic('applications', applications);
+    topic('release', release);
   });
   topic('own members', () => {
     describe('users', { concurrency: true }, users);

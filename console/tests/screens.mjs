@@ -154,7 +154,7 @@ export function screens(visit) {
       ['baskte', 'basket:'],
       ['stagin', 'staging'],
       ['greetng', '/app/greeting'],
-      ['switch off basket', 'Switch basket off'],
+      ['switch off basket', 'Disable basket'],
       ['new flag', 'New flag'],
     ]) {
       await page.getByRole('combobox', { name: 'Find' }).fill(text);

@@ -67,7 +67,7 @@ export function secrets(visit) {
     await dialog.getByLabel('Value', { exact: true }).fill('next-key');
     const id = await propose();
     assert.deepEqual(await values(), ['test-key', 'live-key']);
-    await page.getByRole('heading', { name: /^Secret payments.psp-key in prod/ }).waitFor();
+    await page.getByText(/^secret payments.psp-key: .* in prod/).waitFor();
     await member.cli(['--as', 'bob', 'change', 'approve', id, '--hash', JSON.parse(await member.cli(['change', 'plan', id, '-o', 'json'])).hash]);
     await member.cli(['change', 'apply', id]);
     assert.deepEqual(await values(), ['test-key', 'next-key']);

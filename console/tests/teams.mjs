@@ -7,7 +7,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 
-import { eventually, go, settled, violations } from './browser.mjs';
+import { eventually, go, lastChange, violations } from './browser.mjs';
 import { context, UNAPPROVED } from './context.mjs';
 
 const PASSWORD = 'correct horse battery';
@@ -38,12 +38,7 @@ export function teams() {
   async function pageOf(name, address) {
     if (!pages[name]) {
       people.push(await context.browser.person());
-      pages[name] = await people.at(-1).open(member.url);
-      await pages[name].getByLabel('Name').fill(name);
-      await pages[name].getByLabel('Password').fill(PASSWORD);
-      await pages[name].keyboard.press('Enter');
-      await pages[name].getByRole('button', { name: 'Sign out' }).waitFor();
-      await settled(pages[name]);
+      pages[name] = await people.at(-1).signIn(member.url, name, PASSWORD);
     }
     await go(pages[name], address);
     return pages[name];
@@ -58,7 +53,6 @@ export function teams() {
     await page.getByRole('button', { name: 'On for everybody…' }).click();
     await page.getByRole('dialog').getByRole('button', { name: 'Apply', exact: true }).click();
     await page.getByText('The change is in force.').waitFor();
-    await page.keyboard.press('Escape');
     await go(page, 'applications?app=checkout');
     await page.getByRole('link', { name: 'basket', exact: true }).waitFor();
     assert.deepEqual([await page.getByRole('alert').count(), await page.getByText('limits').count()], [0, 0]);
@@ -80,9 +74,8 @@ export function teams() {
     await dialog.getByLabel('Value').fill('4000');
     await dialog.getByLabel('Apply when approved').check();
     await dialog.getByRole('button', { name: 'Propose for approval' }).click();
-    await dialog.getByText('The change is applied when it is approved.').waitFor();
-    const link = (await dialog.getByRole('link', { name: 'Show it' }).getAttribute('href')).slice(2);
-    await author.keyboard.press('Escape');
+    await lastChange(author).getByText('The change is applied when it is approved.').waitFor();
+    const link = (await lastChange(author).getByRole('link', { name: 'Show it' }).getAttribute('href')).slice(2);
 
     const approver = await pageOf('cat', 'home');
     assert.equal(await eventually(() => approver.title(), (title) => title.startsWith('(')), '(1) Home · Meridian');

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
-import { eventually, go, settled, tabTo, violations } from './browser.mjs';
+import { eventually, go, lastChange, settled, tabTo, violations } from './browser.mjs';
 import { context, DIST, SHOP, topic } from './context.mjs';
 import { Member } from './member.mjs';
 
@@ -179,8 +179,8 @@ export function users() {
       await dialog.getByRole('button', { name: 'Apply now, without approval…' }).click();
       await dialog.getByLabel('Reason').fill('orders fail');
       await dialog.getByRole('button', { name: 'Apply now', exact: true }).click();
-      await dialog.getByText('The change is in force.').waitFor();
-      await dialog.getByRole('link', { name: 'Undo…' }).click();
+      await lastChange(page).getByText('The change is in force.').waitFor();
+      await lastChange(page).getByRole('link', { name: 'Undo…' }).click();
       await dialog.getByRole('heading', { name: 'Undo “orders fail”' }).waitFor();
 
       // Approvers review it afterwards, however many changes have followed.
@@ -188,10 +188,10 @@ export function users() {
       const layer = { application: 'payments', document: 'pipeline', place: 'environment/staging' };
       for (let value = 0; value < 51; value += 1) await member.post('/v1/changes', { edits: [{ set_path: { layer, path: '/build', value } }] }, { Authorization: `Bearer ${token}` });
       await shared.signIn('cat');
-      await page.getByRole('link', { name: /^payments.database: maximumPoolSize.*77 in prod/ }).waitFor();
+      await page.getByText(/^payments.database .maximumPoolSize.*77 in prod/).first().waitFor();
       const open = page.getByRole('listitem').filter({ hasText: 'applied without approval' }).getByRole('link', { name: 'orders fail' });
       await open.click();
-      await page.locator('section', { hasText: 'Effect' }).locator('.added', { hasText: '77' }).first().waitFor();
+      await page.getByRole('region', { name: 'Effect' }).locator('.after', { hasText: '77' }).first().waitFor();
       await page.getByRole('button', { name: 'Mark as reviewed' }).click();
       await page.locator('dl > div', { hasText: 'Reviewed by' }).getByText('cat').waitFor();
       await go(page, 'home');
@@ -411,16 +411,15 @@ export function users() {
       await hasFocus(page.locator('dialog textarea'));
       const name = 'ledger-of-all-payments-in-europe';
       await keyboard.type(name);
-      await page.getByRole('dialog').locator('.added', { hasText: name }).waitFor();
+      await page.getByRole('dialog').locator('.after', { hasText: name }).waitFor();
       await keyboard.press('Control+Enter');
       await hasFocus(page.getByLabel('Reason'));
       await keyboard.type('a clearer name');
       await keyboard.press('Enter');
       await page.getByText('The change waits for approval.').waitFor();
 
-      // The title has only the beginning of the value, which is not enough for an approval.
       await shared.signIn('cat', 'home');
-      await page.locator('li .added', { hasText: name }).waitFor();
+      await page.locator('li .after', { hasText: name }).waitFor();
       await page.getByRole('button', { name: 'Approve a clearer name' }).press('Enter');
       await hasFocus(page.getByRole('status').filter({ hasText: 'Approved: a clearer name' }));
 
@@ -439,14 +438,14 @@ export function users() {
       const ann = { env: { MERIDIAN_USER: 'ann', MERIDIAN_PASSWORD: PASSWORD } };
       await member.cli(['config', 'set', 'payments/retry', '/numRetries', '6', '--env', 'prod', '--propose', '-m', 'fewer attempts'], ann);
       const page = await shared.signIn('bob', 'changes');
-      await page.locator('li', { hasText: 'fewer attempts' }).getByRole('heading', { name: /payments.retry in prod/ }).waitFor();
+      await page.locator('li', { hasText: 'fewer attempts' }).getByText(/payments.retry .* in prod/).waitFor();
       await page.getByRole('button', { name: 'Approve fewer attempts' }).click();
       await page.getByRole('button', { name: 'Apply fewer attempts' }).click();
       await page.getByText('In force: fewer attempts').waitFor();
       assert.match(await member.cli(['config', 'get', 'payments/retry', '--env', 'prod'], ROOT), /numRetries: 6/);
       await go(page, 'home');
-      await page.getByRole('link', { name: /^Undo payments.retry: numRetries .*6 in prod/ }).click();
-      await page.getByRole('dialog').locator('.removed', { hasText: '6' }).first().waitFor();
+      await page.getByRole('link', { name: /^Undo payments.retry .numRetries: .*6 in prod/ }).click();
+      await page.getByRole('dialog').locator('.before', { hasText: '6' }).first().waitFor();
       await page.getByRole('dialog').getByRole('button', { name: 'Propose for approval' }).waitFor();
     });
 
@@ -458,8 +457,8 @@ export function users() {
       await propose('lengthy', '/notes', JSON.stringify(Array.from({ length: 40 }, (_, line) => `note ${line}`)), 'checkout/notes');
       const page = await shared.signIn('cat');
       const row = (id) => page.getByRole('listitem').filter({ has: page.getByRole('link', { name: id, exact: true }) });
-      await row('tuning').locator('.removed', { hasText: '2000' }).waitFor();
-      await row('smaller').getByRole('heading', { name: /^storefront.page in prod/ }).first().waitFor();
+      await row('tuning').locator('.before', { hasText: '2000' }).waitFor();
+      await row('smaller').getByText(/^storefront.page .* in prod/).first().waitFor();
       await row('lengthy').getByRole('link', { name: 'Read it first…' }).waitFor();
       assert.equal(await page.getByRole('button', { name: 'Approve lengthy' }).count(), 0);
       for (const id of ['tuning', 'smaller', 'lengthy']) await member.cli(['change', 'withdraw', id], ann);
@@ -487,7 +486,7 @@ export function users() {
       await propose('900ms');
       const page = await shared.signIn('cat');
       const entry = page.locator('li', { hasText: 'more patience' });
-      await entry.locator('.added', { hasText: '900ms' }).waitFor();
+      await entry.locator('.after', { hasText: '900ms' }).waitFor();
       await page.getByRole('button', { name: 'Decline more patience' }).click();
       const dialog = page.getByRole('dialog');
       await dialog.getByLabel('What has to be different?').fill('customers do not wait so long');
@@ -542,7 +541,7 @@ export function users() {
 
       await tabTo(theirs, 'Undo this change…');
       await theirs.keyboard.press('Enter');
-      await theirs.getByRole('dialog').locator('.added', { hasText: before }).first().waitFor();
+      await theirs.getByRole('dialog').locator('.after', { hasText: before }).first().waitFor();
       await theirs.waitForFunction(() => [...document.querySelectorAll('dialog button')].some((one) => /Propose for/.test(one.textContent) && !one.disabled));
       await tabTo(theirs, 'Propose for approval');
       await theirs.keyboard.press('Enter');

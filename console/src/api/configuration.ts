@@ -48,12 +48,15 @@ export type Remark = Api['ChangeRemark'];
 
 /** An environment in which a change alters something. */
 export type ReachedEnvironment = Api['ReachedEnvironment'];
-export type SecretVersion = Api['AppliedSecretVersion'];
 
 /** An edited value that some environments do not get. */
 export type Unreached = Api['UnreachedValue'];
 export type Plan = Api['PlanChangeResponse'];
 export type Waiting = Api['WaitingChange'];
+
+/** What a write does, in sentences. */
+export type Description = Api['EffectDescription'];
+export type Statement = Api['EffectStatement'];
 
 /** An applied change. */
 export type Applied = Api['DoneChange'];
@@ -83,7 +86,7 @@ export type Edit =
   | { unset_path: { layer: Layer; path: string } }
   | { set_secret: { name: string; value: string; expected_version?: number } }
   | { revert: string }
-  | { promote: { change: string; environment: string; from_environment: string } }
+  | { promote: { change: string; environment: string; from_environment: string; only: string[] } }
   | { copy: Transfer }
   | { rename: Transfer }
   | { restore: { revision: number; application?: string } }
@@ -106,6 +109,9 @@ export const ALL = '*';
 export function nameOf(layer: Pick<Layer, 'application' | 'document'>): string {
   return `${layer.application || ALL}/${layer.document}`;
 }
+
+/** The secret that an item of a change is about, as `application/name@environment`. */
+export const secretOf = ({ what }: Item): string | undefined => /^secret (\S+)/.exec(what)?.[1];
 
 /** The names in a JSON pointer. */
 export function membersOf(pointer: string): string[] {
@@ -240,6 +246,29 @@ export interface HistoryQuery {
 
 export async function readHistory(query: HistoryQuery, signal: AbortSignal): Promise<Applied[]> {
   return (await get<Api['ChangeHistoryResponse']>('/v1/changes', { query: { ...query }, signal })).changes;
+}
+
+interface TimelineQuery extends Omit<HistoryQuery, 'limit'> {
+  /** Only what has reached this environment or its descendants. */
+  environment?: string;
+  /** Only what has reached environments that need approvals. */
+  protected?: 'true';
+  since_unix_ms?: number;
+}
+
+const TIMELINE_PAGE_MAX = 100;
+
+/** Applied changes and writes of secrets with their descriptions, newest first. Pages can be empty, so at most `enough` are requested. */
+export async function readTimeline(query: TimelineQuery, enough: number, signal: AbortSignal): Promise<{ changes: Applied[]; hasMore: boolean }> {
+  const changes: Applied[] = [];
+  let { before } = query;
+  for (let pages = 0; pages < enough && changes.length < enough && before !== 0; pages += 1) {
+    const limit = Math.min(enough - changes.length, TIMELINE_PAGE_MAX);
+    const page = await get<Api['ChangeTimelineResponse']>('/v1/timeline', { query: { ...query, before, limit }, signal });
+    changes.push(...page.changes);
+    before = page.next;
+  }
+  return { changes, hasMore: before !== 0 };
 }
 
 export async function readApplied(id: string, signal: AbortSignal): Promise<Applied | undefined> {

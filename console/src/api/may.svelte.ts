@@ -1,7 +1,7 @@
 // What the user may do, so that a screen hides only what is certainly forbidden. The server decides again in any case.
 
 import { fromText, toBase64 } from './bytes';
-import type { Edit, Layer } from './configuration';
+import { ALL, type Edit, type Item, type Layer, secretOf } from './configuration';
 import { connection } from './connection.svelte';
 import type { Api } from './description';
 import { post } from './request';
@@ -35,9 +35,31 @@ export const everywhere = (verb: string): Question => ({ verb, scope: { space: '
 /** Whether the user may do something with everything below a path of the configuration. */
 export const allBelow = (verb: string, path: string): Question => ({ verb, scope: { space: 'config', path: toBase64(fromText(path)) } });
 
+/** The path of a layer in grants. */
+const layerPath = ({ place, application, document }: Layer): string => `${place}/${application || ALL}/${document}`;
+
+/** The path of `application/name@environment` in grants. */
+export function secretPath(name: string): string {
+  const [secret, environment] = name.split('@');
+  return `secret/${environment ? `environment/${environment}` : 'defaults'}/${secret}`;
+}
+
+/** The path of the first layer or secret that a change edits. */
+export function changePath(items: readonly Item[]): string | undefined {
+  const layer = items.find((item) => item.layer)?.layer;
+  const secret = items.map(secretOf).find(Boolean);
+  return layer ? layerPath(layer) : secret && secretPath(secret);
+}
+
+/** Whether the user may do something with the first layer or secret of a change; without one, with any object. */
+export function onChange(verb: string, items: readonly Item[]): Question {
+  const path = changePath(items);
+  return path ? on(verb, path) : below(verb);
+}
+
 /** Whether the user may do something with a layer of a document; without one, with any object. */
 export function onLayer(verb: string, layer: Layer | undefined): Question {
-  return layer ? on(verb, `${layer.place}/${layer.application || '*'}/${layer.document}`) : below(verb);
+  return layer ? on(verb, layerPath(layer)) : below(verb);
 }
 
 /** Whether the user may change a layer, at once or after approval. */
@@ -58,6 +80,7 @@ function making(edit: Edit): Record<EditVerb, Question> {
   if ('remove_environment' in edit) return of((verb) => on(verb, `environment/${edit.remove_environment}`), 'delete');
   if ('set_environment' in edit) return of((verb) => on(verb, `environment/${edit.set_environment.name}`));
   if ('set_application' in edit) return of((verb) => on(verb, `application/${edit.set_application.name}`));
+  if ('set_secret' in edit) return of((verb) => on(verb, secretPath(edit.set_secret.name)));
   if ('bind_schema' in edit) return of((verb) => onBinding(verb, edit.bind_schema.layer));
   if ('unbind_schema' in edit) return of((verb) => onBinding(verb, edit.unbind_schema), 'delete');
   const [kind = '', content] = Object.entries(edit)[0] ?? [];

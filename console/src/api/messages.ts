@@ -203,6 +203,8 @@ export interface components {
         };
         /** @description The change was applied. */
         ApplyChangeResponse: {
+            /** @description What it has changed. */
+            description?: components["schemas"]["EffectDescription"];
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -659,6 +661,16 @@ export interface components {
             /** @description The tenant. */
             tenant?: components["schemas"]["Tenant"];
         };
+        /** @description A page of the timeline. */
+        ChangeTimelineResponse: {
+            /** @description The entries, newest first. Their descriptions have only the selected part. A write of a secret that has no record in the history has no ID, and is listed until its revision is compacted and the secret is written again. */
+            changes: components["schemas"]["DoneChange"][];
+            /**
+             * Format: int64
+             * @description `before_revision` for the next page; zero if there is none. A page can be short or empty although another follows.
+             */
+            next: number;
+        };
         /** @description A violation of a schema or another rule. */
         ChangeViolation: {
             /** @description The application and the document. */
@@ -777,6 +789,8 @@ export interface components {
         };
         /** @description The change was applied. */
         CommitChangeResponse: {
+            /** @description What it has changed. */
+            description?: components["schemas"]["EffectDescription"];
             /** @description The ID of the change. */
             id: string;
             /**
@@ -1380,6 +1394,8 @@ export interface components {
         };
         /** @description The response of Delete. */
         DeleteSecretResponse: {
+            /** @description What it has changed; absent if it only waits for approval. */
+            description?: components["schemas"]["EffectDescription"];
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -1461,6 +1477,8 @@ export interface components {
         };
         /** @description The response of Destroy. */
         DestroySecretResponse: {
+            /** @description What it has changed; absent if it only waits for approval. */
+            description?: components["schemas"]["EffectDescription"];
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -1565,6 +1583,8 @@ export interface components {
             author_name: string;
             /** @description The bypassed conditions, as text. */
             bypassed: string[];
+            /** @description What it has changed. In lists other than the timeline, it only names the edited objects. */
+            description?: components["schemas"]["EffectDescription"];
             /** @description The exception that it has used: emergency-change, kill-switch, secret-replacement, scheduled-rotation, chaos-rollback, erasure, secret-restore, tenant-exchange, experiment-guardrail, reviewed-elsewhere or forecast-scaling. Empty if there is none, or if an earlier version has recorded the change. */
             exception: string;
             /** @description The ID of the change. */
@@ -1671,6 +1691,52 @@ export interface components {
              * @description The revision of the tenant after the change.
              */
             revision: number;
+        };
+        /** @description What a write changes, where and for whom, as far as the caller may see it. */
+        EffectDescription: {
+            /** @description Whether it also changes something that the caller may not see. */
+            hidden: boolean;
+            /** @description Likely mistakes, and what else the author may not expect; at most 200. */
+            hints: components["schemas"]["EffectHint"][];
+            /**
+             * Format: int64
+             * @description The number of documents, secrets and settings that have further statements.
+             */
+            omitted: number;
+            /** @description Settings first, then secrets, flags and values; at most 100. */
+            statements: components["schemas"]["EffectStatement"][];
+        };
+        /** @description Something that the author of a write may not expect. */
+        EffectHint: {
+            /** @description A command that does what the author probably wants; it may be empty. */
+            command: string;
+            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay or still-off; note for those that a plan also has in `unreached` and `warnings`. */
+            kind: string;
+            /** @description The sentence. */
+            text: string;
+        };
+        /** @description One fact about a write. */
+        EffectStatement: {
+            /** @description What happens to it: created, changed, deleted, enabled, disabled or unchanged. */
+            action: string;
+            /** @description The new state, in the same form. */
+            after: string;
+            /** @description The application; empty if it belongs to none or to all. */
+            application: string;
+            /** @description The previous state for people; empty if there was none, it is long, or the caller may not read it. For a flag, what users got. */
+            before: string;
+            /** @description The environments for which it holds. */
+            environments: string[];
+            /** @description The name of the document, flag, secret or other object, without the application. */
+            name: string;
+            /** @description The JSON pointer of a value, or the name of a rule or a property; empty for the whole object. */
+            part: string;
+            /** @description The region and labels to which it is limited, or the place of the layer if it is only about an edit; usually empty. */
+            scope: string;
+            /** @description What it is about: value, document, flag, rule, rollout, segment, secret, application, environment, protection, freeze, schema, binding, label or setting. The subject of "nothing changes for anybody" is nothing. */
+            subject: string;
+            /** @description The complete sentence, for example "flag shop/pay: on → off in prod (disabled)". Its wording can change. */
+            text: string;
         };
         /** @description The response of Freeze. */
         EmergencyFreezeResponse: {
@@ -2113,6 +2179,15 @@ export interface components {
              * @description The `before_revision` of the next page; zero at the end of the history.
              */
             next: number;
+        };
+        /** @description The first rules of a new flag. */
+        FlagLaunch: {
+            /** @description The place of the layer that gets them, if the flag is created in the defaults; empty means the place of the flag. */
+            place: string;
+            /** @description A rollout, which is tried after the rules. */
+            rollout?: components["schemas"]["FlagRollout"];
+            /** @description The rules, in their order. */
+            rules: components["schemas"]["FlagRuleChange"][];
         };
         /** @description The removal of a flag. It is rejected if other flags depend on the flag. */
         FlagRemoval: Record<string, never>;
@@ -3774,6 +3849,8 @@ export interface components {
              * @description The number of effective documents that were checked.
              */
             checked: number;
+            /** @description The effect in sentences. `items` and `effects` have the details. */
+            description?: components["schemas"]["EffectDescription"];
             /** @description For a waiting change: a hash of its edits and of this effect. Approve fails if either has changed since this plan. It equals `hash`, except during the upgrade from an earlier version. */
             effect_hash: string;
             /** @description The effective documents that it would change. */
@@ -3888,9 +3965,13 @@ export interface components {
             environment: string;
             /** @description The source; empty means the only environment that the change edited. */
             from_environment: string;
+            /** @description Only the values at and below these paths, each as APPLICATION/DOCUMENT followed by a JSON pointer, such as shop/settings/max_items. Empty means all values. */
+            only: string[];
         };
         /** @description The change was stored and waits. */
         ProposeChangeResponse: {
+            /** @description What it would change. */
+            description?: components["schemas"]["EffectDescription"];
             /** @description The hash that approvals refer to. */
             hash: string;
             /** @description The ID of the change. */
@@ -3960,6 +4041,8 @@ export interface components {
         };
         /** @description The response of Put. */
         PutSecretResponse: {
+            /** @description What it has changed; absent if it only waits for approval. */
+            description?: components["schemas"]["EffectDescription"];
             /** @description The environments that get this version, as far as the caller may see them. */
             environments: string[];
             /**
@@ -4466,6 +4549,8 @@ export interface components {
         };
         /** @description The response of Rollback. */
         RollbackSecretResponse: {
+            /** @description What it has changed; absent if it only waits for approval. */
+            description?: components["schemas"]["EffectDescription"];
             /** @description The environments that get this version, as far as the caller may see them. */
             environments: string[];
             /**
@@ -4716,6 +4801,8 @@ export interface components {
         };
         /** @description The response of Rotate. */
         RotateSecretResponse: {
+            /** @description What it has changed; absent if it only waits for approval. */
+            description?: components["schemas"]["EffectDescription"];
             /** @description The environments that get this version, as far as the caller may see them. */
             environments: string[];
             /**
@@ -6204,6 +6291,8 @@ export interface components {
         };
         /** @description The response of Undelete. */
         UndeleteSecretResponse: {
+            /** @description What it has changed; absent if it only waits for approval. */
+            description?: components["schemas"]["EffectDescription"];
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -6282,7 +6371,7 @@ export interface components {
             layer?: components["schemas"]["ConfigLayer"];
             /** @description The JSON pointer. */
             path: string;
-            /** @description The same as a sentence, for example "flag pay stays on in prod-eu: environment/prod-eu overrides it". */
+            /** @description The same as a sentence, for example "flag pay stays enabled in prod-eu: environment/prod-eu overrides it". */
             text: string;
         };
         /** @description The request of Unseal. */

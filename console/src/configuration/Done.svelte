@@ -1,10 +1,11 @@
 <!-- The result of a change that was applied or proposed. -->
 <script module lang="ts">
-  import type { Running, Unreached as UnreachedValue } from '../api/configuration';
+  import type { Description, Running, Unreached as UnreachedValue } from '../api/configuration';
   import type { Asked } from './AskFor.svelte';
 
   export interface Result {
     text: string;
+    description: Description | undefined;
     /** The address of the change. */
     address: string;
     /** For example, new values that look like credentials. */
@@ -25,29 +26,45 @@
 <script lang="ts">
   import State from '../parts/State.svelte';
   import AskFor from './AskFor.svelte';
+  import Sentences from './Sentences.svelte';
   import Spread from './Spread.svelte';
   import Unreached from './Unreached.svelte';
 
   const { result, onfollow }: { result: Result; onfollow?: (value: UnreachedValue) => void } = $props();
 </script>
 
-<!-- The button with the focus has disappeared. -->
-<div class="form" role="status" tabindex="-1" {@attach (result) => result.focus()}>
-  <p><State tone={result.unreached?.length ? 'warning' : 'good'}>{result.text}</State> <a href={result.address}>Show it</a></p>
-  <Unreached of={result.unreached ?? []} {onfollow} />
-  {#each result.warnings as warning (warning)}<p class="data"><State tone="warning">{warning}</State></p>{/each}
-</div>
-{#if result.asked}<AskFor {...result.asked} />{/if}
-{#if result.used}<Spread documents={result.used} />{/if}
-{#if result.undo}
-  <div class="row">
-    <a class="button" href={result.undo}>Undo…</a>
-    {#if result.promote}<a class="button" href={result.promote}>Promote…</a>{/if}
+<div class="done">
+  <div class="lines">
+    <!-- The button with the focus has disappeared. -->
+    <div class="lines" role="status" tabindex="-1" {@attach (status) => status.focus()}>
+      <p><State tone={result.unreached?.length ? 'warning' : 'good'}><strong>{result.text}</strong></State> <a href={result.address}>Show it</a></p>
+      <Sentences of={result.description} limit={2} />
+      <Unreached of={result.unreached ?? []} {onfollow} />
+      {#each result.warnings as warning (warning)}<p class="data"><State tone="warning">{warning}</State></p>{/each}
+    </div>
+    {#if result.asked}<AskFor {...result.asked} />{/if}
+    {#if result.used}<Spread documents={result.used} />{/if}
   </div>
-{/if}
+  {#if result.undo}
+    <div class="row">
+      <a class="button" href={result.undo}>Undo…</a>
+      {#if result.promote}<a class="button" href={result.promote}>Promote…</a>{/if}
+    </div>
+  {/if}
+</div>
 
 <style>
-  .form {
+  .done {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: start;
+    justify-content: space-between;
+    gap: 8px 16px;
+  }
+
+  .lines {
+    display: grid;
+    gap: 4px;
     outline: none;
   }
 </style>

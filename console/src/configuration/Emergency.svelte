@@ -1,17 +1,16 @@
 <!-- Who can apply a change without the approvals, for those who cannot; and how administrators permit it. -->
 <script lang="ts">
-  import { ALL, type Layer } from '../api/configuration';
   import { Holders, scopeOf } from '../api/holders.svelte';
   import { May } from '../api/may.svelte';
   import Names from '../parts/Names.svelte';
   import { router } from '../router.svelte';
 
-  const { layer }: { layer: Layer } = $props();
+  /** What is changed, as a path of grants. */
+  const { path }: { path: string } = $props();
 
   /** The built-in role for people on call. */
   const ROLE = 'meridian:on-call';
 
-  const path = $derived(`${layer.place}/${layer.application || ALL}/${layer.document}`);
   const holders = new Holders(() => ({ verbs: ['write', 'bypass'], scope: scopeOf(path) }));
   const able = $derived(holders.with('write', 'bypass'));
   const may = new May(() => ({ manage: { verb: 'policy.write' } }));

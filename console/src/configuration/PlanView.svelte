@@ -1,4 +1,4 @@
-<!-- The plan of a change: affected instances, violations, missing approvals, and the changed values. -->
+<!-- The plan of a change: its sentences, violations and missing approvals, and the changed paths as details. -->
 <script lang="ts">
   import { objectionsOf } from '../api/approval';
   import { type Difference, type Item, nameOf, type Plan, type Unreached as UnreachedValue } from '../api/configuration';
@@ -8,9 +8,10 @@
   import { count, plural, sentence } from '../parts/format';
   import State from '../parts/State.svelte';
   import { router } from '../router.svelte';
-  import { FILE, fileLinesOf, groupEffects, needsOf, reach } from './effects';
+  import { FILE, fileLinesOf, groupEffects, isFullyDescribed, missingText, needsOf } from './effects';
   import Needs from './Needs.svelte';
   import Reached from './Reached.svelte';
+  import Sentences from './Sentences.svelte';
   import Unreached from './Unreached.svelte';
 
   interface Props {
@@ -19,12 +20,14 @@
     hidesNeeds?: boolean;
     /** Whether nothing is left for later, because it is beside a button that approves it. */
     isWhole?: boolean;
-    /** Whether only the effect is shown, without counts, conditions and instances. */
+    /** Whether only the effect is shown, without conditions and instances. */
     isBrief?: boolean;
+    /** Whether it is in a row of a list. */
+    isRow?: boolean;
     /** Called to remove an override that keeps the change from an environment. */
     onfollow?: (value: UnreachedValue) => void;
   }
-  const { plan, hidesNeeds = false, isWhole = false, isBrief = false, onfollow }: Props = $props();
+  const { plan, hidesNeeds = false, isWhole = false, isBrief = false, isRow = false, onfollow }: Props = $props();
 
   /** Environments that are named in a heading. */
   const TARGETS_MAX = (() => (isWhole ? Infinity : 6))();
@@ -33,7 +36,12 @@
   const STEP = 20;
   let shown = $state((() => (isWhole ? Infinity : STEP))());
 
-  const reached = $derived(reach(plan));
+  const SENTENCES_SHOWN = 6;
+  /** Notes repeat `unreached` and `warnings`. */
+  const hints = $derived((plan.description?.hints ?? []).filter(({ kind }) => kind !== 'note').map(({ text }) => text));
+  /** Nobody may approve a value without seeing it, so the details are open if the sentences lack one. */
+  const needsDetails = $derived(!isFullyDescribed(plan));
+  const missing = $derived(needsOf(plan, clock.now).filter((need) => !need.isMet));
   const groups = $derived(groupEffects(plan.effects));
   const isNothing = $derived(plan.items.length === 0 && plan.effects.length === 0 && plan.violations.length === 0);
   /** Changed settings, such as environments. Changed layers are visible in their effects. */
@@ -49,24 +57,77 @@
   const hidesValues = $derived([...plan.effects, ...plan.items].some(({ differences }) => differences.some(({ before, after }) => before === '' || after === '')));
 </script>
 
+{#snippet details()}
+  {#each groups.slice(0, shown) as group (JSON.stringify([group.document, group.targets]))}
+    <section>
+      <h3 class="data">
+        {group.document}
+        <span class="muted">in {group.targets.slice(0, TARGETS_MAX).join(', ')}{group.targets.length > TARGETS_MAX ? ` and ${count(group.targets.length - TARGETS_MAX)} more` : ''}</span>
+      </h3>
+      {#if group.targets.length > TARGETS_MAX}
+        <details><summary>All {count(group.targets.length)}</summary><p class="data muted">{group.targets.join(', ')}</p></details>
+      {/if}
+      <Differences of={group.differences} {isWhole} />
+    </section>
+  {/each}
+
+  {#if groups.length === 0 && layers.length > 0}
+    <section>
+      <h3>No effective value changes</h3>
+      <p class="muted">{isNotation ? 'Only comments or the notation change:' : 'Other layers have precedence over the changed content:'}</p>
+      {#each layers.slice(0, shown) as item (item.what)}<p class="data">{item.what}</p><Differences of={item.differences} {isWhole} />{/each}
+    </section>
+  {/if}
+
+  {#each layers.filter((item) => groups.length > 0 && fileLinesOf(item).length > 0).slice(0, shown) as item (item.what)}
+    <section>
+      <h3 class="data">The file <span class="muted">of {item.layer ? `${nameOf(item.layer)} in ${item.layer.place}` : item.what}</span></h3>
+      <FileLines of={fileLinesOf(item)} />
+    </section>
+  {/each}
+
+  {#each settings.slice(0, shown) as item (item.what)}
+    <section>
+      <h3 class="data">{isCreated(item) ? '+ ' : ''}{item.what}</h3>
+      <Differences of={item.differences.filter((one) => !isUnset(one))} {isWhole} />
+    </section>
+  {/each}
+
+  {#if rest > 0}
+    <div><button class="button" type="button" onclick={() => (shown += 10 * STEP)}>{plural(rest, 'more entry', 'more entries')}…</button></div>
+  {/if}
+
+  {#if !isBrief}
+    {#if plan.needs.length > 0}<section><h3>Needed to apply it</h3><Needs needs={needsOf(plan, clock.now)} /></section>{/if}
+    {#if plan.instances.length > 0}
+      <details>
+        <summary>{plural(plan.instances_count, 'live instance')}</summary>
+        <ul class="lines">
+          {#each plan.instances as instance, place (place)}
+            <li class="data">{instance.who} at {instance.address || 'an unknown address'} <span class="muted">follows {nameOf(instance)} in {instance.environment || 'the defaults'}</span></li>
+          {/each}
+        </ul>
+      </details>
+    {/if}
+    {#each plan.running.filter((one) => one.instances > 0) as one (nameOf(one) + one.environment)}
+      <p class="muted data">
+        {nameOf(one)} in {one.environment || 'the defaults'}: {count(one.current)} of {plural(one.instances, 'instance')}
+        {one.instances === 1 ? 'uses' : 'use'} revision {count(one.revision)} now.
+      </p>
+    {/each}
+    {#if plan.unheard.length > 0}
+      <p class="muted">No complete answer from {plan.unheard.join(', ')}, so there may be more instances.</p>
+    {/if}
+  {/if}
+{/snippet}
+
 {#if isNothing}
   <p class="muted">This changes nothing.</p>
 {:else}
   <div class="plan" class:brief={isBrief}>
-    {#if !isBrief}
-      <dl class="reach">
-        <div><dd class="strong">{count(reached.documents)}</dd><dt>{reached.documents === 1 ? 'document' : 'documents'}</dt></div>
-        <div><dd class="strong">{count(reached.environments)}</dd><dt>{reached.environments === 1 ? 'environment' : 'environments'}</dt></div>
-        <div>
-          <dd class="strong">{plan.unheard.length > 0 ? 'at least ' : ''}{count(reached.instances)}</dd>
-          <dt>{reached.instances === 1 ? 'live instance' : 'live instances'}</dt>
-        </div>
-      </dl>
-    {/if}
-
-    <Reached {plan} />
+    <Sentences of={plan.description} limit={isWhole ? Infinity : SENTENCES_SHOWN} isLarge={!isRow} />
     <Unreached of={plan.unreached ?? []} {onfollow} />
-    {#each new Set(plan.warnings) as warning (warning)}<p class="data"><State tone="warning">{sentence(warning)}</State></p>{/each}
+    {#each new Set([...hints, ...plan.warnings]) as warning (warning)}<p class="data"><State tone="warning">{sentence(warning)}</State></p>{/each}
 
     {#if plan.violations.length > 0}
       <section>
@@ -94,53 +155,10 @@
       </section>
     {/if}
 
-    {#if plan.needs.length > 0 && !hidesNeeds && !isBrief}
-      <section>
-        <h3>Needed to apply it</h3>
-        <Needs needs={needsOf(plan, clock.now)} />
-      </section>
-    {/if}
+    {#if !isRow}<Reached {plan} />{/if}
+    {#if missing.length > 0 && !hidesNeeds && !isBrief}<p class="data"><State tone="warning">Needs {missingText(missing)}</State></p>{/if}
 
     {#if hidesValues}<p class="muted">You may not read the hidden values. The role <code>meridian:reader</code> shows them.</p>{/if}
-
-    {#each groups.slice(0, shown) as group (JSON.stringify([group.document, group.targets]))}
-      <section>
-        <h3 class="data">
-          {group.document}
-          <span class="muted">in {group.targets.slice(0, TARGETS_MAX).join(', ')}{group.targets.length > TARGETS_MAX ? ` and ${count(group.targets.length - TARGETS_MAX)} more` : ''}</span>
-        </h3>
-        {#if group.targets.length > TARGETS_MAX}
-          <details><summary>All {count(group.targets.length)}</summary><p class="data muted">{group.targets.join(', ')}</p></details>
-        {/if}
-        <Differences of={group.differences} {isWhole} />
-      </section>
-    {/each}
-
-    {#if groups.length === 0 && layers.length > 0}
-      <section>
-        <h3>No effective value changes</h3>
-        <p class="muted">{isNotation ? 'Only comments or the notation change:' : 'Other layers have precedence over the changed content:'}</p>
-        {#each layers.slice(0, shown) as item (item.what)}<p class="data">{item.what}</p><Differences of={item.differences} {isWhole} />{/each}
-      </section>
-    {/if}
-
-    {#each layers.filter((item) => groups.length > 0 && fileLinesOf(item).length > 0).slice(0, shown) as item (item.what)}
-      <section>
-        <h3 class="data">The file <span class="muted">of {item.layer ? `${nameOf(item.layer)} in ${item.layer.place}` : item.what}</span></h3>
-        <FileLines of={fileLinesOf(item)} />
-      </section>
-    {/each}
-
-    {#each settings.slice(0, shown) as item (item.what)}
-      <section>
-        <h3 class="data">{isCreated(item) ? '+ ' : ''}{item.what}</h3>
-        <Differences of={item.differences.filter((one) => !isUnset(one))} {isWhole} />
-      </section>
-    {/each}
-
-    {#if rest > 0}
-      <div><button class="button" type="button" onclick={() => (shown += 10 * STEP)}>{plural(rest, 'more entry', 'more entries')}…</button></div>
-    {/if}
 
     {#if plan.reassigned.length > 0}
       <section>
@@ -167,28 +185,15 @@
 
     {#if plan.effects_hidden > 0}
       <p class="muted">{plural(plan.effects_hidden, 'more document')} that you may not see.</p>
+    {:else if plan.description?.hidden}
+      <p class="muted">It also changes something that you may not see.</p>
     {/if}
 
-    {#if !isBrief}
-      {#if plan.instances.length > 0}
-        <details>
-          <summary>{plural(plan.instances_count, 'live instance')}</summary>
-          <ul class="lines">
-            {#each plan.instances as instance, place (place)}
-              <li class="data">{instance.who} at {instance.address || 'an unknown address'} <span class="muted">follows {nameOf(instance)} in {instance.environment || 'the defaults'}</span></li>
-            {/each}
-          </ul>
-        </details>
-      {/if}
-      {#each plan.running.filter((one) => one.instances > 0) as one (nameOf(one) + one.environment)}
-        <p class="muted data">
-          {nameOf(one)} in {one.environment || 'the defaults'}: {count(one.current)} of {plural(one.instances, 'instance')}
-          {one.instances === 1 ? 'uses' : 'use'} revision {count(one.revision)} now.
-        </p>
-      {/each}
-      {#if plan.unheard.length > 0}
-        <p class="muted">No complete answer from {plan.unheard.join(', ')}, so there may be more instances.</p>
-      {/if}
+    {#if needsDetails || !isRow}
+      <details class="folded" open={needsDetails}>
+        <summary>Details</summary>
+        <div class="plan">{@render details()}</div>
+      </details>
     {/if}
   </div>
 {/if}
@@ -196,7 +201,7 @@
 <style>
   .plan {
     display: grid;
-    gap: 20px;
+    gap: 12px;
   }
 
   .brief {
@@ -206,27 +211,6 @@
   section {
     display: grid;
     gap: 8px;
-  }
-
-  .reach {
-    display: flex;
-    flex-wrap: wrap;
-    gap: 8px 24px;
-  }
-
-  .reach div {
-    display: flex;
-    align-items: baseline;
-    gap: 6px;
-  }
-
-  .reach dd {
-    font-size: 20px;
-    font-variant-numeric: tabular-nums;
-  }
-
-  .reach dt {
-    color: var(--muted);
   }
 
   .lines {

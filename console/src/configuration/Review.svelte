@@ -1,14 +1,20 @@
 <!-- Reviews edits before they are written: their plan, a reason, and applying or proposing them. -->
 <script lang="ts">
+  import { onMount } from 'svelte';
+
   import { type Edit, nextStage, type Plan, plan, type Unreached as UnreachedValue, WHEN_APPROVED } from '../api/configuration';
+  import type { Api } from '../api/description';
   import { chosenEnvironment } from '../api/environment.svelte';
   import { RawJson, write } from '../api/json';
-  import { MayChange } from '../api/may.svelte';
+  import { changePath, MayChange } from '../api/may.svelte';
   import { post, Problem, URGENT } from '../api/request';
   import { Resource } from '../api/resource.svelte';
+  import Buttons from '../parts/Buttons.svelte';
   import { clock } from '../parts/clock.svelte';
   import { Fields } from '../parts/fields.svelte';
+  import { bringIntoView } from '../parts/focus';
   import { localTime, time } from '../parts/format';
+  import Icon from '../parts/Icon.svelte';
   import Loaded from '../parts/Loaded.svelte';
   import ProblemNote from '../parts/ProblemNote.svelte';
   import { Settled } from '../parts/settled.svelte';
@@ -18,9 +24,9 @@
   import Done, { type Result } from './Done.svelte';
   import { missingText, needsApproval, needsOf } from './effects';
   import Emergency from './Emergency.svelte';
+  import { outcome } from './outcome.svelte';
   import { environmentsOf, titleOfChange } from './pending';
   import PlanView from './PlanView.svelte';
-  import Unreached from './Unreached.svelte';
 
   interface Props {
     edits: Edit[];
@@ -30,18 +36,16 @@
     name: string;
     /** The suggested reason. */
     suggestion?: string;
-    /** What the button of an emergency does, for example "Switch off now". The form is then above the effect, and the reason has the focus. */
+    /** What the button of an emergency does, for example "Disable now". The reason then has the focus. */
     emergency?: string | undefined;
-    /** Whether the buttons are above the effect, for changes that the user knows already and that are long. */
-    isLong?: boolean;
     /** Called with each plan, or with the reason why there is none. */
     onplan?: (plan: Plan | undefined, problem: Problem | undefined) => void;
-    /** Called by the button "Cancel", or "Close" after the change. Without it, there is no such button. */
+    /** Closes the dialog: by "Cancel", and after the change, whose result then appears on the page. Without it, the result appears here. */
     oncancel?: () => void;
     /** Called after the change was applied or proposed. */
     ondone?: (result: Result) => void;
   }
-  const { edits: own, isOutdated, name, suggestion = '', emergency, isLong = false, onplan, oncancel, ondone }: Props = $props();
+  const { edits: own, isOutdated, name, suggestion = '', emergency, onplan, oncancel, ondone }: Props = $props();
   const chosen = chosenEnvironment();
   const headers = $derived(emergency ? URGENT : {});
 
@@ -53,13 +57,23 @@
   const removals = $derived(followed.flatMap(({ layer, path }): Edit[] => (layer ? [{ set_path: { layer, path, value: new RawJson('null') } }, { unset_path: { layer, path } }] : [])));
   const edits = $derived(isRest ? removals : own.length > 0 ? [...own, ...removals] : []);
 
-  const written = $derived(write(edits));
+  // Every value of a secret has the same effect, so the real one is sent only once.
+  const written = $derived(write(edits.map((edit) => ('set_secret' in edit ? { set_secret: { ...edit.set_secret, value: '' } } : edit))));
   const settled = new Settled(() => written, (() => (isOutdated === undefined ? undefined : 0))());
   const form = new Fields((() => `review ${name}`)(), { reason: '', ticket: '', time: '', isAutomatic: false });
   const fields = $derived(form.values);
   let isBusy = $state(false);
   let problem = $state.raw<Problem>();
   let done = $state.raw<Result>();
+
+  /** A draft must not hide that it schedules the change. */
+  const hasOptions = !!(form.values.ticket || form.values.time);
+  /** A late answer must not close the dialog after this one. */
+  let isShown = true;
+  onMount(() => {
+    outcome.clear();
+    return () => (isShown = false);
+  });
 
   const planned = new Resource(() => {
     const asked = new RawJson(settled.value);
@@ -74,7 +88,7 @@
   );
 
   const may = new MayChange(() => edits);
-  const firstLayer = $derived(current?.items.find((item) => item.layer)?.layer);
+  const changed = $derived(changePath(current?.items ?? []));
   const missing = $derived(current ? needsOf(current, clock.now).filter((need) => !need.isMet) : []);
   const isProposal = $derived(missing.length > 0 || may.isForbidden('apply'));
   /** Whether the user can apply the change although approvals are missing. */
@@ -84,10 +98,11 @@
   const isBypass = $derived(canBypass && (wantsBypass || !!emergency));
 
   /** The form appears after the dialog has opened. */
-  const focus = (field: HTMLInputElement) => void (emergency && field.focus());
+  const focus = (field: HTMLInputElement) => void ((emergency || wantsBypass) && field.focus());
 
   /** When the leader applies the change, in milliseconds since 1970; zero is now. */
   const dueMs = $derived(fields.time ? new Date(fields.time).getTime() : 0);
+  const canSchedule = $derived(!isBypass && !emergency && may.is('apply'));
   const isScheduled = $derived(dueMs > 0 && !isBypass);
 
   /** A scheduled change is applied by itself anyway. */
@@ -110,9 +125,9 @@
 
   /** What others must approve, if an approval is missing. */
   function askedFor(id: string): Asked | undefined {
-    if (!current || !firstLayer || !missing.some(({ text }) => text.includes('approval'))) return undefined;
-    const title = titleOfChange({ id, reason: fields.reason.trim() || suggestion, items: current.items });
-    return { title, address: router.to('changes', { waiting: id }), layer: firstLayer };
+    if (!current || !changed || !missing.some(({ text }) => text.includes('approval'))) return undefined;
+    const title = titleOfChange({ id, reason: fields.reason.trim() || suggestion, description: current.description });
+    return { title, address: router.to('changes', { waiting: id }), path: changed };
   }
 
   async function submit(way: Way): Promise<void> {
@@ -131,12 +146,13 @@
       ...(isAutomatic && { not_before_unix_ms: WHEN_APPROVED }),
     };
     try {
-      const { id, warnings } = await post<{ id: string; warnings: string[] }>(path, change, { isRepeatable: way !== 'propose', headers });
-      done =
+      const { id, warnings, description } = await post<Api['CommitChangeResponse' | 'ProposeChangeResponse']>(path, change, { isRepeatable: way !== 'propose', headers });
+      const result: Result =
         way === 'propose'
-          ? { text: proposedText(), address: router.to('changes', { waiting: id }), warnings, asked: askedFor(id) }
+          ? { text: proposedText(), description, address: router.to('changes', { waiting: id }), warnings, asked: askedFor(id) }
           : {
               text: unreached?.length ? 'The change is in force, but not everywhere.' : 'The change is in force.',
+              description,
               unreached,
               address: router.to('changes', { applied: id }),
               warnings,
@@ -145,7 +161,13 @@
               promote: hasNextStage ? router.to('changes', { applied: id, do: 'promote' }) : undefined,
             };
       form.close();
-      ondone?.(done);
+      done = result;
+      ondone?.(result);
+      // Where the change has not arrived, the user has another decision to make.
+      if (oncancel && !result.unreached?.length) {
+        if (isShown) oncancel();
+        outcome.show(result);
+      }
     } catch (error) {
       problem = Problem.from(error);
     }
@@ -153,34 +175,38 @@
   }
 </script>
 
-{#snippet effect()}
-  <Loaded of={planned}>
-    {#snippet children(data)}<PlanView plan={emergency ? { ...data, unreached: [] } : data} hidesNeeds={isBypass} onfollow={follow} />{/snippet}
-  </Loaded>
+{#snippet cancel()}
+  {#if oncancel}<button class="button quiet" type="button" onclick={oncancel}>{done ? 'Close' : 'Cancel'}</button>{/if}
 {/snippet}
 
-{#snippet cancel()}
-  {#if oncancel}<div><button class="button" type="button" onclick={oncancel}>{done ? 'Close' : 'Cancel'}</button></div>{/if}
+{#snippet footer(action?: string)}
+  {#if oncancel}
+    <Buttons>
+      {#if action}<button class="button" type="button" disabled>{action}</button>{/if}
+      {@render cancel()}
+    </Buttons>
+  {/if}
 {/snippet}
 
 <div class="review">
   {#if done}
     <Done result={done} onfollow={follow} />
-    {@render cancel()}
+    {@render footer()}
   {:else}
-    {#if emergency}<Unreached of={current?.unreached ?? []} onfollow={follow} />{/if}
+    <Loaded of={planned}>
+      {#snippet children(data)}<PlanView plan={data} hidesNeeds={isBypass} onfollow={follow} />{/snippet}
+    </Loaded>
     {#each followed as one, place (place)}
       <p class="row data">
         Removes the override of {one.path} in {one.layer?.place.replace('environment/', '')}.
         {#if !isRest || place > 0}<button class="button quiet small" type="button" onclick={() => (followed = followed.toSpliced(place, 1))}>Keep it</button>{/if}
       </p>
     {/each}
-    {#if !emergency && !isLong}{@render effect()}{/if}
     {#if may.isForbidden('apply') && may.isForbidden('propose')}
       {#if current}<p class="muted">You may look at the effect, but not make this change.</p>{/if}
-      {@render cancel()}
+      {@render footer()}
     {:else if current && current.items.length > 0 && current.violations.length === 0}
-      <form class="form" onsubmit={(event) => (event.preventDefault(), submit(isBypass ? 'bypass' : isProposal || isScheduled ? 'propose' : 'apply'))}>
+      <form onsubmit={(event) => (event.preventDefault(), submit(isBypass ? 'bypass' : isProposal || isScheduled ? 'propose' : 'apply'))}>
         {#if isBypass}
           <div role="note" class="form bypass">
             <p class="data"><State tone="warning"><strong>This applies at once, without {missingText(missing)}.</strong></State></p>
@@ -197,20 +223,26 @@
             {@attach focus}
           />
         </label>
-        <label class="field">
-          <span>Ticket</span>
-          <input class="input" bind:value={fields.ticket} placeholder="ID or address" />
-        </label>
-        {#if !isBypass && !emergency && may.is('apply')}
-          <label class="field">
-            <span>Apply at <span class="muted">(optional)</span></span>
-            <input class="input" type="datetime-local" bind:value={fields.time} min={localTime(clock.now)} />
-          </label>
-        {/if}
         {#if canBeAutomatic}<label class="row"><input type="checkbox" bind:checked={fields.isAutomatic} />Apply when approved</label>{/if}
-        <div class="row">
+        <details class="folded" open={hasOptions}>
+          <summary>{canSchedule ? 'Ticket and schedule' : 'Ticket'}</summary>
+          <div class="form">
+            <label class="field">
+              <span>Ticket</span>
+              <input class="input" bind:value={fields.ticket} placeholder="ID or address" />
+            </label>
+            {#if canSchedule}
+              <label class="field">
+                <span>Apply at</span>
+                <input class="input" type="datetime-local" bind:value={fields.time} min={localTime(clock.now)} />
+              </label>
+            {/if}
+          </div>
+        </details>
+        {#if missing.length > 0 && may.isForbidden('bypass') && changed}<Emergency path={changed} />{/if}
+        <Buttons>
           {#if isBypass}
-            <button class="button danger" disabled={!isPossible || isBusy || !fields.reason.trim()}>{emergency ?? 'Apply now'}</button>
+            <button class="button {emergency ? 'kill' : 'danger'}" disabled={!isPossible || isBusy || !fields.reason.trim()}>{#if emergency}<Icon name="power" />{/if}{emergency ?? 'Apply now'}</button>
             <button class="button" type="button" disabled={!isPossible || isBusy} onclick={() => submit('propose')}>Propose for approval</button>
             {#if !emergency}<button class="button quiet" type="button" onclick={() => (wantsBypass = false)}>Back</button>{/if}
           {:else if isScheduled}
@@ -221,28 +253,31 @@
               <button class="button" type="button" onclick={() => (wantsBypass = true)}>Apply now, without approval…</button>
             {/if}
           {:else}
-            <button class="button primary" disabled={!isPossible || isBusy}>{emergency ?? 'Apply'}</button>
+            <button class="button {emergency ? 'kill' : 'primary'}" disabled={!isPossible || isBusy}>{#if emergency}<Icon name="power" />{/if}{emergency ?? 'Apply'}</button>
             <button class="button" type="button" disabled={!isPossible || isBusy} onclick={() => submit('propose')}>
               Propose only
             </button>
           {/if}
           {@render cancel()}
-        </div>
-        {#if missing.length > 0 && may.isForbidden('bypass') && firstLayer}<Emergency layer={firstLayer} />{/if}
+        </Buttons>
       </form>
     {:else}
-      {@render cancel()}
+      {@render footer(emergency ? undefined : 'Apply')}
     {/if}
-    {#if problem}<ProblemNote {problem} />{/if}
-    {#if emergency || isLong}{@render effect()}{/if}
+    {#if problem}<div {@attach bringIntoView}><ProblemNote {problem} /></div>{/if}
   {/if}
 </div>
 
 <style>
   .review {
     display: grid;
-    gap: 20px;
+    gap: 12px;
     align-content: start;
+  }
+
+  /* The buttons stay in sight along the whole review. */
+  form {
+    display: contents;
   }
 
   .bypass {

@@ -1,15 +1,17 @@
 <!-- The waiting changes of a document, or of a part of it. -->
 <script lang="ts">
+  import { membersOf, type Statement } from '../api/configuration';
   import { Resource } from '../api/resource.svelte';
   import { clock } from '../parts/clock.svelte';
   import { personOf } from '../parts/format';
   import State from '../parts/State.svelte';
   import { router } from '../router.svelte';
-  import { needsOf } from './effects';
-  import { contentOfChange, type Pending, readPending } from './pending';
+  import { isAboutFlag, needsOf } from './effects';
+  import { headlineOf, type Pending, readPending } from './pending';
 
   interface Props {
-    application: string;
+    /** Absent for the documents of this name in all applications. */
+    application?: string | undefined;
     document: string;
     /** A JSON pointer. */
     path?: string;
@@ -24,15 +26,19 @@
     return missing.some(({ text }) => text.includes('approval')) ? 'waits for approval' : 'waits to be applied';
   }
   const isBelow = (one: string, other: string) => one === other || one.startsWith(`${other}/`);
+  const isOwn = (name: string) => application === undefined || name === application || name === '';
+  const overlaps = (other: string) => isBelow(other, path) || isBelow(path, other);
   const here = $derived(
-    (pending.data ?? []).flatMap((change) => {
-      const items = change.items
-        .filter(({ layer }) => layer?.document === document && (layer.application === application || layer.application === ''))
-        .map((item) => ({ ...item, differences: item.differences.filter((one) => isBelow(one.path, path) || isBelow(path, one.path)) }))
-        .filter((item) => item.differences.length > 0 || path === '');
-      return items.length > 0 ? [{ ...change, items }] : [];
-    }),
+    (pending.data ?? []).filter(({ items }) =>
+      items.some(({ layer, differences }) => layer?.document === document && isOwn(layer.application) && (path === '' || differences.some((one) => overlaps(one.path)))),
+    ),
   );
+  function isHere(one: Statement): boolean {
+    if (!isOwn(one.application)) return false;
+    return isAboutFlag(one) ? document === 'flags' && (membersOf(path)[1] ?? one.name) === one.name : one.name === document && overlaps(one.part);
+  }
+  /** A change can also be about other things, so the sentences about this part come first. */
+  const headline = ({ id, description }: Pending) => headlineOf(description?.statements.toSorted((a, b) => Number(isHere(b)) - Number(isHere(a)))) || id;
 </script>
 
 {#if here.length > 0}
@@ -40,7 +46,7 @@
     {#each here.slice(0, SHOWN) as change (change.id)}
       <li class="data">
         <State tone="warning">{stateOf(change)}</State>
-        <a href={router.to('changes', { waiting: change.id })}>{contentOfChange(change.items)}</a>
+        <a href={router.to('changes', { waiting: change.id })}>{headline(change)}</a>
         <span class="muted">by <bdi>{personOf(change.author_name || change.author)}</bdi>{change.reason ? `: ${change.reason}` : ''}</span>
       </li>
     {/each}

@@ -1,6 +1,6 @@
 // The plan of a change: the effects, grouped by environments with the same differences, and the conditions.
 
-import type { Difference, Effect, Item, Plan, ReachedEnvironment } from '../api/configuration';
+import type { Difference, Effect, Item, Plan, ReachedEnvironment, Statement } from '../api/configuration';
 import { nameOf } from '../api/configuration';
 import { time } from '../parts/format';
 
@@ -35,6 +35,20 @@ export const isGuarded = ({ approvals_needed: needed, frozen }: ReachedEnvironme
 export const FILE = '(file)';
 export const fileLinesOf = ({ differences }: Item): Difference['lines'] => differences.find(({ path }) => path === FILE)?.lines ?? [];
 
+/** Whether a statement is about a flag or one of its rules. */
+export const isAboutFlag = ({ subject }: Statement): boolean => ['flag', 'rule', 'rollout'].includes(subject);
+
+/** Whether the sentences of a plan contain all new values. They leave out long ones, comments, and the content of new objects. */
+export function isFullyDescribed({ description, effects, items }: Plan): boolean {
+  const hasValue = ({ subject, action, before, after }: Statement) =>
+    subject === 'secret' || !['created', 'changed'].includes(action) || (after !== '' && after !== before && !/(…|\.\.\.)$/.test(after));
+  // The sentences about a flag name its variants, which is enough only if `on` is true and `off` is false.
+  const isUnusual = ({ path, after }: Difference) =>
+    after !== undefined && /^\/flags\/[^/]+\/(variants|users|requires)/.test(path) && !/\/variants\/(on true|off false)$/.test(`${path} ${after}`);
+  if (!description || description.omitted > 0 || items.some((item) => fileLinesOf(item).length > 0)) return false;
+  return description.statements.every(hasValue) && !effects.some(({ differences }) => differences.some(isUnusual));
+}
+
 /** A row of a list shows no more lines of an effect, and no longer ones. */
 const ROW_LINES_MAX = 10;
 const ROW_CHARS_MAX = 200;
@@ -46,14 +60,13 @@ export function isShort(plan: Plan): boolean {
   const differences = parts.flatMap((part) => part.differences);
   // Plans in a list do not say how the stored keys of a segment differ.
   if (plan.effects_hidden > 0 || differences.some(({ path }) => /^\/segments\/[^/]+\/keys$/.test(path))) return false;
-  const lines = [
+  const sentences = (plan.description?.statements ?? []).map((one) => one.text);
+  const details = [
     ...groups.map((group) => group.targets.join(', ')),
     ...differences.flatMap(({ before = '', after = '', lines: all }) => (all?.length ? all.map((line) => line.text) : [before.length > after.length ? before : after])),
-    ...new Set((plan.secrets ?? []).map((one) => JSON.stringify([one.before, one.after]))),
-    ...(plan.unreached ?? []).map((one) => one.text),
-    ...(plan.warnings ?? []),
     ...(groups.length > 0 ? plan.items.flatMap(fileLinesOf).map((line) => line.text) : []),
   ];
+  const lines = [...sentences, ...(isFullyDescribed(plan) ? [] : details), ...plan.unreached.map((one) => one.text), ...plan.warnings];
   return lines.length <= ROW_LINES_MAX && lines.every((line) => line.length <= ROW_CHARS_MAX);
 }
 
@@ -93,12 +106,9 @@ export function missingText(needs: readonly Need[]): string {
   return [...named, ...others].join('; ');
 }
 
-/** How many environments, documents and instances a change reaches. Instances report what they use, also without an open connection. */
-export function reach(plan: Plan): { documents: number; environments: number; instances: number } {
-  const documents = new Set(plan.effects.map(nameOf));
-  const environments = new Set([...plan.effects.map((effect) => effect.environment), ...(plan.environments ?? []).map((one) => one.name)].filter(Boolean));
+/** How many instances a change reaches. Instances report what they use, also without an open connection. */
+export function instancesOf(plan: Plan): number {
   const reported = new Map<string, number>();
   for (const one of plan.running) reported.set(nameOf(one), (reported.get(nameOf(one)) ?? 0) + one.instances);
-  const instances = Math.max(plan.instances_count, ...reported.values());
-  return { documents: documents.size, environments: environments.size, instances };
+  return Math.max(plan.instances_count, ...reported.values());
 }

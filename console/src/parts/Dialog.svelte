@@ -62,6 +62,13 @@
     box-shadow: 0 16px 48px rgb(0 0 0 / 24%);
   }
 
+  /* Only the content scrolls, between the title and `Buttons`. */
+  dialog[open] {
+    display: flex;
+    flex-direction: column;
+    overflow: clip;
+  }
+
   dialog.wide {
     width: min(880px, calc(100vw - 16px));
   }
@@ -71,9 +78,6 @@
   }
 
   header {
-    position: sticky;
-    z-index: 1;
-    top: 0;
     display: flex;
     align-items: center;
     justify-content: space-between;
@@ -88,5 +92,12 @@
 
   .content {
     padding: 4px 20px 20px;
+    overflow: auto;
+  }
+
+  @media (width < 640px) {
+    dialog {
+      --top: 8px;
+    }
   }
 </style>

@@ -3,10 +3,12 @@
   import type { Snippet } from 'svelte';
 
   import { Problem } from '../api/request';
+  import Buttons from './Buttons.svelte';
   import Conflict from './Conflict.svelte';
   import Copy from './Copy.svelte';
   import Dialog from './Dialog.svelte';
   import type { Form } from './fields.svelte';
+  import { bringIntoView } from './focus';
   import ProblemNote from './ProblemNote.svelte';
 
   interface Props {
@@ -81,11 +83,11 @@
         </div>
       {/if}
       {#if obstacle}<p role="alert">{obstacle}</p>{/if}
-      {#if problem}<ProblemNote {problem} />{/if}
-      <div class="row">
+      {#if problem}<div {@attach bringIntoView}><ProblemNote {problem} /></div>{/if}
+      <Buttons>
         <button class="button {isDangerous ? 'danger' : 'primary'}" disabled={!isPossible} aria-disabled={isBusy}>{action}</button>
         <button class="button" type="button" onclick={cancel}>Cancel</button>
-      </div>
+      </Buttons>
     </div>
   </form>
 </Dialog>

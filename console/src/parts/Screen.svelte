@@ -91,7 +91,7 @@
     display: flex;
     align-items: center;
     gap: 8px;
-    min-height: 36px;
+    min-height: var(--command-height);
     padding: 4px var(--gutter);
     border-top: 1px solid var(--line);
     background: var(--panel);
@@ -107,6 +107,16 @@
     overflow: hidden;
     text-overflow: ellipsis;
     white-space: nowrap;
+  }
+
+  /* The main action stays in sight. */
+  @media (width >= 640px) and (height >= 600px) {
+    header:has(:global(.primary)) {
+      position: sticky;
+      z-index: 2;
+      top: 0;
+      background: var(--panel);
+    }
   }
 
   /* Phones have no room for a command that is always in sight. */

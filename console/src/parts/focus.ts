@@ -26,6 +26,9 @@ export function enter(waiting: HTMLElement, content: HTMLElement): () => void {
   return () => observer.disconnect();
 }
 
+/** Scrolls to the answer to a button, which can be far from the end of its form. */
+export const bringIntoView = (element: HTMLElement): void => void element.scrollIntoView({ block: 'nearest' });
+
 /** Whether a key submits a field: Enter, and with `Ctrl` also where Enter begins a new line. */
 export function isEnter(event: KeyboardEvent): event is KeyboardEvent & { target: HTMLElement } {
   const { key, ctrlKey, metaKey, isComposing, target } = event;
@@ -39,7 +42,7 @@ export async function leave(before: Element | null): Promise<void> {
   await tick();
   if (document.querySelector('dialog[open]')) return;
   // The result of the dialog has taken the focus.
-  if (document.activeElement?.matches('main [role=status]')) return;
+  if (document.activeElement?.matches('[role=status]')) return;
   const isThere = before instanceof HTMLElement && before.isConnected && before !== document.body;
   (isThere ? before : document.querySelector<HTMLElement>('main h1'))?.focus();
 }

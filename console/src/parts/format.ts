@@ -21,7 +21,7 @@ export function plural(value: number, noun: string, nouns = `${noun}s`): string 
 }
 
 /** A message of the server as a sentence. It can begin with a name, which must stay as it is. */
-export const sentence = (text: string): string => `${text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase())}.`;
+export const sentence = (text: string): string => `${text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase())}${text.endsWith('?') ? '' : '.'}`;
 
 /** A user as people write it. Other actors, such as tokens, keep their kind. */
 export const personOf = (actor: string): string => actor.replace(/^user:/, '');
@@ -70,6 +70,10 @@ export function duration(seconds: number): string {
 
 const day = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium' });
 export const date = (unixMs: number): string => day.format(unixMs);
+
+const minute = new Intl.DateTimeFormat('en-GB', { timeStyle: 'short' });
+/** `14:05`. */
+export const clockTime = (unixMs: number): string => minute.format(unixMs);
 
 export function time(unixMs: number): string {
   return absolute.format(unixMs);

@@ -14,6 +14,7 @@
   import Find from './Find.svelte';
   import HiddenEnvironment from './HiddenEnvironment.svelte';
   import KeyHelp from './KeyHelp.svelte';
+  import LastChange from './LastChange.svelte';
   import Navigation from './Navigation.svelte';
   import SectionBar from './SectionBar.svelte';
   import SignIn from './SignIn.svelte';
@@ -114,6 +115,7 @@
     <div class="panel">
       <Bar />
       <SectionBar />
+      <LastChange />
       <main bind:this={main} tabindex="-1" aria-busy={pending.is}>
         {#if !entry}
           <div class="missing">
@@ -176,6 +178,8 @@
     flex: 1;
     min-height: 0;
     overflow: auto;
+    /* The title and the buttons of a screen must not cover the focus. */
+    scroll-padding: 64px 0 88px;
     outline: none;
   }
 

@@ -93,7 +93,7 @@
 
   <div id="navigation" class:isOpen>
     <button class="find" type="button" onclick={onfind}>
-      <Icon name="search" /><span>Find</span><kbd>Ctrl K</kbd>
+      <Icon name="search" /><span>Find</span><kbd class="keyboard">Ctrl K</kbd>
     </button>
 
     <nav aria-label="Screens">

@@ -9,7 +9,7 @@ import { readPending, titleOfChange } from '../configuration/pending';
 import { ago, authorOf, personOf } from '../parts/format';
 import type { Entry, Group } from '../parts/Picker.svelte';
 import { router } from '../router.svelte';
-import { type Flag, isOff, isSwitched, readSwitcher, summary } from '../screens/flags/flag';
+import { type Flag, isDisabled, isSwitched, readSwitcher, summary } from '../screens/flags/flag';
 
 /** Users with the longest word in their names, of which those with all words are shown. */
 const PEOPLE_MAX = 1_000;
@@ -60,15 +60,15 @@ async function readSwitches(words: readonly string[], environments: readonly str
   const { flags } = await read(others.filter((word) => word !== typed).join(' '), signal, environment);
   const entries = flags.filter((one) => one.definition).map(async ({ application, flag: name, definition }, place): Promise<Entry> => {
     const flag = JSON.parse(definition) as Flag;
-    const isOn = !says(ACTIONS.off) && (says(ACTIONS.on) || isOff(flag));
-    // No environment can switch on what is switched off everywhere.
-    const everywhere = says(ACTIONS.everywhere) || (isOn && flag.killed === true);
-    const [state, where] = [isOn ? 'on' : 'off', everywhere ? 'everywhere' : `in ${environment || 'the defaults'}`];
+    const enables = !says(ACTIONS.off) && (says(ACTIONS.on) || isDisabled(flag));
+    // No environment can enable what is disabled everywhere.
+    const everywhere = says(ACTIONS.everywhere) || (enables && flag.killed === true);
+    const [state, where] = [enables ? 'on' : 'off', everywhere ? 'everywhere' : `in ${environment || 'the defaults'}`];
     const address = router.to('flags', { app: application, flag: name, env: environment, do: everywhere ? `${state}-everywhere` : state });
-    if (!isSwitched(flag, isOn, everywhere)) return { title: `Switch ${name} ${state} ${where}`, detail: application, icon: 'flags', address };
-    const [stamp] = isOn || place >= SHOWN ? [] : await permitted(readSwitcher(application, environment, name, flag, signal).then((one) => [one]));
+    if (!isSwitched(flag, enables, everywhere)) return { title: `${enables ? 'Enable' : 'Disable'} ${name} ${where}`, detail: application, icon: 'flags', address };
+    const [stamp] = enables || place >= SHOWN ? [] : await permitted(readSwitcher(application, environment, name, flag, signal).then((one) => [one]));
     const who = stamp ? `, by ${authorOf(stamp)}, ${ago(stamp.unix_ms, Date.now())}` : '';
-    return { title: `${name} is ${isOn && everywhere ? 'not switched off' : `already ${state}`} ${where}${who}`, detail: application, icon: 'flags', address };
+    return { title: `${name} is ${enables && everywhere ? 'not disabled' : `already ${enables ? 'enabled' : 'disabled'}`} ${where}${who}`, detail: application, icon: 'flags', address };
   });
   return Promise.all(entries);
 }

@@ -96,8 +96,8 @@ export class Tasks {
     return (this.#firing.data ?? []).filter((one) => !isControl(one));
   }
 
-  /** The number of compliance controls that fail. */
+  /** The number of compliance controls that fail. Each has one alert. */
   get failingControls(): number {
-    return (this.#firing.data ?? []).filter(({ name }) => name === 'ControlFails').flatMap(({ labels }) => labels.control?.split(',') ?? []).length;
+    return (this.#firing.data ?? []).filter(({ name }) => name === 'ControlFails').length;
   }
 }

@@ -3,7 +3,7 @@
   - navigation "Changes":
     - link "Waiting":
       - /url: "#/changes?env=prod"
-    - link "Applied":
+    - link "Timeline":
       - /url: "#/changes?env=prod&view=applied"
     - link "Labels":
       - /url: "#/changes?env=prod&view=labels"

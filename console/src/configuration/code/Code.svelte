@@ -2,7 +2,7 @@
 <script lang="ts">
   import { connection } from '../../api/connection.svelte';
   import { PREFIX } from '../../hub/base';
-  import { command, program } from '../../parts/command';
+  import { command, option, program } from '../../parts/command';
   import Copy from '../../parts/Copy.svelte';
   import { DEFAULT_TENANT, router } from '../../router.svelte';
   import { LANGUAGES, programOf, type Subject } from './snippets';
@@ -21,8 +21,7 @@
       ...(connection.access.state === 'open' ? [] : ['export MERIDIAN_TOKEN=…']),
     ].join('\n'),
   );
-  const roles = $derived(['reader', 'flag-client'].flatMap((role) => ['--role', `meridian:${role}/${application}`]));
-  const token = $derived(command('access', 'token', 'issue', `program:${application}`, ...roles, '--config', '--path', environment ? `environment/${environment}` : 'defaults', '--ttl', '30d'));
+  const token = $derived(command('access', 'token', 'issue', '--app', application, ...option('env', environment)));
 
   function choose(chosen: string): void {
     name = chosen;
@@ -30,21 +29,25 @@
   }
 </script>
 
-{#snippet step(title: string, text: string, what: string)}
+{#snippet step(title: string, text: string, what: string, note?: string)}
   <div class="step">
     <div class="row"><h3>{title}</h3><Copy {text} {what} /></div>
     <pre class="data" data-step={what}>{text}</pre>
+    {#if note}<p class="muted data">{note}</p>{/if}
   </div>
 {/snippet}
 
 <div class="form">
   <div class="row" role="group" aria-label="Language">
     {#each LANGUAGES as one (one.name)}
-      <button class="button" class:primary={one === language} type="button" aria-pressed={one === language} onclick={() => choose(one.name)}>{one.name}</button>
+      <button class="button" type="button" aria-pressed={one === language} onclick={() => choose(one.name)}>{one.name}</button>
     {/each}
   </div>
   {@render step('Install the SDK from a clone of Meridian', language.install, 'installation')}
-  {#if connection.access.state !== 'open'}{@render step('Ask an administrator for a token', token, 'command for a token')}{/if}
+  {#if connection.access.state !== 'open'}
+    {@const note = `For 30 days, it reads the values, flags and secrets of ${application} in ${environment || 'the defaults'}, and nothing else.`}
+    {@render step('Issue a token, or ask an administrator to do so', token, 'command for a token', note)}
+  {/if}
   {@render step('Say where Meridian is', variables, 'variables')}
   {@render step(`Read ${'flag' in subject ? subject.flag : subject.document} in ${environment || 'the defaults'}`, programOf(language, { application, environment }, subject), 'program')}
 </div>

@@ -21,7 +21,7 @@
     </p>
     <Loaded of={existing}>
       {#snippet children(found)}
-        <Review edits={editsOfDirectory(SHOP, found)} name="example" suggestion="Load the example of a shop" isLong oncancel={onclose} />
+        <Review edits={editsOfDirectory(SHOP, found)} name="example" suggestion="Load the example of a shop" oncancel={onclose} />
       {/snippet}
     </Loaded>
   </div>

@@ -4,7 +4,8 @@
 </script>
 
 <div class="row">
-  <button class="button primary" type="button" onclick={() => router.change({ do: 'example' })}>Load the example…</button>
+  <a class="button primary" href={router.to('documents', { do: 'new' })}>Add the first value…</a>
+  <button class="button" type="button" onclick={() => router.change({ do: 'example' })}>Load the example…</button>
   <button class="button" type="button" onclick={() => router.change({ do: 'application' })}>Create an application…</button>
   <button class="button" type="button" onclick={() => router.change({ do: 'import' })}>Import files…</button>
 </div>

@@ -12,18 +12,18 @@
   const applications = new Resource(() => readApplications, ['config']);
   const form = new Fields('application', { name: '', description: '' });
   const fields = $derived(form.values);
-  let isDone = $state(false);
-  const exists = $derived(!isDone && !!fields.name && !!applications.data && !isNew(fields.name, applications.data));
+  let isCreated = false;
+  const exists = $derived(!!fields.name && !!applications.data && !isNew(fields.name, applications.data));
   const edits = $derived<Edit[]>(fields.name && !exists ? [{ set_application: { name: fields.name, state: { description: fields.description }, base: 0 } }] : []);
 
   /** The page of the new application leads to its first value. */
   function close(): void {
     onclose();
-    if (isDone && !isNew(fields.name, applications.data)) router.open(router.to('applications', { app: fields.name }));
+    if (isCreated) router.open(router.to('applications', { app: fields.name }));
   }
 </script>
 
-<ChangeDialog title="New application" {edits} {form} name="application" suggestion="Create {fields.name}" onclose={close} ondone={() => (isDone = true)}>
+<ChangeDialog title="New application" {edits} {form} name="application" suggestion="Create {fields.name}" onclose={close} ondone={(result) => (isCreated = !!result.undo)}>
   <label class="field">
     <span>Name</span>
     <!-- svelte-ignore a11y_autofocus (the user opened the dialog to type a name) -->

@@ -27,7 +27,7 @@
 
 <p class="tools row">
   <Filter name="filter" label="Filter groups and certificates" others={{ after: undefined }} />
-  {#if may.is('rules')}<a class="button" href={router.with({ do: 'assign' })}>Assign a role…</a>{/if}
+  {#if may.is('rules')}<a class="button primary" href={router.with({ do: 'assign' })}>Assign a role…</a>{/if}
 </p>
 <List of={bindings} entries={bindings.data?.entries} key={subjectName} filter={filter.value}>
   {#snippet empty()}

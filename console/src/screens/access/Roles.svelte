@@ -27,7 +27,7 @@
 
 <p class="tools row">
   <Filter name="filter" label="Filter roles" others={{ after: undefined }} />
-  {#if may.is('rules')}<a class="button" href={router.with({ do: 'role' })}>New role…</a>{/if}
+  {#if may.is('rules')}<a class="button primary" href={router.with({ do: 'role' })}>New role…</a>{/if}
 </p>
 <Loaded of={roles}>
   {#snippet children(page)}

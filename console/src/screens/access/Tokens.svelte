@@ -28,7 +28,7 @@
 
 <p class="tools row">
   <Filter name="filter" label="Filter tokens by holder" others={{ after: undefined }} />
-  {#if may.is('credentials')}<a class="button" href={router.with({ do: 'token' })}>New token…</a>{/if}
+  {#if may.is('credentials')}<a class="button primary" href={router.with({ do: 'token' })}>New token…</a>{/if}
 </p>
 <List of={tokens} entries={tokens.data?.entries} key={(token) => token.id} filter={filter.value}>
   {#snippet empty()}

@@ -25,7 +25,7 @@
 
 <p class="tools row">
   <Filter name="filter" label="Filter users" others={{ after: undefined }} />
-  {#if may.is('credentials')}<a class="button" href={router.with({ do: 'user' })}>New user…</a>{/if}
+  {#if may.is('credentials')}<a class="button primary" href={router.with({ do: 'user' })}>New user…</a>{/if}
 </p>
 <List of={users} entries={users.data?.entries} key={(user) => user.name} filter={filter.value}>
   {#snippet empty()}

@@ -1,6 +1,6 @@
 <!-- What runs and what happens in an application: instances, changes, and the features that it has set up. -->
 <script lang="ts">
-  import { readHistory } from '../../api/configuration';
+  import { readTimeline } from '../../api/configuration';
   import type { Api } from '../../api/description';
   import { below, May } from '../../api/may.svelte';
   import { get } from '../../api/request';
@@ -31,7 +31,7 @@
   repeat(instances, POLL_MS);
   const levels = new Resource(() => (asks ? readLevels : undefined));
   const forecasts = new Resource(() => (asks ? readForecasts : undefined));
-  const history = new Resource(() => (asksChanges ? (signal) => readHistory({ application: name, limit: CHANGES_SHOWN }, signal) : undefined), ['config']);
+  const history = new Resource(() => (asksChanges ? (signal) => readTimeline({ application: name }, CHANGES_SHOWN, signal) : undefined), ['config', 'secrets']);
   const pending = new Resource(() => (asksChanges ? readPending : undefined), ['changes', 'config']);
 
   const running = $derived(instances.data?.instances ?? []);
@@ -73,11 +73,11 @@
   </Part>
 {/if}
 
-{#if history.data && history.data.length + waiting.length > 0}
+{#if history.data && history.data.changes.length + waiting.length > 0}
   <Part title="Changes" all={{ text: 'All changes', address: router.to('changes', { view: 'applied', find: `${name}/`, all: 'yes' }) }}>
     {#each waiting as one (one.id)}
       <p class="data"><State tone="warning">waits</State> <a href={router.to('changes', { waiting: one.id })}>{titleOfChange(one)}</a></p>
     {/each}
-    <Timeline changes={history.data} />
+    <Timeline changes={history.data.changes} />
   </Part>
 {/if}

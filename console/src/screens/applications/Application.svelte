@@ -1,17 +1,19 @@
 <!-- Everything of one application in the environment of the page, and how a program reads it. -->
 <script lang="ts">
   import { type Application, readLayers } from '../../api/configuration';
+  import { chosenEnvironment } from '../../api/environment.svelte';
   import { below, editing, May, on } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
   import Code from '../../configuration/code/Code.svelte';
   import type { Subject } from '../../configuration/code/snippets';
   import { command } from '../../parts/command';
   import Empty from '../../parts/Empty.svelte';
+  import Icon from '../../parts/Icon.svelte';
   import Loaded from '../../parts/Loaded.svelte';
   import Screen from '../../parts/Screen.svelte';
   import Tabs from '../../parts/Tabs.svelte';
   import { router } from '../../router.svelte';
-  import NewDocument from '../documents/NewDocument.svelte';
+  import AddValue from '../documents/AddValue.svelte';
   import { readDefinitions } from '../flags/flag';
   import Activity from './Activity.svelte';
   import Contents from './Contents.svelte';
@@ -36,9 +38,11 @@
     return asksFlags ? (signal) => readDefinitions(name, wanted, signal) : undefined;
   }, ['config']);
 
+  const chosen = chosenEnvironment();
+  const isElsewhere = (other: string) => other.startsWith('environment/') && !chosen.lineage.includes(other.replace('environment/', ''));
   /** What a program can read, by the value of its option. Documents of the application itself come first. */
   const subjects = $derived.by(() => {
-    const sorted = (layers.data ?? []).toSorted((a, b) => Number(!a.layer.application) - Number(!b.layer.application));
+    const sorted = (layers.data ?? []).filter(({ layer }) => !isElsewhere(layer.place)).sort((a, b) => Number(!a.layer.application) - Number(!b.layer.application));
     const documents = sorted.map(({ layer }) => layer.document).filter((document) => document !== 'flags');
     const flags = Object.entries(definitions.data?.flags ?? {});
     return new Map<string, Subject>([
@@ -55,6 +59,7 @@
     {#if exists && may.is('roles')}
       <a class="button" href={router.to('access', { view: 'bindings', do: 'assign', role: `meridian:editor/${name}` })}>Give a team access…</a>
     {/if}
+    {#if exists && may.is('write', 'propose')}<a class="button primary" href={router.with({ do: 'new' })}><Icon name="plus" />Add a value</a>{/if}
   {/snippet}
   {#snippet tools()}
     {#if application?.state?.description}<p class="muted data">{application.state.description}</p>{/if}
@@ -83,7 +88,7 @@
           <p class="muted">A program that follows its values appears under <a href={router.to('instances', { app: name })}>Instances</a>.</p>
         </div>
       {:else if isCode}
-        <Empty title="There is nothing to read yet"><p><a href={router.with({ view: undefined })}>Add a document or a flag</a> first.</p></Empty>
+        <Empty title="There is nothing to read in {environment || 'the defaults'} yet"><p><a href={router.with({ view: undefined })}>Add a value or a flag</a> first.</p></Empty>
       {:else}
         <div class="stack">
           <Contents {name} layers={layers.data ?? []} flags={definitions.data?.flags} canAdd={may.is('write', 'propose')} />
@@ -93,4 +98,4 @@
     {/snippet}
   </Loaded>
 </Screen>
-{#if router.get('do') === 'new'}<NewDocument applications={applications.data} onclose={() => router.change({ do: undefined })} />{/if}
+{#if router.get('do') === 'new'}<AddValue application={name} onclose={() => router.change({ do: undefined })} />{/if}

@@ -37,7 +37,7 @@
   <Screen title="Applications" command={command('app', 'list')}>
     {#snippet actions()}
       {#if may.is('write', 'propose')}
-        <button class="button" type="button" onclick={() => router.change({ do: 'application' })}><Icon name="plus" />New application</button>
+        <button class="button primary" type="button" onclick={() => router.change({ do: 'application' })}><Icon name="plus" />New application</button>
       {/if}
     {/snippet}
     {#snippet tools()}<Filter name="filter" label="Filter applications" />{/snippet}

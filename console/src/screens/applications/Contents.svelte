@@ -9,7 +9,7 @@
   import Table from '../../parts/Table.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { type Flag, isInactive, summary } from '../flags/flag';
+  import { type Flag, summary, toneOf } from '../flags/flag';
   import { readSecrets } from '../secrets/secret';
   import SecretTable from '../secrets/SecretTable.svelte';
   import Part from './Part.svelte';
@@ -52,9 +52,9 @@
 </script>
 
 {#if documents.length > 0 || canAdd}
-  <Part title="Documents" add={canAdd ? { text: 'New document', address: router.with({ do: 'new' }) } : undefined}>
+  <Part title="Documents">
     {#if documents.length === 0}
-      <p class="muted">A document holds values, such as limits or addresses. Add the first one, and then connect a program.</p>
+      <p class="muted">A document holds values, such as limits or addresses. Add the first value, and then connect a program.</p>
     {:else}
       <Table>
         <table>
@@ -95,7 +95,7 @@
               {@const definition = flags[flag] as Flag}
               <tr>
                 <td><a class="strong data" href={router.to('flags', { app: name, flag })}>{flag}</a></td>
-                <td class="data"><State tone={isInactive(definition) ? 'neutral' : 'good'}>{summary(definition)}</State></td>
+                <td class="data"><State tone={toneOf(definition)}>{summary(definition)}</State></td>
                 <td class="data">{definition.owner || 'nobody'}</td>
               </tr>
             {/each}

@@ -46,7 +46,7 @@
 <Screen title="Backups" command={command('backup', 'status')}>
   {#snippet actions()}
     {#if isOn && may.is('create')}
-      <button class="button" type="button" onclick={() => request('create')}>Back up now</button>
+      <button class="button primary" type="button" onclick={() => request('create')}>Back up now</button>
       <button class="button" type="button" onclick={() => request('verify')}>Verify now</button>
     {/if}
   {/snippet}

@@ -1,13 +1,15 @@
 <!-- An applied change with its values, and undoing it. -->
 <script lang="ts">
-  import { type Edit, nameOf, readApplied, readEffect, REVIEWED_ELSEWHERE } from '../../api/configuration';
+  import { type Edit, nameOf, nextStage, readApplied, readEffect, REVIEWED_ELSEWHERE } from '../../api/configuration';
+  import { chosenEnvironment } from '../../api/environment.svelte';
   import { exceptionText, readToReview } from '../../api/exceptions';
   import { below, May, onLayer } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
   import Bypassed from '../../configuration/Bypassed.svelte';
-  import { environmentsOf, titleOfChange } from '../../configuration/pending';
+  import { environmentsOf } from '../../configuration/pending';
   import PlanView from '../../configuration/PlanView.svelte';
   import Review from '../../configuration/Review.svelte';
+  import Sentences from '../../configuration/Sentences.svelte';
   import Ticket from '../../configuration/Ticket.svelte';
   import { command } from '../../parts/command';
   import Dialog from '../../parts/Dialog.svelte';
@@ -38,8 +40,11 @@
   const mayLabel = new May(() => ({ write: below('write', 'label'), propose: below('propose', 'label') }));
   const sources = $derived(environmentsOf(found?.items ?? []));
   const mayPromote = new May(() => ({ write: below('write', 'environment'), propose: below('propose', 'environment') }));
+  const environment = chosenEnvironment();
+  const hasNextStage = $derived(sources.some((name) => nextStage(environment.all ?? [], name)));
   let shown = $state(50);
-  const title = $derived(found ? titleOfChange(found) : id);
+  /** Without values: it becomes part of suggested reasons, which more people may read. */
+  const title = $derived(found?.reason || `Change ${id}`);
   const close = () => router.change({ do: undefined });
   const isReverting = $derived(router.get('do') === 'undo');
 </script>
@@ -47,13 +52,13 @@
 <Screen {title} command={command('change', 'show', id)}>
   {#snippet actions()}
     {#if sources.length > 0 && mayPromote.is('write', 'propose')}
-      <button class="button" type="button" onclick={() => router.change({ do: 'promote' })}>Promote…</button>
+      <button class="button" class:primary={hasNextStage} type="button" onclick={() => router.change({ do: 'promote' })}>Promote…</button>
     {/if}
     {#if found && mayLabel.is('write', 'propose')}
       <a class="button" href={router.to('changes', { view: 'labels', do: 'new', revision: String(found.revision) })}>Label this revision…</a>
     {/if}
     {#if found && may.is('rollback', 'propose')}
-      <button class="button" type="button" onclick={() => router.change({ do: 'undo' })}>Undo this change…</button>
+      <button class="button" class:primary={!hasNextStage && !isOpen} type="button" onclick={() => router.change({ do: 'undo' })}>Undo this change…</button>
     {/if}
   {/snippet}
 
@@ -61,6 +66,13 @@
     {#snippet children()}
       {#if found}
         <div class="stack">
+          <section aria-label="Effect">
+            <!-- The effect of an old change may no longer be known, but its description is. -->
+            {#if effect.problem}<Sentences of={found.description} isLarge />{/if}
+            <Loaded of={effect}>
+              {#snippet children(plan)}<PlanView {plan} isWhole={isOpen} isBrief />{/snippet}
+            </Loaded>
+          </section>
           <dl class="facts">
             <div><dt>Name</dt><dd class="data">{id}</dd></div>
             <div><dt>Author</dt><dd class="data">{personOf(found.author_name || found.author)}</dd></div>
@@ -79,26 +91,24 @@
             {#if found.ticket}<div><dt>Ticket</dt><dd><Ticket ticket={found.ticket} /></dd></div>{/if}
           </dl>
           <Bypassed change={found} />
-          <section class="form">
-            <h2>Effect</h2>
-            <Loaded of={effect}>
-              {#snippet children(plan)}<PlanView {plan} isWhole={isOpen} isBrief />{/snippet}
-            </Loaded>
-          </section>
           {#if isOpen && effect.data && toReview.data?.some((one) => one.id === id)}<ReviewException {id} ondone={() => change.refresh()} />{/if}
-          <h2>Edits</h2>
-          {#each found.items.slice(0, shown) as item, place (place)}
-            <section class="form">
-              <h3 class="data">
-                {#if item.layer}
-                  <a href={router.to('documents', { app: item.layer.application || '*', doc: item.layer.document })}>{nameOf(item.layer)}</a>
-                  <span class="tag">{item.layer.place}</span>
-                {:else}{item.what}{/if}
-              </h3>
-              <Differences of={item.differences} />
-            </section>
-          {/each}
-          <More bind:shown all={found.items.length} of="edits" />
+          <details class="folded">
+            <summary>Edits by layer</summary>
+            <div class="stack">
+              {#each found.items.slice(0, shown) as item, place (place)}
+                <section class="form">
+                  <h3 class="data">
+                    {#if item.layer}
+                      <a href={router.to('documents', { app: item.layer.application || '*', doc: item.layer.document })}>{nameOf(item.layer)}</a>
+                      <span class="tag">{item.layer.place}</span>
+                    {:else}{item.what}{/if}
+                  </h3>
+                  <Differences of={item.differences} />
+                </section>
+              {/each}
+              <More bind:shown all={found.items.length} of="edits" />
+            </div>
+          </details>
         </div>
       {:else}
         <p class="muted">This change is not known. The history may have been shortened.</p>
@@ -108,7 +118,7 @@
 </Screen>
 
 {#if router.get('do') === 'promote' && sources.length > 0}
-  <Promote {id} {title} {sources} onclose={close} />
+  <Promote {id} {title} items={found?.items ?? []} onclose={close} />
 {:else if isReverting}
   <Dialog title="Undo “{title}”" onclose={close} wide>
     <div class="form">

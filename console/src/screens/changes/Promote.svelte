@@ -1,30 +1,43 @@
 <!-- Takes the values that an applied change has set or removed to another environment. -->
 <script lang="ts">
-  import { type Edit, nextStage } from '../../api/configuration';
+  import { type Edit, type Item, nextStage } from '../../api/configuration';
   import { chosenEnvironment } from '../../api/environment.svelte';
   import ChangeDialog from '../../configuration/ChangeDialog.svelte';
+  import { environmentsOf } from '../../configuration/pending';
   import { Fields } from '../../parts/fields.svelte';
+  import { plural, visible } from '../../parts/format';
+  import More from '../../parts/More.svelte';
+  import State from '../../parts/State.svelte';
+  import { type Candidate, candidatesOf } from './promotion';
 
   interface Props {
     id: string;
     title: string;
-    /** The environments that the change has edited. */
-    sources: readonly string[];
+    /** What the change has edited. */
+    items: readonly Item[];
     onclose: () => void;
   }
-  const { id, title, sources, onclose }: Props = $props();
+  const { id, title, items, onclose }: Props = $props();
 
+  const VALUE_CHARS = 80;
+  let shown = $state(100);
+
+  const sources = $derived(environmentsOf(items));
   const environment = chosenEnvironment();
   const name = (() => `promote ${id}`)();
-  const form = new Fields(name, { from: '', to: '' });
+  const form = new Fields(name, { from: '', to: '', choices: {} as Record<string, boolean> });
   const from = $derived(form.values.from || (sources[0] ?? ''));
   const targets = $derived((environment.all ?? []).map((one) => one.name).filter((one) => one !== from));
   const to = $derived(targets.includes(form.values.to) ? form.values.to : (nextStage(environment.all ?? [], from) ?? ''));
-  const edits = $derived<Edit[]>(to ? [{ promote: { change: id, environment: to, from_environment: from } }] : []);
+
+  const candidates = $derived(candidatesOf(items, from));
+  const isChosen = ({ path, isLocal }: Candidate) => form.values.choices[path] ?? !isLocal;
+  const only = $derived(candidates.filter(isChosen).map(({ path }) => path));
+  const chooseAll = (isWanted: boolean) => (form.values.choices = Object.fromEntries(candidates.map(({ path }) => [path, isWanted])));
+  const edits = $derived<Edit[]>(to && only.length > 0 ? [{ promote: { change: id, environment: to, from_environment: from, only } }] : []);
 </script>
 
 <ChangeDialog title="Promote “{title}”" {edits} {form} {name} suggestion="{title} (from {from} to {to})" {onclose}>
-  <p class="muted data">Only what this change has set or removed in {from} is taken over. Other values, such as hosts, and secrets stay as they are.</p>
   {#if sources.length > 1}
     <label class="field">
       <span>From</span>
@@ -40,4 +53,24 @@
       {#each targets as one (one)}<option>{one}</option>{/each}
     </select>
   </label>
+  <p class="row">
+    <span class="muted">{only.length} of {plural(candidates.length, 'value')}</span>
+    <button class="button small" type="button" onclick={() => chooseAll(only.length === 0)}>{only.length > 0 ? 'None' : 'All'}</button>
+  </p>
+  <ul>
+    {#each candidates.slice(0, shown) as one (one.path)}
+      <li>
+        <label class="choice">
+          <input type="checkbox" checked={isChosen(one)} onchange={(event) => (form.values.choices[one.path] = event.currentTarget.checked)} />
+          <span class="data">
+            {visible(one.name)}
+            <span class="muted">{visible(one.value.slice(0, VALUE_CHARS))}{one.value.length > VALUE_CHARS ? '…' : ''}</span>
+            {#if one.isLocal}<State tone="warning">mentions {from}</State>{/if}
+          </span>
+        </label>
+      </li>
+    {/each}
+  </ul>
+  <More bind:shown all={candidates.length} of="values" />
+  <p class="muted">Secrets, and values that are not ticked, stay as they are.</p>
 </ChangeDialog>

@@ -3,7 +3,7 @@
   import { awaits, deniedEnvironments, hasDeclined, objectionsOf } from '../../api/approval';
   import { hashOf, readApplied, readWaitingPlan } from '../../api/configuration';
   import { connection } from '../../api/connection.svelte';
-  import { May, onLayer } from '../../api/may.svelte';
+  import { changePath, May, onLayer } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import { ActiveRollouts } from '../../api/rollouts.svelte';
@@ -32,7 +32,7 @@
   const isGone = $derived(plan.problem?.status === 404);
   const rollouts = new ActiveRollouts();
   // Links in messages are often opened after the change has been applied.
-  const applied = new Resource(() => (isGone ? (signal) => readApplied(id, signal) : undefined));
+  const applied = new Resource(() => (isGone ? (signal) => readApplied(id, signal) : undefined), ['config']);
   $effect(() => {
     if (applied.data) router.change({ waiting: undefined, applied: id, do: undefined });
   });
@@ -72,6 +72,7 @@
       else plan.refresh();
     } catch (error) {
       problem = Problem.from(error);
+      plan.refresh();
     }
     isBusy = false;
   }
@@ -88,7 +89,7 @@
 
 <svelte:window onkeydown={press} />
 
-<Screen title={plan.data ? titleOfChange({ ...plan.data, id }) : id} command={command('change', 'plan', id)}>
+<Screen title={plan.data?.reason || `Change ${id}`} command={command('change', 'plan', id)}>
   {#snippet actions()}
     {#if plan.data}
       {#if canApprove}
@@ -111,53 +112,62 @@
   {/snippet}
 
   <div class="stack">
-    {#if problem}<ProblemNote {problem} />{/if}
+    {#if problem && problem.status !== 404}<ProblemNote {problem} />{/if}
     {#if isOther}
       <div class="card row" role="alert">
         <State tone="warning">The change or its effect is not what you were looking at any more. Read it again.</State>
         <button class="button" type="button" onclick={() => (seen = '')}>I have read it</button>
       </div>
     {/if}
-    <Loaded of={plan}>
-      {#snippet children(data)}
-        {@const layer = data.items.find((item) => item.layer)?.layer}
-        <div class="stack">
-          <dl class="facts">
-            <div><dt>Name</dt><dd class="data">{id}</dd></div>
-            <div><dt>Author</dt><dd class="data">{personOf(data.author_name || data.author) || 'unknown'}{isOwn ? ' (you)' : ''}</dd></div>
-            <div>
-              <dt>Approved by</dt>
-              <dd class="data">
-                {#each data.approvals as approval (approval.who)}<div><bdi>{personOf(approval.who_name || approval.who)}</bdi>, <When unixMs={approval.unix_ms} /></div>
-                {:else}nobody yet{/each}
-              </dd>
-            </div>
-            {#if data.ticket}<div><dt>Ticket</dt><dd><Ticket ticket={data.ticket} /></dd></div>{/if}
-            <div><dt>Hash</dt><dd class="data" title={hashOf(data)}>{hashOf(data).slice(0, 12)}…</dd></div>
-          </dl>
-          {#if rollouts.has(id)}
-            <p><State tone="neutral"><span>This change is being <a href={router.to('rollouts', { change: id })}>rolled out</a>. The rollout applies it at its end.</span></State></p>
-          {:else if data.trigger === 'approval'}<p><State tone="warning">It is applied as soon as it has all approvals.</State></p>
-          {:else if canApprove && data.trigger === 'request'}<p class="muted">Approving does not apply it.</p>{/if}
-          {#if canApprove && deniedEnvironments(data)}
-            <p class="data"><State tone="warning">Your approval will not count for {deniedEnvironments(data)}: you may not approve everything that changes there.</State></p>
-          {:else if canApprove && data.effects_hidden > 0}
-            <p><State tone="warning">It also changes documents that you may not see. Where it does, it needs the approval of somebody who may approve those, too.</State></p>
-          {/if}
-          {#each objections as one (one.who)}
-            <p class="data" role="alert"><State tone="bad"><strong>Declined by <bdi>{personOf(one.who_name || one.who)}</bdi></strong></State>: {one.text}</p>
-          {/each}
-          {#if isOwn && !isComplete && objections.length === 0}
-            <div>
-              <p class="muted">Somebody else must approve your change.</p>
-              {#if layer}<AskFor title={titleOfChange({ ...data, id })} address={router.to('changes', { waiting: id })} {layer} />{/if}
-            </div>
-          {/if}
-          <PlanView plan={data} isWhole />
-          <Remarks {id} remarks={data.remarks ?? []} mayComment={may.is('approve', 'propose')} ondone={() => plan.refresh()} />
-        </div>
-      {/snippet}
-    </Loaded>
+    {#if !isGone}
+      <Loaded of={plan}>
+        {#snippet children(data)}
+          {@const path = changePath(data.items)}
+          <div class="stack">
+            {#if canApprove && deniedEnvironments(data)}
+              <p class="data"><State tone="warning">Your approval will not count for {deniedEnvironments(data)}: you may not approve everything that changes there.</State></p>
+            {:else if canApprove && data.effects_hidden > 0}
+              <p><State tone="warning">It also changes documents that you may not see. Where it does, it needs the approval of somebody who may approve those, too.</State></p>
+            {/if}
+            {#each objections as one (one.who)}
+              <p class="data" role="alert"><State tone="bad"><strong>Declined by <bdi>{personOf(one.who_name || one.who)}</bdi></strong></State>: {one.text}</p>
+            {/each}
+            <PlanView plan={data} isWhole />
+            <dl class="facts">
+              <div><dt>Name</dt><dd class="data">{id}</dd></div>
+              <div><dt>Author</dt><dd class="data">{personOf(data.author_name || data.author) || 'unknown'}{isOwn ? ' (you)' : ''}</dd></div>
+              <div>
+                <dt>Approved by</dt>
+                <dd class="data">
+                  {#each data.approvals as approval (approval.who)}<div><bdi>{personOf(approval.who_name || approval.who)}</bdi>, <When unixMs={approval.unix_ms} /></div>
+                  {:else}nobody yet{/each}
+                </dd>
+              </div>
+              {#if data.ticket}<div><dt>Ticket</dt><dd><Ticket ticket={data.ticket} /></dd></div>{/if}
+              <div><dt>Hash</dt><dd class="data" title={hashOf(data)}>{hashOf(data).slice(0, 12)}…</dd></div>
+            </dl>
+            {#if rollouts.has(id)}
+              <p><State tone="neutral"><span>This change is being <a href={router.to('rollouts', { change: id })}>rolled out</a>. The rollout applies it at its end.</span></State></p>
+            {:else if data.moved.length > 0}
+              <p><State tone="warning">It cannot be applied until it is proposed again, which replaces what others have set for the same values or rules.</State></p>
+            {:else if data.trigger === 'approval'}<p><State tone="warning">It is applied as soon as it has all approvals.</State></p>
+            {:else if canApprove && data.trigger === 'request'}<p class="muted">Approving does not apply it.</p>{/if}
+            {#if isOwn && !isComplete && objections.length === 0}
+              <div>
+                <p class="muted">Somebody else must approve your change.</p>
+                {#if path}<AskFor title={titleOfChange({ ...data, id })} address={router.to('changes', { waiting: id })} {path} />{/if}
+              </div>
+            {/if}
+            <Remarks {id} remarks={data.remarks ?? []} mayComment={may.is('approve', 'propose')} ondone={() => plan.refresh()} />
+          </div>
+        {/snippet}
+      </Loaded>
+    {:else if applied.problem && applied.problem.status !== 404}
+      <ProblemNote problem={applied.problem} />
+    {:else}
+      <!-- The last approval can apply a change, so its absence is no error. -->
+      <p class="muted" role="status">This change does not wait any more.{applied.problem ? ' It may have been withdrawn.' : ''}</p>
+    {/if}
   </div>
 </Screen>
 

@@ -3,12 +3,13 @@
   import { awaits, hasDeclined, objectionsOf } from '../../api/approval';
   import { hashOf, WHEN_APPROVED } from '../../api/configuration';
   import { connection } from '../../api/connection.svelte';
-  import { May, onLayer } from '../../api/may.svelte';
+  import { changePath, May, onLayer } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
   import { ActiveRollouts } from '../../api/rollouts.svelte';
   import { isShort, missingText, needsOf } from '../../configuration/effects';
-  import { contentOfChange, type Pending, titleOfChange } from '../../configuration/pending';
+  import { type Pending, titleOfChange } from '../../configuration/pending';
   import PlanView from '../../configuration/PlanView.svelte';
+  import Sentences from '../../configuration/Sentences.svelte';
   import Ticket from '../../configuration/Ticket.svelte';
   import WhoCan from '../../configuration/WhoCan.svelte';
   import { clock } from '../../parts/clock.svelte';
@@ -45,7 +46,6 @@
   const isSmall = ({ plan }: Pending) => !!plan && isShort(plan);
   const missing = ({ plan }: Pending) => (plan ? needsOf(plan, clock.now).filter((need) => !need.isMet) : []);
 
-  const layerOf = ({ items }: Pending) => items.find(({ layer }) => layer)?.layer ?? undefined;
   /** What the author must ask others for. */
   function nextVerb(change: Pending): 'approve' | 'apply' | undefined {
     if (!change.plan || change.author !== me || change.plan.moved.length > 0) return undefined;
@@ -70,12 +70,12 @@
 <ul>
   {#each sorted.slice(0, shown) as change (change.id)}
     {@const verb = nextVerb(change)}
-    {@const layer = layerOf(change)}
+    {@const path = changePath(change.items)}
     <li>
       <div class="text">
-        <p class="data"><a class="strong" href={router.to('changes', { waiting: change.id })}>{titleOfChange(change)}</a></p>
-        {#if change.plan && isSmall(change)}<div class="values"><PlanView plan={change.plan} isWhole isBrief /></div>
-        {:else if change.reason && change.items.length > 0}<p class="data">{contentOfChange(change.items)}</p>{/if}
+        <p class="data"><a class="strong" href={router.to('changes', { waiting: change.id })}>{change.reason || `Change ${change.id}`}</a></p>
+        {#if change.plan && isSmall(change)}<div class="values"><PlanView plan={change.plan} isWhole isBrief isRow /></div>
+        {:else}<div class="values"><Sentences of={change.description} limit={2} /></div>{/if}
         <p class="muted data">
           <bdi>{personOf(change.author_name || change.author)}</bdi>, <When unixMs={change.unix_ms} />{#if change.ticket}, <Ticket ticket={change.ticket} />{/if}
         </p>
@@ -83,11 +83,11 @@
           <p class="data"><State tone="bad">declined by <bdi>{personOf(one.who_name || one.who)}</bdi></State>: {one.text}</p>
         {/each}
         {#if rollouts.has(change.id)}<p><State tone="neutral"><span>is being <a href={router.to('rollouts', { change: change.id })}>rolled out</a></span></State></p>
+        {:else if change.plan?.moved.length}<p><State tone="warning">must be proposed again: others have changed the same values</State></p>
         {:else if change.not_before_unix_ms === WHEN_APPROVED || change.plan?.trigger === 'approval'}<p><State tone="neutral">is applied when approved</State></p>
         {:else if change.plan && isReady(change.plan, clock.now)}<p><State tone="good">can be applied</State></p>{/if}
         {#if missing(change).length > 0}<p class="data"><State tone="warning">needs {missingText(missing(change))}</State></p>{/if}
-        {#if change.plan?.moved.length && !isSmall(change)}<p><State tone="warning">others have changed the same values meanwhile</State></p>{/if}
-        {#if verb && layer}<WhoCan {layer} {verb} author={change.author} />{/if}
+        {#if verb && path}<WhoCan {path} {verb} author={change.author} />{/if}
         {#if failed?.id === change.id}<ProblemNote problem={failed.problem} />{/if}
       </div>
       <div class="row">

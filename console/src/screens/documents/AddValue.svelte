@@ -1,32 +1,41 @@
-<!-- Adds a value to a document. Its schema suggests names. -->
+<!-- Adds a value in the environment of the page, and creates its document and application if necessary. A schema suggests names. -->
 <script lang="ts">
-  import { type Edit, membersOf, type Target } from '../../api/configuration';
+  import { ALL, type Edit, membersOf, readApplications } from '../../api/configuration';
   import { RawJson } from '../../api/json';
   import { Resource } from '../../api/resource.svelte';
   import { faultOfValue, guess, jsonOf, type Type } from '../../api/typed';
+  import { creating, isNew } from '../../configuration/application';
+  import ApplicationField from '../../configuration/ApplicationField.svelte';
   import ChangeDialog from '../../configuration/ChangeDialog.svelte';
   import { fieldsAt } from '../../editor/schema';
   import { Fields } from '../../parts/fields.svelte';
+  import { Settled } from '../../parts/settled.svelte';
   import TypeField from '../../parts/TypeField.svelte';
+  import { router } from '../../router.svelte';
   import { readSchema } from './layer';
 
   interface Props {
     application: string;
-    document: string;
-    target: Target;
+    /** Without it, the user chooses the document, and the application if that is empty. */
+    document?: string;
     onclose: () => void;
   }
-  const { application, document, target, onclose }: Props = $props();
+  const { application, document, onclose }: Props = $props();
   const id = $props.id();
 
-  const places = (() => [...(target.environment ? [`environment/${target.environment}`] : []), 'defaults'])();
-  const name = (() => `add ${JSON.stringify([application, document, target.environment])}`)();
-  const form = new Fields(name, { path: '', text: '', type: '' as Type | '', layer: places[0] ?? 'defaults' });
+  const { environment } = router;
+  const name = (() => `add ${JSON.stringify([application, document, environment])}`)();
+  const suggested = (() => ({ application, document: document ?? (router.get('name') || 'settings') }))();
+  const form = new Fields(name, { ...suggested, path: '', text: '', type: '' as Type | '', layer: environment ? `environment/${environment}` : 'defaults' });
   const fields = $derived(form.values);
+  const layer = $derived({ application: fields.application.trim(), document: fields.document.trim(), place: fields.layer });
+  const editor = $derived(router.to('documents', { app: layer.application || ALL, doc: layer.document, view: 'edit', place: layer.place }));
 
+  const applications = new Resource(() => (document ? undefined : readApplications), ['config']);
+  const settled = new Settled(() => JSON.stringify({ ...layer, place: '' }));
   const schema = new Resource(() => {
-    const layer = { application, document, place: '' };
-    return (signal) => readSchema(layer, signal);
+    const wanted = JSON.parse(settled.value) as typeof layer;
+    return wanted.document ? (signal) => readSchema(wanted, signal) : undefined;
   }, ['config']);
   /** The object that contains the value, as far as it is typed. */
   const path = $derived(fields.path.trim() && `/${fields.path.trim().replace(/^\/+/, '')}`);
@@ -39,16 +48,18 @@
   const json = $derived(jsonOf(fields.text, type));
 
   const edits = $derived.by((): Edit[] => {
-    if (!path || path.endsWith('/') || fields.text === '' || json === undefined) return [];
-    return [{ set_path: { layer: { application, document, place: fields.layer }, path, value: new RawJson(json) } }];
+    if (!layer.document || !path || path.endsWith('/') || fields.text === '' || json === undefined) return [];
+    const first = isNew(layer.application, applications.data) ? [creating(layer.application)] : [];
+    return [...first, { set_path: { layer, path, value: new RawJson(json) } }];
   });
 </script>
 
 <ChangeDialog title="Add a value" {edits} {form} {name} {onclose}>
+  {#if !document && !application}<ApplicationField bind:value={fields.application} applications={applications.data} isOptional />{/if}
   <label class="field">
     <span>Name</span>
     <input class="input" bind:value={fields.path} list={id} placeholder="max_items" required autocapitalize="none" spellcheck="false" />
-    <span class="muted data">{field ? [field.type, field.description].filter(Boolean).join(': ') : 'Slashes lead into others: limits/max_items'}</span>
+    <span class="muted data">{field ? [field.type, field.description].filter(Boolean).join(': ') : 'Slashes make groups: limits/max_items'}</span>
   </label>
   <datalist {id}>{#each known as one (one.name)}<option value="{parent}{one.name}">{one.description}</option>{/each}</datalist>
   <label class="field">
@@ -57,8 +68,20 @@
   </label>
   <div class="row"><span>Type</span><TypeField bind:chosen={fields.type} shown={type} /></div>
   {#if fields.text !== '' && json === undefined}<p class="data" role="alert">{faultOfValue(fields.text, type)}</p>{/if}
-  <label class="field">
-    <span>Layer</span>
-    <select class="input" bind:value={fields.layer}>{#each places as one (one)}<option>{one}</option>{/each}</select>
-  </label>
+  {#if environment}
+    <label class="field">
+      <span>Environment</span>
+      <select class="input" bind:value={fields.layer}>
+        <option value="environment/{environment}">{environment} and those below it</option>
+        <option value="defaults">all that have none of their own</option>
+      </select>
+    </label>
+  {/if}
+  {#if !document}
+    <label class="field">
+      <span>Document</span>
+      <input class="input" bind:value={fields.document} required autocapitalize="none" spellcheck="false" />
+    </label>
+    {#if layer.document}<p class="muted">For many values, <a href={editor}>write the document as a file</a>.</p>{/if}
+  {/if}
 </ChangeDialog>

@@ -82,7 +82,7 @@
         <ul>
           {#each offered as { path, value } (path)}
             <li>
-              <label>
+              <label class="choice">
                 <input type="checkbox" checked={form.values.paths.includes(path)} onchange={() => toggle(path)} />
                 <span class="data"><code>{visible(path)}</code> <span class="muted">{value === undefined ? `remove it: ${from} has none` : visible(short(value))}</span></span>
               </label>
@@ -99,17 +99,5 @@
   ul {
     max-height: 50vh;
     overflow: auto;
-  }
-
-  label {
-    display: flex;
-    align-items: baseline;
-    gap: 8px;
-    min-height: var(--target);
-    padding: 4px 0;
-  }
-
-  label span {
-    min-width: 0;
   }
 </style>

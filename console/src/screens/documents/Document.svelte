@@ -84,7 +84,7 @@
 <Screen title={name} command={shownCommand}>
   {#snippet actions()}
     {#if !view && !target.at && may.is('write', 'propose')}
-      <button class="button" type="button" onclick={() => router.change({ do: 'add' })}><Icon name="plus" />Add a value</button>
+      <button class="button primary" type="button" onclick={() => router.change({ do: 'add' })}><Icon name="plus" />Add a value</button>
     {/if}
     <button class="button" type="button" onclick={() => router.change({ do: 'download' })}>Download…</button>
     {#if !view && document !== 'flags'}<a class="button" href={router.with({ do: 'code' })}>Use in code…</a>{/if}
@@ -149,7 +149,7 @@
 </Screen>
 
 {#if router.get('do') === 'add'}
-  <AddValue {application} {document} {target} onclose={() => router.change({ do: undefined })} />
+  <AddValue {application} {document} onclose={() => router.change({ do: undefined })} />
 {:else if router.get('do') === 'code'}
   <CodeDialog {application} subject={{ document }} onclose={() => router.change({ do: undefined })} />
 {:else if router.get('do') === 'duplicate' || router.get('do') === 'rename'}

@@ -1,6 +1,6 @@
 <!-- All configuration documents, or one of them. -->
 <script lang="ts">
-  import { ALL, type Document as Found, findDocuments, type Layer, readApplications } from '../../api/configuration';
+  import { ALL, type Document as Found, findDocuments, type Layer } from '../../api/configuration';
   import { below, everywhere, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
   import FirstDialog from '../../configuration/first/FirstDialog.svelte';
@@ -18,8 +18,8 @@
   import Table from '../../parts/Table.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
+  import AddValue from './AddValue.svelte';
   import Document from './Document.svelte';
-  import NewDocument from './NewDocument.svelte';
   import Schema from './Schema.svelte';
   import Schemas from './Schemas.svelte';
 
@@ -48,7 +48,6 @@
     }
     return groups;
   }
-  const applications = new Resource(() => (router.get('do') === 'new' ? readApplications : undefined), ['config']);
   const may = new May(() => ({ write: below('write'), propose: below('propose'), export: everywhere('read') }));
   const isSchemas = $derived(router.get('view') === 'schemas');
   const maySchema = new May(() => ({ write: below('write', 'schema'), propose: below('propose', 'schema') }));
@@ -83,9 +82,9 @@
         {#if may.is('export')}<a class="button quiet" href={router.with({ do: 'export' })}>Export…</a>{/if}
       {/if}
       {#if isSchemas && maySchema.is('write', 'propose')}
-        <a class="button" href={router.to('documents', { schema: '+' })}><Icon name="plus" />New schema</a>
-      {:else if !isSchemas && may.is('write', 'propose')}
-        <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New document</button>
+        <a class="button primary" href={router.to('documents', { schema: '+' })}><Icon name="plus" />New schema</a>
+      {:else if !isSchemas && may.is('write', 'propose') && (documents.data?.documents.length !== 0 || asked.value)}
+        <button class="button primary" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New document</button>
       {/if}
     {/snippet}
     {#snippet tools()}
@@ -110,7 +109,6 @@
             <Empty of="document" all={everywhere('list')} title="No documents yet" command={command('app', 'create', 'checkout')}>
               <p>A document holds the configuration of an application. Its application is created with it.</p>
               {#if may.is('write', 'propose')}
-                <button class="button" type="button" onclick={() => router.change({ do: 'new' })}>Create the first document</button>
                 <FirstSteps />
               {/if}
             </Empty>
@@ -153,7 +151,7 @@
   </Screen>
   <FirstDialog />
   {#if router.get('do') === 'new'}
-    <NewDocument applications={applications.data} onclose={() => router.change({ do: undefined, app: undefined, name: undefined })} />
+    <AddValue application={router.get('app')} onclose={() => router.change({ do: undefined, app: undefined, name: undefined })} />
   {/if}
 {/if}
 

@@ -99,6 +99,14 @@
     return [...first, { set_content: { layer, ...written, ...expected } }];
   });
 
+  /** A text for an empty layer moves along to another empty one: the user has only corrected where it belongs. */
+  function choose(other: string): void {
+    const otherKey = draftKey('layer', draftName({ ...layer, place: other }, wanted ?? 'yaml'));
+    const moves = isChanged && base?.revision === 0 && !used.includes(other) && !readDraft(otherKey);
+    if (moves && keepDraft(otherKey, { text, base })) discard();
+    router.open(router.with({ place: other }));
+  }
+
   function discard(): void {
     base = current;
     text = current?.text ?? '';
@@ -117,7 +125,7 @@
     <div class="row">
       <label class="row">
         <span class="muted">Layer</span>
-        <select class="input" value={place} onchange={(event) => router.open(router.with({ place: event.currentTarget.value }))}>
+        <select class="input" value={place} onchange={(event) => choose(event.currentTarget.value)}>
           {#each places as one (one)}<option>{one}</option>{/each}
         </select>
       </label>
@@ -158,7 +166,8 @@
         {/each}
       </ul>
     {/if}
-    <p class="muted">Ctrl+Space proposes fields, Ctrl+S goes to the review. Nothing is written before you apply it.</p>
+    {#if current && text === '' && format === 'yaml'}<p class="muted">Write one value per line, such as <code>max_items: 50</code>.</p>{/if}
+    <p class="muted"><span class="keyboard">Ctrl+Space proposes fields, Ctrl+S goes to the review.</span> Nothing is written before you apply it.</p>
   </div>
 
   <section bind:this={review} aria-label="Review">

@@ -1,6 +1,6 @@
 <!-- The changes of a document, the differences between any two revisions, and restoring one. -->
 <script lang="ts">
-  import { type Applied, type Edit, readHistory, type Target } from '../../api/configuration';
+  import { type Applied, type Edit, readTimeline, type Target } from '../../api/configuration';
   import { everywhere, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
   import Comparison from '../../configuration/Comparison.svelte';
@@ -27,14 +27,14 @@
   const goBack = (revision: number) => router.change({ back: revision > 0 ? String(revision) : undefined });
 
   const history = new Resource(() => {
-    const query = { application, document, limit };
-    return (signal) => readHistory(query, signal);
+    const [query, enough] = [{ application, document }, limit];
+    return (signal) => readTimeline(query, enough, signal);
   }, ['config']);
 
-  const newest = $derived(history.data?.[0]?.revision ?? 0);
+  const newest = $derived(history.data?.changes[0]?.revision ?? 0);
   /** By default, the last change is shown. */
   const to = $derived(Number(router.get('to')) || newest);
-  const from = $derived(Number(router.get('from')) || (history.data?.find((change) => change.revision < to)?.revision ?? 0));
+  const from = $derived(Number(router.get('from')) || (history.data?.changes.find((change) => change.revision < to)?.revision ?? 0));
   const edits = $derived<Edit[]>([{ restore: { revision: back, application } }]);
 
   // Going back changes all layers of the application that differ.
@@ -45,7 +45,7 @@
   /** Moves both points to the next older or newer change. */
   function press(event: KeyboardEvent): void {
     const letter = shortcuts.letter(event);
-    const changes = history.data ?? [];
+    const changes = history.data?.changes ?? [];
     const place = changes.findIndex((change) => change.revision === to);
     const moved: Applied | undefined = letter === '[' ? changes[place + 1] : letter === ']' ? changes[place - 1] : undefined;
     if (letter === 'r' && from > 0 && may.is('rollback', 'propose')) goBack(from);
@@ -58,8 +58,8 @@
 <svelte:window onkeydown={press} />
 
 <Loaded of={history}>
-  {#snippet children(changes)}
-    {#if changes.length === 0}
+  {#snippet children({ changes, hasMore })}
+    {#if changes.length === 0 && !hasMore}
       <Empty of="change" title="No changes are known"><p>The history may have been shortened; labelled revisions are always kept.</p></Empty>
     {:else}
       <div class="columns">
@@ -92,7 +92,7 @@
               {/if}
             {/snippet}
           </Timeline>
-          {#if changes.length >= limit}
+          {#if hasMore}
             <button class="button" type="button" onclick={() => (limit += PAGE)}>Show older changes</button>
           {/if}
         </div>
@@ -117,7 +117,7 @@
         This sets all values of {application || 'all applications'} back to this revision. Approvals, schemas and freeze
         windows stay as they are.
       </p>
-      <Review {edits} name="back {application} {back}" suggestion="Back to revision {back}" ondone={() => router.change({ from: undefined, to: undefined })} />
+      <Review {edits} name="back {application} {back}" suggestion="Back to revision {back}" oncancel={() => goBack(0)} ondone={() => router.change({ from: undefined, to: undefined })} />
     </div>
   </Dialog>
 {/if}

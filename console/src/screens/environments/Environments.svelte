@@ -67,7 +67,7 @@
 <Screen title="Environments" command={shownCommand}>
   {#snippet actions()}
     {#if !isComparing && may.is('write')}
-      <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New environment</button>
+      <button class="button primary" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New environment</button>
     {/if}
   {/snippet}
 

@@ -39,7 +39,7 @@
   <Screen title="Experiments" command={command('experiment', 'list', application || undefined)}>
     {#snippet actions()}
       {#if may.is('write')}
-        <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New experiment</button>
+        <button class="button primary" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New experiment</button>
       {/if}
     {/snippet}
     {#snippet tools()}<Filter name="app" label="Application" placeholder="All applications" isExact />{/snippet}

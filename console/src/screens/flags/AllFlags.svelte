@@ -7,20 +7,12 @@
   import List from '../../parts/List.svelte';
   import State from '../../parts/State.svelte';
   import { router } from '../../router.svelte';
-  import { type Flag, hasState, isExpired, isInactive, readDefinitions, summary } from './flag';
+  import { hasState, isExpired, readFlags, summary, toneOf } from './flag';
 
   const { applications }: { applications: readonly string[] } = $props();
 
   /** Each needs a request. */
   const APPLICATIONS_MAX = 200;
-  /** Leaves some of the browser's six connections to the rest of the page. */
-  const REQUESTS = 4;
-
-  interface Row {
-    application: string;
-    name: string;
-    flag: Flag;
-  }
 
   const { environment } = $derived(router);
   const first = $derived(applications.slice(0, APPLICATIONS_MAX));
@@ -29,21 +21,8 @@
   const readable = $derived(may.isKnown ? JSON.stringify(first.filter((name) => !may.isForbidden(name))) : '');
   const flags = new Resource(() => {
     const [names, wanted] = [readable, environment];
-    return names ? (signal) => readRows(JSON.parse(names) as string[], wanted, signal) : undefined;
+    return names ? (signal) => readFlags(JSON.parse(names) as string[], wanted, signal) : undefined;
   }, ['config']);
-
-  async function readRows(names: readonly string[], wanted: string, signal: AbortSignal): Promise<Row[]> {
-    const rows: Row[] = [];
-    const rest = names.values();
-    const work = async () => {
-      for (const application of rest) {
-        const definitions = await readDefinitions(application, wanted, signal);
-        for (const [name, flag] of Object.entries(definitions.flags)) rows.push({ application, name, flag });
-      }
-    };
-    await Promise.all(Array.from({ length: REQUESTS }, work));
-    return rows.sort((a, b) => a.application.localeCompare(b.application) || a.name.localeCompare(b.name));
-  }
 
   const filter = $derived(router.get('find').trim().toLowerCase());
   const state = $derived(router.get('state'));
@@ -51,7 +30,7 @@
 </script>
 
 {#if applications.length > APPLICATIONS_MAX}
-  <p class="tools muted">These are the flags of the first {count(APPLICATIONS_MAX)} applications. Choose another one above, or find its flags with <kbd>Ctrl</kbd> <kbd>K</kbd>.</p>
+  <p class="tools muted">These are the flags of the first {count(APPLICATIONS_MAX)} applications. Choose another one above, or look for its flags with “Find”.</p>
 {/if}
 <List of={flags} entries={found} key={(one) => `${one.application} ${one.name}`} filter={filter || state}>
   {#snippet empty()}
@@ -65,7 +44,7 @@
       {#if isExpired(flag)}<div><State tone="warning">expired {flag.expires}</State></div>{/if}
     </td>
     <td class="data"><a href={router.to('flags', { app: application })}>{application}</a></td>
-    <td class="data"><State tone={isInactive(flag) ? 'neutral' : 'good'}>{summary(flag)}</State></td>
+    <td class="data"><State tone={toneOf(flag)}>{summary(flag)}</State></td>
     <td class="data">{flag.owner ?? ''}</td>
   {/snippet}
 </List>

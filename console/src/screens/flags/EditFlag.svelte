@@ -83,7 +83,7 @@
     </select>
   </label>
   <label class="field">
-    <span>While it is switched off</span>
+    <span>While it is disabled</span>
     <select class="input" bind:value={fields.off}>
       <option value="">the default value of the program</option>
       {#each names as one (one)}<option>{one}</option>{/each}

@@ -28,7 +28,7 @@
   // Both views are one field, because they show the same list.
   const form = new Fields(draft, () => ({ list: { rules: (flag.rules ?? []).map(formOfRule), json: '' } }), {
     revision: () => revision,
-    describe: ({ list }) => list.rules.map((rule) => `${rule.name}${rule.isOn ? '' : ' (skipped)'}: ${summary(rule, '')}`).join('\n'),
+    describe: ({ list }) => list.rules.map((rule) => `${rule.name}${rule.enables ? '' : ' (skipped)'}: ${summary(rule, '')}`).join('\n'),
   });
   const fields = $derived(form.values.list);
   const variants = $derived(Object.keys(flag.variants));
@@ -87,7 +87,7 @@
                 <Icon name="chevron" />
                 <span class="data"><strong>{rule.name || 'new rule'}</strong> <span class={faults[at] ? 'fault' : 'muted'}>{summary(rule, faults[at] ?? '')}</span></span>
               </button>
-              <label title="Whether the rule is used"><input type="checkbox" bind:checked={rule.isOn} aria-label="Use {rule.name}" /></label>
+              <label title="Whether the rule is used"><input type="checkbox" bind:checked={rule.enables} aria-label="Use {rule.name}" /></label>
               <button class="button quiet small" type="button" disabled={at === 0} aria-label="Move {rule.name} up" onclick={() => move(at, at - 1)}>↑</button>
               <button class="button quiet small" type="button" disabled={at === fields.rules.length - 1} aria-label="Move {rule.name} down" onclick={() => move(at, at + 1)}>↓</button>
               <button class="button quiet small" type="button" aria-label="Remove {rule.name}" onclick={() => fields.rules.splice(at, 1)}><Icon name="close" /></button>

@@ -7,6 +7,7 @@
   import WaitingHere from '../../configuration/WaitingHere.svelte';
   import { clock } from '../../parts/clock.svelte';
   import { count, time } from '../../parts/format';
+  import Icon from '../../parts/Icon.svelte';
   import State from '../../parts/State.svelte';
   import Table from '../../parts/Table.svelte';
   import When from '../../parts/When.svelte';
@@ -14,7 +15,7 @@
   import { conditionText } from './condition';
   import EditFlag from './EditFlag.svelte';
   import EditRules from './EditRules.svelte';
-  import { type Flag, isExpired, isForAll, isInactive, isOff, nextStep, pathOf, percent, readUsage, type Rule, served, splitOf, summary } from './flag';
+  import { type Flag, isDisabled, isExpired, isForAll, isInactive, nextStep, pathOf, percent, readUsage, type Rule, served, splitOf, summary, toneOf } from './flag';
   import FlagHistory from './FlagHistory.svelte';
   import RollOut from './RollOut.svelte';
   import Switch from './Switch.svelte';
@@ -31,7 +32,7 @@
     /** The names of all segments. */
     segments: readonly string[];
     environments: readonly string[];
-    /** Whether the defaults have it, so that it can be switched off for all environments at once. */
+    /** Whether the defaults have it, so that it can be disabled for all environments at once. */
     isInDefaults: boolean;
   }
   const { application, environment, name, flag, revision, segments, environments, isInDefaults }: Props = $props();
@@ -40,6 +41,7 @@
   const may = new May(() => editing({ application, document: 'flags', place }));
   /** `killed` in the defaults applies to all environments, whatever they say. */
   const mayEverywhere = new May(() => editing({ application, document: 'flags', place: 'defaults' }));
+  const where = $derived(environment || 'the defaults');
   const canEdit = $derived(may.is('write', 'propose'));
 
   const usage = new Resource(() => {
@@ -53,31 +55,37 @@
   const onclose = () => router.change({ do: undefined, share: undefined });
   const isBoolean = $derived(Object.values(flag.variants).includes(true));
   const isLaunched = $derived(!isInactive(flag) && isForAll(flag));
-  /** Switching it off would change nothing for anybody. */
-  const isDormant = $derived(isInactive(flag) && !isOff(flag));
+  /** Disabling it would change nothing for anybody. */
+  const isDormant = $derived(isInactive(flag) && !isDisabled(flag));
   const condition = (rule: Rule) => (rule.if === undefined ? 'everybody' : conditionText(rule.if));
 </script>
 
 <div class="stack">
-  <WaitingHere {application} document="flags" path={pathOf(name)} />
-  <section class="row">
-    <State tone={isInactive(flag) ? 'neutral' : 'good'}><strong>{summary(flag)}</strong></State>
-    {#if flag.killed}
-      <span class="muted">It was switched off for all environments.</span>
-    {:else if canEdit}
-      {#if !isDormant}
-        <button class="button" type="button" onclick={() => router.change({ do: isOff(flag) ? 'on' : 'off' })}>Switch {isOff(flag) ? 'on' : 'off'} in {environment || 'the defaults'}…</button>
+  <section class="card state" class:disabled={isDisabled(flag)}>
+    <div class="answer data">
+      <State tone={toneOf(flag)}><strong>{summary(flag)}</strong></State>
+      {#if isDisabled(flag)}<Switcher {application} {environment} {name} {flag} />{:else}<p class="muted">The flag is enabled in {where}.</p>{/if}
+    </div>
+    <div class="row">
+      {#if canEdit && !flag.killed}
+        {#if isDisabled(flag)}
+          <button class="button primary" type="button" onclick={() => router.change({ do: 'on' })}>Enable in {where}…</button>
+        {:else if !isDormant}
+          <button class="button kill" type="button" onclick={() => router.change({ do: 'off' })}><Icon name="power" />Disable in {where}…</button>
+        {/if}
+        <button class="button" class:primary={isDormant} type="button" onclick={() => router.change({ do: 'rollout' })}>Roll out…</button>
+        {#if isBoolean && !isDisabled(flag) && !isLaunched}
+          <button class="button" type="button" onclick={() => router.change({ do: 'rollout', share: '100' })}>On for everybody…</button>
+        {/if}
       {/if}
-      {#if isBoolean && !isOff(flag) && !isLaunched}
-        <button class="button" class:primary={isDormant} type="button" onclick={() => router.change({ do: 'rollout', share: '100' })}>On for everybody…</button>
+      {#if isInDefaults && mayEverywhere.is('write', 'propose')}
+        <button class="button {flag.killed ? 'primary' : 'danger'}" type="button" onclick={() => router.change({ do: flag.killed ? 'on-everywhere' : 'off-everywhere' })}>
+          {flag.killed ? 'Enable again' : 'Disable everywhere'}…
+        </button>
       {/if}
-      <button class="button" type="button" onclick={() => router.change({ do: 'rollout' })}>Roll out…</button>
-    {/if}
-    {#if isInDefaults && mayEverywhere.is('write', 'propose')}
-      <button class="button" type="button" onclick={() => router.change({ do: flag.killed ? 'on-everywhere' : 'off-everywhere' })}>{flag.killed ? 'Switch on again' : 'Switch off everywhere'}…</button>
-    {/if}
+    </div>
   </section>
-  {#if isOff(flag)}<Switcher {application} {environment} {name} {flag} />{/if}
+  <WaitingHere {application} document="flags" path={pathOf(name)} />
   {#if isExpired(flag)}<p class="data"><State tone="warning">It expired on {flag.expires}. Remove it from the code, and then here.</State></p>
   {:else if isLaunched && isBoolean && !!flag.rules?.length}<p class="muted">The rollout is complete here. When that is so everywhere, remove the flag from the code, and then here.</p>
   {:else if isDormant && usage.data && !used}<p class="muted">No program has asked for this flag here yet. <a href={router.with({ do: 'code' })}>Copy the code</a> for it.</p>{/if}
@@ -90,10 +98,10 @@
       <h2>Rules</h2>
       {#if canEdit}<button class="button small" type="button" onclick={() => router.change({ do: 'rules' })}>Edit the rules…</button>{/if}
     </div>
-    {#if isOff(flag)}<p class="data">While it is switched off, everybody gets <strong>{flag.off ?? 'the default of the program'}</strong>, and no rule applies.</p>{/if}
+    {#if isDisabled(flag)}<p class="data">While it is disabled, everybody gets <strong>{flag.off ?? 'the default of the program'}</strong>, and no rule applies.</p>{/if}
     <Table>
       <table>
-        <thead><tr><th>Rule</th><th>For</th><th class="wide">{isOff(flag) ? 'Serves when it is switched on' : 'Serves now'}</th></tr></thead>
+        <thead><tr><th>Rule</th><th>For</th><th class="wide">{isDisabled(flag) ? 'Serves when it is enabled' : 'Serves now'}</th></tr></thead>
         <tbody>
           {#each flag.requires ?? [] as one (one.flag)}
             <tr>
@@ -170,7 +178,7 @@
 </div>
 
 {#if /^(on|off)(-everywhere)?$/.test(action)}
-  {#key action}<Switch {application} {environment} {name} {flag} isOn={action.startsWith('on')} everywhere={action.endsWith('-everywhere')} {onclose} />{/key}
+  {#key action}<Switch {application} {environment} {name} {flag} enables={action.startsWith('on')} everywhere={action.endsWith('-everywhere')} {onclose} />{/key}
 {:else if action === 'rollout'}
   <RollOut {application} {place} {name} {flag} {revision} {onclose} />
 {:else if action === 'code'}
@@ -182,6 +190,27 @@
 {/if}
 
 <style>
+  .state {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    justify-content: space-between;
+    gap: 12px 24px;
+  }
+
+  .disabled {
+    border-color: var(--bad);
+    background: color-mix(in srgb, var(--bad) 6%, var(--panel));
+  }
+
+  @media (width < 640px) {
+    .state .row,
+    .kill,
+    .primary {
+      width: 100%;
+    }
+  }
+
   svg {
     display: block;
     width: min(240px, 100%);

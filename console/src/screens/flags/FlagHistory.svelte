@@ -1,11 +1,13 @@
 <!-- Who has changed a flag, when, why, and what exactly. -->
 <script lang="ts">
+  import { type Applied, readTimeline } from '../../api/configuration';
   import { below, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
+  import { isAboutFlag } from '../../configuration/effects';
   import Timeline from '../../configuration/Timeline.svelte';
   import Differences from '../../parts/Differences.svelte';
   import Loaded from '../../parts/Loaded.svelte';
-  import { pathOf, readFlagHistory } from './flag';
+  import { readFlagHistory } from './flag';
 
   const { application, name }: { application: string; name: string } = $props();
 
@@ -15,19 +17,20 @@
   const asks = $derived(may.isWorthAsking('history'));
   const history = new Resource(() => {
     const [app, flag, count] = [application, name, enough];
-    return asks ? (signal) => readFlagHistory(app, flag, count, signal) : undefined;
+    return asks ? (signal) => readDescribed(app, flag, count, signal) : undefined;
   }, ['config']);
 
-  const SWITCHES: Record<string, string> = { 'enabled false': 'switched off', 'killed true': 'switched off everywhere', 'enabled true': 'switched on' };
-
-  /** What has happened in a layer, if a word says it all. */
-  function inWords(differences: readonly { path: string; before?: string; after?: string }[]): string | undefined {
-    const hasVariants = differences.some(({ path }) => path.startsWith('variants/')) && differences.some(({ path }) => path === 'default');
-    if (hasVariants && differences.every(({ before }) => before === undefined)) return 'created';
-    if (hasVariants && differences.every(({ after }) => after === undefined)) return 'removed';
-    const [{ path = '', before, after } = {}, other] = differences;
-    if (other) return undefined;
-    return SWITCHES[`${path} ${after}`] ?? (after === undefined && SWITCHES[`${path} ${before}`]?.includes('off') ? 'switched on again' : undefined);
+  /** The history finds the changes of a flag however old they are, and the timeline has their sentences. */
+  async function readDescribed(app: string, flag: string, count: number, signal: AbortSignal): Promise<{ changes: Applied[]; hasMore: boolean }> {
+    const { changes, hasMore } = await readFlagHistory(app, flag, count, signal);
+    const describe = async (change: Applied): Promise<Applied> => {
+      const timeline = await readTimeline({ application: app, document: 'flags', before: change.revision + 1 }, 1, signal);
+      const all = timeline.changes.find(({ revision }) => revision === change.revision)?.description?.statements ?? [];
+      return { ...change, description: { statements: all.filter((one) => isAboutFlag(one) && one.name === flag), hints: [], omitted: 0, hidden: false } };
+    };
+    const known = history.isOther ? [] : (history.data?.changes ?? []);
+    const described = changes.flatMap(({ change }) => (change ? [known.find(({ revision }) => revision === change.revision) ?? describe(change)] : []));
+    return { changes: await Promise.all(described), hasMore };
   }
 </script>
 
@@ -36,15 +39,10 @@
     <h2>History</h2>
     <Loaded of={history}>
       {#snippet children({ changes, hasMore })}
-        <Timeline changes={changes.flatMap(({ change }) => change ?? [])} hasValues>
-          {#snippet details({ items })}
-            {#each items as item (item.what)}
-              {@const differences = item.differences.map((one) => ({ ...one, path: one.path.slice(pathOf(name).length + 1) }))}
-              {@const place = item.layer?.place.replace('environment/', '').replace(/^defaults$/, 'the defaults')}
-              {@const words = inWords(differences)}
-              <p class="data">{words ?? 'changed'}{words?.endsWith('everywhere') ? '' : ` in ${place}`}</p>
-              {#if !words}<Differences of={differences} />{/if}
-            {/each}
+        <Timeline {changes}>
+          {#snippet details({ items, description })}
+            <!-- The description of a very large change does not name every flag. -->
+            {#each description?.statements.length ? [] : items as item (item.what)}<p class="data">{item.what}</p><Differences of={item.differences} />{/each}
           {/snippet}
         </Timeline>
         {#if changes.length === 0 && !hasMore}<p class="muted">No change that you may see. The history may have been shortened.</p>{/if}

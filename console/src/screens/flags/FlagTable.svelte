@@ -10,7 +10,7 @@
   import Table from '../../parts/Table.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { type Definitions, type Flag, hasState, isExpired, isInactive, isOff, readLastUse, summary, UNUSED, UNUSED_MS, USAGE_ENVIRONMENTS_MAX } from './flag';
+  import { type Definitions, type Flag, hasState, isDisabled, isExpired, readLastUse, summary, toneOf, UNUSED, UNUSED_MS, USAGE_ENVIRONMENTS_MAX } from './flag';
 
   interface Props {
     application: string;
@@ -49,7 +49,7 @@
   );
   const address = (name: string, environment: string | undefined, action?: string) =>
     router.to('flags', { app: application, flag: name, env: environment, do: action });
-  const canRollOut = (flag: Flag) => !isOff(flag) && may.is('write', 'propose');
+  const canRollOut = (flag: Flag) => !isDisabled(flag) && may.is('write', 'propose');
 </script>
 
 {#if wanted === UNUSED && !usage.isLoading && !isCertain}
@@ -84,9 +84,9 @@
               <td class="data" class:minor={one.name !== router.environment}>
                 {#if here}
                   <a class="plain" href={address(name, one.name, canRollOut(here) ? 'rollout' : undefined)}>
-                    <State tone={isInactive(here) ? 'neutral' : 'good'}>{summary(here)}</State>
+                    <State tone={toneOf(here)}>{summary(here)}</State>
                   </a>
-                {:else}<span class="muted">none</span>{/if}
+                {:else}<a class="muted" href={address(name, one.name)}>none</a>{/if}
               </td>
             {/each}
             {#if usage.data}

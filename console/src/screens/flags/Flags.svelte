@@ -9,6 +9,7 @@
   import { Resource } from '../../api/resource.svelte';
   import ApplicationSwitch from '../../configuration/ApplicationSwitch.svelte';
   import TransferDialog from '../../configuration/TransferDialog.svelte';
+  import WaitingHere from '../../configuration/WaitingHere.svelte';
   import Choices, { choicesOf } from '../../parts/Choices.svelte';
   import { usualColumns } from '../../parts/columns';
   import { command, option } from '../../parts/command';
@@ -33,7 +34,7 @@
 
   const applications = new Resource(() => readFlagApplications, ['config']);
   const environments = new Resource(() => async (signal) => (await readEnvironments(signal)).map((one) => one.name), ['config']);
-  const may = new May(() => ({ write: below('write'), propose: below('propose') }));
+  const may = new May(() => ({ write: below('write'), propose: below('propose'), changes: below('read_meta') }));
 
   const environment = $derived(router.get('env'));
   const chosen = $derived(router.get('flag'));
@@ -93,24 +94,24 @@
     router.open(router.to('flags', { app, flag: rest.join('/') }));
   }
   const shownCommand = $derived.by(() => {
-    if (isSegments) return command('flag', 'segment', 'show', application || 'checkout', ...option('env', environment));
-    if (!chosen) return command('flag', 'list', application || 'checkout', ...option('env', environment));
-    return command('flag', 'explain', application, chosen, ...option('env', environment), ...option('targeting-key', String(person?.context.targetingKey ?? '')));
+    if (isSegments && application) return command('flag', 'segment', 'show', application, ...option('env', environment));
+    if (!chosen) return command('flag', 'list', application || undefined, ...option('env', environment));
+    return command('flag', 'explain', `${application}/${chosen}`, ...option('env', environment), ...option('targeting-key', String(person?.context.targetingKey ?? '')));
   });
 </script>
 
 <Screen title={chosen || 'Flags'} command={shownCommand}>
   {#snippet actions()}
     {#if chosen && here?.flags[chosen]}
-      <a class="button" href={router.with({ do: 'code' })}>Use in code…</a>
+      <a class="button quiet small" href={router.with({ do: 'code' })}>Use in code…</a>
       {#if mayEdit.is('write', 'propose')}
-        <a class="button" href={router.with({ do: 'copy' })}>Copy…</a>
-        <a class="button" href={router.with({ do: 'rename' })}>Rename…</a>
-        <a class="button danger" href={router.with({ do: 'remove' })}>Remove…</a>
+        <a class="button quiet small" href={router.with({ do: 'copy' })}>Copy…</a>
+        <a class="button quiet small" href={router.with({ do: 'rename' })}>Rename…</a>
+        <a class="button quiet small" href={router.with({ do: 'remove' })}>Remove…</a>
       {/if}
     {/if}
     {#if !chosen && may.is('write', 'propose')}
-      <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New {isSegments ? 'segment' : 'flag'}</button>
+      <button class="button primary" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New {isSegments ? 'segment' : 'flag'}</button>
     {/if}
   {/snippet}
   {#snippet tools()}
@@ -142,11 +143,12 @@
     {/if}
   {/snippet}
 
+  {#if isList && !isRemoved && may.is('changes')}<WaitingHere application={router.get('app') || undefined} document="flags" />{/if}
   {#if applications.data?.length === 0 && !isRemoved && !chosen}
-    <Empty of="flag" title="No flags yet" command={command('flag', 'create', 'checkout', 'new-basket')}>
+    <Empty of="flag" title="No flags yet" command={command('flag', 'create', `${application || 'shop'}/new-basket`)}>
       <p>The flags of an application are its document <code>flags</code>. This command creates the first one.</p>
       {#if may.is('write', 'propose')}
-        <button class="button primary" type="button" onclick={() => router.change({ do: 'new' })}>Create the first flag</button>
+        <button class="button" type="button" onclick={() => router.change({ do: 'new' })}>Create the first flag</button>
       {/if}
     </Empty>
   {:else if obstacle}
@@ -183,6 +185,7 @@
         {:else}
           <div class="stack">
             <p class="muted">This flag does not exist {environment ? `in ${environment}` : 'in the defaults, but possibly in environments'}.</p>
+            {#if mayEdit.is('write', 'propose')}<p><a class="button primary" href={router.with({ do: 'new' })}>Create it here…</a></p>{/if}
             <FlagHistory {application} name={chosen} />
           </div>
         {/if}
@@ -190,8 +193,8 @@
     </Loaded>
   {/if}
 </Screen>
-{#if isList && action === 'new'}
-  <NewFlag {application} environments={environments.data ?? []} onclose={close} />
+{#if !isSegments && action === 'new'}
+  <NewFlag {application} name={chosen} environments={environments.data ?? []} onclose={close} />
 {:else if chosen && application && action === 'remove'}
   <!-- Here and not with the flag, because these dialogs outlive it. -->
   <RemoveFlag {application} name={chosen} onclose={close} />

@@ -16,23 +16,23 @@
   const { application, place, name, flag, revision, onclose }: Props = $props();
 
   const draft = (() => `rollout ${application} ${place} ${name}`)();
-  const form = new Fields(draft, () => ({ ...rolloutOf(flag), others: '', isSwitchedOn: true }), { revision: () => revision });
+  const form = new Fields(draft, () => ({ ...rolloutOf(flag), others: '', enables: true }), { revision: () => revision });
   // The address can suggest a share.
   if (router.get('share')) form.values.percent = router.get('share');
   const fields = $derived(form.values);
   const percent = $derived(fields.percent.replace('%', '').trim());
-  const isOff = $derived(flag.enabled === false);
+  const isDisabled = $derived(flag.enabled === false);
   /** A share of the default variant would limit nothing, so the other users need another one. */
   const alternatives = $derived(flag.default === fields.variant ? Object.keys(flag.variants).filter((one) => one !== fields.variant) : []);
   const others = $derived(Number(percent) === 100 ? undefined : [fields.others, flag.off, alternatives[0]].find((one) => one && alternatives.includes(one)));
   const suggestion = $derived(`Give ${name} = ${fields.variant} to ${percent} % of the users${others ? `, and ${others} to the others` : ''}`);
-  const rollout = $derived({ percent, variant: fields.variant, ...(others && { others }), enable: isOff && fields.isSwitchedOn });
+  const rollout = $derived({ percent, variant: fields.variant, ...(others && { others }), enable: isDisabled && fields.enables });
   const request = $derived(percent ? { application, place, name, base: form.base, rollout } : undefined);
 </script>
 
 <FlagDialog title="Roll out {name} in {place.replace('environment/', '')}" {request} {form} name={draft} {suggestion} {onclose}>
   <div class="row">
-    <button class="button" type="button" onclick={() => router.change({ do: 'off' })}>Switch off…</button>
+    <button class="button danger" type="button" onclick={() => router.change({ do: 'off' })}>Disable…</button>
     <button class="button" type="button" onclick={() => router.change({ do: 'rules' })}>Rules…</button>
   </div>
   <p class="muted">Users who have the variant keep it when the share grows. Earlier rules of the flag apply first.</p>
@@ -57,8 +57,8 @@
     </label>
   {/if}
   {#if flag.killed}
-    <p>Nobody gets the variant while the flag is switched off everywhere.</p>
-  {:else if isOff}
-    <label class="row"><input type="checkbox" bind:checked={fields.isSwitchedOn} />Switch the flag on, too. Otherwise nobody gets the variant.</label>
+    <p>Nobody gets the variant while the flag is disabled everywhere.</p>
+  {:else if isDisabled}
+    <label class="row"><input type="checkbox" bind:checked={fields.enables} />Enable the flag, too. Otherwise nobody gets the variant.</label>
   {/if}
 </FlagDialog>

@@ -1,4 +1,4 @@
-<!-- Switches a flag on or off, in one layer or in all environments. -->
+<!-- Enables or disables a flag, in one layer or in all environments. -->
 <script lang="ts">
   import { chosenEnvironment } from '../../api/environment.svelte';
   import { Resource } from '../../api/resource.svelte';
@@ -9,7 +9,7 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { type Flag, isSwitched, readStillOn, readSwitcher } from './flag';
+  import { type Flag, isSwitched, readStillEnabled, readSwitcher } from './flag';
   import { Prepared } from './operation.svelte';
 
   interface Props {
@@ -18,47 +18,47 @@
     name: string;
     flag: Flag;
     /** The address contains it: if somebody else switches the flag meanwhile, the dialog must not do the opposite. */
-    isOn: boolean;
+    enables: boolean;
     /** In all environments, whatever they say. */
     everywhere: boolean;
     onclose: () => void;
   }
-  const { application, environment, name, flag, isOn, everywhere, onclose }: Props = $props();
+  const { application, environment, name, flag, enables, everywhere, onclose }: Props = $props();
 
   const place = $derived(environment && !everywhere ? `environment/${environment}` : 'defaults');
   const where = $derived(everywhere ? 'all environments' : environment || 'defaults');
-  const title = $derived(`Switch ${name} ${isOn ? 'on' : 'off'} in ${where}`);
-  const prepared = new Prepared(() => ({ application, place, name, switch: { on: isOn, everywhere } }));
+  const title = $derived(`${enables ? 'Enable' : 'Disable'} ${name} in ${where}`);
+  const prepared = new Prepared(() => ({ application, place, name, switch: { on: enables, everywhere } }));
 
   let isDone = $state(false);
-  const isAlready = $derived(!isDone && isSwitched(flag, isOn, everywhere));
+  const isAlready = $derived(!isDone && isSwitched(flag, enables, everywhere));
   const switcher = new Resource(() => {
     const [app, env, wanted, definition] = [application, environment, name, flag];
-    return isAlready && !isOn ? (signal) => readSwitcher(app, env, wanted, definition, signal) : undefined;
+    return isAlready && !enables ? (signal) => readSwitcher(app, env, wanted, definition, signal) : undefined;
   });
   // A switch that changes nothing has no plan that could name them.
   const chosen = chosenEnvironment();
-  const stillOn = new Resource(() => {
-    if (!isAlready || isOn || flag.killed) return undefined;
+  const stillEnabled = new Resource(() => {
+    if (!isAlready || enables || flag.killed) return undefined;
     const [app, wanted] = [application, name];
     const below = (chosen.all ?? []).filter((one) => one.name !== environment && (!environment || chosen.lineageOf(one).includes(environment)));
-    return (signal) => readStillOn(app, wanted, below.map((one) => one.name), signal);
+    return (signal) => readStillEnabled(app, wanted, below.map((one) => one.name), signal);
   });
 </script>
 
-<Dialog {title} {onclose} wide>
+<Dialog {title} {onclose}>
   <div class="form">
     {#if isAlready}
       {@const stamp = switcher.data}
       <p class="data" role="status">
-        <State tone="good"><strong>Already {isOn ? 'on' : 'off'} in {everywhere && isOn ? 'all environments without a switch of their own' : where}</strong></State>{#if stamp}, by
+        <State tone="good"><strong>Already {enables ? 'enabled' : 'disabled'} in {everywhere && enables ? 'all environments without a switch of their own' : where}</strong></State>{#if stamp}, by
           <bdi>{authorOf(stamp)}</bdi>, <When unixMs={stamp.unix_ms} />. <a href={router.to('changes', { applied: stamp.change })}>Show why</a>{/if}
       </p>
-      {#each stillOn.data ?? [] as one (one)}
-        <p class="row data"><State tone="warning"><strong>It is still on in {one}.</strong></State><a class="button small" href={router.with({ env: one })}>Switch off in {one}…</a></p>
+      {#each stillEnabled.data ?? [] as one (one)}
+        <p class="row data"><State tone="warning"><strong>It is still enabled in {one}.</strong></State><a class="button small" href={router.with({ env: one })}>Disable in {one}…</a></p>
       {/each}
-    {:else if isOn && !everywhere && flag.killed}
-      <p><State tone="warning">It stays off, because it was switched off everywhere.</State> <a href={router.with({ do: 'on-everywhere' })}>Switch it on again…</a></p>
+    {:else if enables && !everywhere && flag.killed}
+      <p><State tone="warning">It stays disabled by the switch for all environments.</State> <a href={router.with({ do: 'on-everywhere' })}>Enable it again…</a></p>
     {/if}
     {#if prepared.problem && !isDone}<ProblemNote problem={prepared.problem} />{/if}
     <Review
@@ -66,7 +66,7 @@
       isOutdated={prepared.isOutdated}
       name="flag {application} {everywhere ? 'everywhere' : place} {name}"
       suggestion={title}
-      emergency={isOn ? undefined : everywhere ? 'Switch off everywhere now' : 'Switch off now'}
+      emergency={enables ? undefined : everywhere ? 'Disable everywhere now' : 'Disable now'}
       oncancel={onclose}
       ondone={() => (isDone = true)}
     />

@@ -1,4 +1,4 @@
-<!-- Who has switched a flag off, when, and why. -->
+<!-- Who has disabled a flag, when, and why. -->
 <script lang="ts">
   import { readApplied } from '../../api/configuration';
   import { Resource } from '../../api/resource.svelte';
@@ -23,6 +23,6 @@
 {#if switched.data}
   {@const { stamp, change } = switched.data}
   <p class="data">
-    Switched off by <bdi class="strong">{authorOf(stamp)}</bdi>, <When unixMs={stamp.unix_ms} />{#if change}: <a href={router.to('changes', { applied: change.id })}>{change.reason || 'without a reason'}</a>{/if}
+    Disabled by <bdi class="strong">{authorOf(stamp)}</bdi>, <When unixMs={stamp.unix_ms} />{#if change}: <a href={router.to('changes', { applied: change.id })}>{change.reason || 'without a reason'}</a>{/if}
   </p>
 {/if}

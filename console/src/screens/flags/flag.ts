@@ -4,6 +4,7 @@ import { readExplained, type Stamp } from '../../api/configuration';
 import type { Api } from '../../api/description';
 import { read } from '../../api/json';
 import { get, path, Problem, send } from '../../api/request';
+import type { Tone } from '../../parts/State.svelte';
 import { conditionText } from './condition';
 
 export interface Rule {
@@ -61,6 +62,29 @@ export async function readDefinitions(application: string, environment: string, 
     if (error instanceof Problem && error.status === 404) return { flags: {}, segments: {}, revision: 0 };
     throw error;
   }
+}
+
+export interface NamedFlag {
+  application: string;
+  name: string;
+  flag: Flag;
+}
+
+/** Leaves some of the browser's six connections to the rest of the page. */
+const REQUESTS = 4;
+
+/** The flags of several applications, sorted by name. */
+export async function readFlags(applications: readonly string[], environment: string, signal: AbortSignal): Promise<NamedFlag[]> {
+  const found: NamedFlag[] = [];
+  const rest = applications.values();
+  const work = async () => {
+    for (const application of rest) {
+      const definitions = await readDefinitions(application, environment, signal);
+      for (const [name, flag] of Object.entries(definitions.flags)) found.push({ application, name, flag });
+    }
+  };
+  await Promise.all(Array.from({ length: REQUESTS }, work));
+  return found.sort((a, b) => a.application.localeCompare(b.application) || a.name.localeCompare(b.name));
 }
 
 /** The evaluations of a flag. */
@@ -127,23 +151,23 @@ export function pathOf(...names: string[]): string {
   return ['/flags', ...names.map((name) => name.replaceAll('~', '~0').replaceAll('/', '~1'))].join('/');
 }
 
-export const isOff = ({ enabled, killed }: Flag): boolean => killed === true || enabled === false;
+export const isDisabled = ({ enabled, killed }: Flag): boolean => killed === true || enabled === false;
 
 /** Whether a switch would leave the flag as it is. */
-export const isSwitched = (flag: Flag, isOn: boolean, everywhere: boolean): boolean => (everywhere ? flag.killed === true : isOff(flag)) !== isOn;
+export const isSwitched = (flag: Flag, enables: boolean, everywhere: boolean): boolean => (everywhere ? flag.killed === true : isDisabled(flag)) !== enables;
 
-/** Who has switched a flag off, and when. */
+/** Who has disabled a flag, and when. */
 export async function readSwitcher(application: string, environment: string, name: string, flag: Pick<Flag, 'killed'>, signal: AbortSignal): Promise<Stamp | undefined> {
   const find = pathOf(name, flag.killed ? 'killed' : 'enabled');
   const { leaves } = await readExplained(application, 'flags', { environment }, signal, { find });
   return leaves.find((leaf) => leaf.path === find)?.said.findLast((said) => said.counts)?.stamp ?? undefined;
 }
 
-/** The environments in which a flag is on, among the first ones that the user may read. */
-export async function readStillOn(application: string, name: string, environments: readonly string[], signal: AbortSignal): Promise<string[]> {
+/** The environments in which a flag is enabled, among the first ones that the user may read. */
+export async function readStillEnabled(application: string, name: string, environments: readonly string[], signal: AbortSignal): Promise<string[]> {
   const some = environments.slice(0, USAGE_ENVIRONMENTS_MAX);
   const all = await Promise.allSettled(some.map(async (one) => (await readDefinitions(application, one, signal)).flags[name]));
-  return some.filter((_, place) => all[place]?.status === 'fulfilled' && !!all[place].value && !isOff(all[place].value));
+  return some.filter((_, place) => all[place]?.status === 'fulfilled' && !!all[place].value && !isDisabled(all[place].value));
 }
 
 const percentage = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
@@ -189,10 +213,10 @@ export function served(rule: Rule, now = Date.now()): string {
 /** Longer conditions are only shown among the rules. */
 const CONDITION_CHARS = 40;
 
-/** What users get, in a few words. Only a flag that is disabled is "switched off". */
+/** What users get, in a few words. "Enabled" and "disabled" are about the switch, "on" and "off" are variants. */
 export function summary(flag: Flag, now = Date.now()): string {
-  if (flag.killed) return 'switched off everywhere';
-  if (flag.enabled === false) return 'switched off';
+  if (flag.killed) return 'disabled everywhere';
+  if (flag.enabled === false) return 'disabled';
   const otherwise = flag.default ?? 'decided by the program';
   const rules = (flag.rules ?? []).filter((rule) => rule.enabled !== false);
   const exceptions = Object.keys(flag.users ?? {}).length + (flag.requires ?? []).length;
@@ -212,10 +236,12 @@ export function summary(flag: Flag, now = Date.now()): string {
 
 /** Whether nobody gets anything but `false`. */
 export const isInactive = (flag: Flag): boolean =>
-  isOff(flag) || (!flag.rules?.length && !Object.keys(flag.users ?? {}).length && flag.default !== undefined && flag.variants[flag.default] === false);
+  isDisabled(flag) || (!flag.rules?.length && !Object.keys(flag.users ?? {}).length && flag.default !== undefined && flag.variants[flag.default] === false);
+
+export const toneOf = (flag: Flag): Tone => (isDisabled(flag) ? 'bad' : isInactive(flag) ? 'neutral' : 'good');
 
 /** The states by which the list is filtered. */
-export const STATES = ['on for everybody', 'on for some', 'off for everybody', 'switched off', 'expired', 'not evaluated for 30 days'] as const;
+export const STATES = ['on for everybody', 'on for some', 'off for everybody', 'disabled', 'expired', 'not evaluated for 30 days'] as const;
 /** A flag that no program asks for can be removed. */
 export const UNUSED: (typeof STATES)[number] = 'not evaluated for 30 days';
 export const UNUSED_MS = 30 * 86_400_000;
@@ -224,7 +250,7 @@ export const isExpired = ({ expires }: Flag): boolean => !!expires && new Date(`
 
 export function hasState(flag: Flag, state: string): boolean {
   if (state === 'expired') return isExpired(flag);
-  if (isOff(flag)) return state === 'switched off';
+  if (isDisabled(flag)) return state === 'disabled';
   if (isInactive(flag)) return state === 'off for everybody';
   return state === (isForAll(flag) ? 'on for everybody' : 'on for some');
 }

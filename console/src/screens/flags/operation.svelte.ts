@@ -8,7 +8,7 @@ import { Resource } from '../../api/resource.svelte';
 import { Settled } from '../../parts/settled.svelte';
 
 export type Operation =
-  | { create: { description: string; owner: string } }
+  | { create: { description: string; owner: string }; launch?: { place: string; rollout: { percent: string } } }
   | { rollout: { percent: string; variant: string; others?: string; enable: boolean } }
   | { switch: { on: boolean; everywhere: boolean } }
   | { remove: Record<string, never> }

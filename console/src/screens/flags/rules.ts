@@ -9,7 +9,7 @@ export interface RuleForm {
   /** Identifies the rule while its name is typed. */
   id: number;
   name: string;
-  isOn: boolean;
+  enables: boolean;
   condition: ConditionForm;
   result: 'serve' | 'split' | 'logic';
   serve: string;
@@ -31,7 +31,7 @@ export function formOfRule(rule: Rule, id = 0): RuleForm {
   return {
     id,
     name: rule.name,
-    isOn: rule.enabled !== false,
+    enables: rule.enabled !== false,
     condition: formOfCondition(rule.if),
     result: rule.serve !== undefined ? 'serve' : rule.split ? 'split' : 'logic',
     serve: rule.serve ?? '',
@@ -70,7 +70,7 @@ export function ruleOf(form: RuleForm): Rule {
     ...(form.ramp.length > 0 && {
       ramp: before && same(before.ramp, form.ramp) ? (ramp ?? []) : form.ramp.map((step) => ({ at: universalTime(step.at), percent: Number(step.percent) })),
     }),
-    ...(!form.isOn && { enabled: false }),
+    ...(!form.enables && { enabled: false }),
   };
 }
 

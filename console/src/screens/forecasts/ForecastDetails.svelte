@@ -37,7 +37,7 @@
   {#snippet actions()}
     {#if may.is('write') && details.data}
       {#if details.data.forecast.grant}<button class="button" type="button" onclick={() => router.change({ do: 'revoke' })}>Stop changing the value…</button>
-      {:else}<button class="button" type="button" onclick={() => router.change({ do: 'grant' })}>Let the cluster follow it…</button>{/if}
+      {:else}<button class="button primary" type="button" onclick={() => router.change({ do: 'grant' })}>Let the cluster follow it…</button>{/if}
     {/if}
   {/snippet}
   <Loaded of={details}>

@@ -39,7 +39,7 @@
 <Screen title="Freeze windows" command={command('freeze', 'list')}>
   {#snippet actions()}
     {#if may.is('write', 'propose')}
-      <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New freeze window</button>
+      <button class="button primary" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New freeze window</button>
     {/if}
   {/snippet}
   {#if (freezes.data?.length ?? 0) > 10 || filter}<p class="tools"><Filter name="filter" label="Filter freeze windows" /></p>{/if}

@@ -1,16 +1,17 @@
 <!-- What needs the user, what happened lately, and the ways to begin. It contains only what the user may see. -->
 <script lang="ts">
   import { readCluster } from '../../api/cluster';
-  import { type Applied, readApplications, readApplied, readHistory } from '../../api/configuration';
+  import { readApplications, readApplied, readTimeline } from '../../api/configuration';
   import { chosenEnvironment } from '../../api/environment.svelte';
   import { exceptionText, readToReview } from '../../api/exceptions';
-  import { below, everywhere, May, onLayer } from '../../api/may.svelte';
+  import { below, everywhere, May } from '../../api/may.svelte';
   import { probe } from '../../api/probe.svelte';
   import { readVisits } from '../../api/recent';
   import { Resource } from '../../api/resource.svelte';
   import FirstDialog from '../../configuration/first/FirstDialog.svelte';
   import FirstSteps from '../../configuration/first/FirstSteps.svelte';
-  import { contentOfChange, type Pending } from '../../configuration/pending';
+  import type { Pending } from '../../configuration/pending';
+  import Timeline from '../../configuration/Timeline.svelte';
   import { clock } from '../../parts/clock.svelte';
   import { command } from '../../parts/command';
   import { personOf, plural } from '../../parts/format';
@@ -25,21 +26,18 @@
   import Decided from '../changes/Decided.svelte';
   import { APPLYING, type Decision, isReady } from '../changes/decision';
   import WaitingList from '../changes/WaitingList.svelte';
+  import KillSwitches from './KillSwitches.svelte';
 
   const APPLICATIONS_SHOWN = 12;
   const CHANGES_SHOWN = 10;
   /** Of each kind of task. The others are on the screen of that kind. */
   const TASKS_SHOWN = 5;
-  const CHANGES_READ = 50;
-  /** Older changes are searched for so many protected layers. */
-  const PLACES_MAX = 8;
-  /** Each of these permissions is sufficient to undo a change, at once or after approval. */
-  const UNDOING = ['rollback', 'propose'] as const;
 
   const may = new May(() => ({
     list: below('list'),
     all: everywhere('list'),
     read: below('read'),
+    history: below('read_meta'),
     write: below('write'),
     propose: below('propose'),
     approve: below('approve'),
@@ -50,29 +48,22 @@
   const environment = chosenEnvironment();
   const tasks = new Tasks();
   const mayList = $derived(may.is('list'));
-  const mayRead = $derived(may.is('read', 'approve'));
+  const mayRead = $derived(may.is('history'));
   const maySeeCluster = $derived(may.is('cluster'));
   const applications = new Resource(() => (mayList ? readApplications : undefined), ['config']);
-  /** As text: equal ones are not read again. */
-  const places = $derived(['defaults', ...(environment.all ?? []).map(({ name }) => `environment/${name}`)].filter((place) => environment.isProtected(place)).join(' '));
-  const history = new Resource(() => {
-    const wanted = places;
-    return mayRead && wanted ? (signal) => readProtected(wanted.split(' '), signal) : undefined;
-  }, ['config']);
+  const hasProtected = $derived(environment.isProtected('defaults'));
+  const timeline = new Resource(() => {
+    const query = hasProtected ? ({ protected: 'true' } as const) : {};
+    return mayRead ? (signal) => readTimeline(query, CHANGES_SHOWN, signal) : undefined;
+  }, ['config', 'secrets']);
+  /** Approvers who may not read get values only with each single change. As text: equal ones are not read again. */
+  const unread = $derived(may.is('approve') && !may.is('read') ? (timeline.data?.changes ?? []).map(({ id, items }) => (items.length > 0 ? id : '')).join(' ') : '');
+  const reviewed = new Resource(() => {
+    const ids = unread.split(' ').filter(Boolean);
+    return ids.length > 0 ? (signal) => Promise.all(ids.map((id) => readApplied(id, signal).catch(() => undefined))) : undefined;
+  });
+  const changes = $derived((timeline.data?.changes ?? []).map((entry) => reviewed.data?.find((one) => one?.revision === entry.revision) ?? entry));
   const cluster = new Resource(() => (maySeeCluster ? readCluster : undefined), ['cluster']);
-
-  /** The latest changes of protected environments, however many others there were since then. */
-  async function readProtected(protectedPlaces: readonly string[], signal: AbortSignal): Promise<Applied[]> {
-    const isImportant = ({ items }: Applied) => items.some(({ layer }) => layer && environment.isProtected(layer.place));
-    const found = await readHistory({ limit: CHANGES_READ }, signal);
-    const before = found.at(CHANGES_READ - 1)?.revision;
-    if (before && found.filter(isImportant).length < CHANGES_SHOWN) {
-      const searches = protectedPlaces.slice(0, PLACES_MAX).map((text) => readHistory({ text, before, limit: CHANGES_SHOWN }, signal));
-      found.push(...(await Promise.all(searches)).flat());
-    }
-    const distinct = new Map(found.filter(isImportant).map((one) => [one.revision, one]));
-    return [...distinct.values()].sort((a, b) => b.revision - a.revision).slice(0, CHANGES_SHOWN);
-  }
 
   /** Without authentication, all changes are those of the same anonymous user. */
   const isOwn = (author: string) => !tasks.me || author === tasks.me;
@@ -85,17 +76,6 @@
   const exceptions = new Resource(() => (mayReview ? readToReview : undefined), ['changes', 'config']);
   const toReview = $derived(exceptions.data ?? []);
   let reviewsShown = $state(TASKS_SHOWN);
-  const important = $derived((history.data ?? []).map(({ id }) => id).join(' '));
-  /** The list of changes has no values. */
-  const changes = new Resource(() => {
-    const ids = important.split(' ').filter(Boolean);
-    return ids.length > 0 ? async (signal) => (await Promise.all(ids.map((id) => readApplied(id, signal)))).filter((one) => !!one) : undefined;
-  });
-  const mayUndo = new May<string>(() =>
-    changes.data?.length
-      ? Object.fromEntries(changes.data.flatMap(({ id, items }) => UNDOING.map((verb) => [`${verb} ${id}`, onLayer(verb, items[0]?.layer)] as const)))
-      : undefined,
-  );
   let decided = $state.raw<{ change: Pending; decision: Decision }>();
   function finish(change: Pending, decision: Decision): void {
     decided = { change, decision };
@@ -111,6 +91,7 @@
 {/snippet}
 
 <Screen title="Home" command={command('change', 'list')}>
+  {#if mayList && may.is('write', 'propose') && !environment.isHidden}<div class="switches"><KillSwitches recent={changes} /></div>{/if}
   <div class="stack">
     {#if cluster.data && !cluster.problem && probe.silentSince === 0}
       {@const answering = cluster.data.members.filter((one) => one.answered).length}
@@ -195,7 +176,7 @@
             <li><a class="button data" href={router.to('applications', { app: name })}><Icon name="applications" />{name}</a></li>
           {/each}
         </ul>
-        <p class="muted"><a href={router.to('applications')}>All applications</a>. <kbd>Ctrl</kbd> <kbd>K</kbd> finds values, flags and everything else.</p>
+        <p class="muted"><a href={router.to('applications')}>All applications</a>. <span class="keyboard"><kbd>Ctrl</kbd> <kbd>K</kbd> finds values, flags and everything else.</span></p>
       </section>
     {/if}
 
@@ -203,22 +184,14 @@
       <p><State tone="neutral"><span><a href={router.to('compliance')}>{plural(tasks.failingControls, 'compliance control fails', 'compliance controls fail')}</a>. This does not affect programs.</span></State></p>
     {/if}
 
-    {#if changes.data && changes.data.length > 0}
+    {#if timeline.problem && timeline.problem.status !== 403}<ProblemNote problem={timeline.problem} />{/if}
+    {#if changes.length > 0}
       <section>
-        <h2>Recent changes in protected environments</h2>
-        <ul>
-          {#each changes.data as change (change.id + change.revision)}
-            <li class="change">
-              <div class="text">
-                <p class="data"><a class="strong" href={router.to('changes', { applied: change.id })}>{contentOfChange(change.items)}</a></p>
-                <p class="data muted"><bdi>{personOf(change.author_name || change.author)}</bdi>, <When unixMs={change.unix_ms} />{change.reason ? `: ${change.reason}` : ''}</p>
-              </div>
-              {#if mayUndo.is(...UNDOING.map((verb) => `${verb} ${change.id}`))}
-                <a class="button small" href={router.to('changes', { applied: change.id, do: 'undo' })} aria-label="Undo {contentOfChange(change.items)}">Undo…</a>
-              {/if}
-            </li>
-          {/each}
-        </ul>
+        <div class="row">
+          <h2>Recent changes{hasProtected ? ' in protected environments' : ''}</h2>
+          <a class="button small" href={router.to('changes', { view: 'applied', since: '1h' })}>Last hour{router.environment && ` in ${router.environment}`}</a>
+        </div>
+        <Timeline {changes} />
         <p class="more"><a href={router.to('changes', { view: 'applied', all: 'yes' })}>All changes</a></p>
       </section>
     {/if}
@@ -231,21 +204,19 @@
 <FirstDialog />
 
 <style>
-  .line,
-  .change {
+  .line {
     padding: 8px 0;
     border-bottom: 1px solid var(--line);
   }
 
-  .change {
-    display: flex;
-    align-items: start;
-    gap: 12px;
-  }
+  .switches:has(:global(section)) {
+    margin-bottom: 24px;
 
-  .text {
-    flex: 1;
-    min-width: 0;
+    @media (width >= 1100px) {
+      float: right;
+      width: 314px;
+      margin-left: 32px;
+    }
   }
 
   .visits {

@@ -44,7 +44,7 @@
   <Screen title="Incidents" command={view === 'runs' ? command('runbook', 'runs') : command('incident', 'list', view === 'all' ? '--all' : undefined)}>
     {#snippet actions()}
       {#if may.is('write', 'apply')}
-        <button class="button" type="button" onclick={() => router.change({ do: 'open' })}>Open an incident…</button>
+        <button class="button primary" type="button" onclick={() => router.change({ do: 'open' })}>Open an incident…</button>
       {/if}
     {/snippet}
     {#snippet tools()}

@@ -78,7 +78,7 @@
 <Screen title="Keys" command={shownCommand} fills>
   {#snippet actions()}
     {#if may.is('write')}
-      <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New key</button>
+      <button class="button primary" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New key</button>
     {/if}
   {/snippet}
   {#snippet tools()}

@@ -7,6 +7,7 @@
   import { creating, isNew } from '../../configuration/application';
   import ApplicationField from '../../configuration/ApplicationField.svelte';
   import { router } from '../../router.svelte';
+  import EnvironmentField from './EnvironmentField.svelte';
   import { currentOf, parts, readSecrets, secretCommand } from './secret';
   import SecretAction from './SecretAction.svelte';
   import ValueField from './ValueField.svelte';
@@ -74,13 +75,8 @@
     </label>
   {/if}
   <ValueField onchange={(bytes) => (value = bytes)} />
-  <label class="field">
-    <span>Environment</span>
-    <select class="input" value={place} onchange={(event) => (chosen = event.currentTarget.value)}>
-      <option value="">all that have none of their own</option>
-      {#each new Set([...(environment.all ?? []).map((one) => one.name), place].filter(Boolean)) as one (one)}<option value={one}>{one} and those below it</option>{/each}
-    </select>
-  </label>
+  <EnvironmentField bind:value={() => place, (one) => (chosen = one)} />
+  {#if !name}<p class="muted">For several secrets, <a href={router.with({ do: 'paste', of: application })}>paste a .env file</a>.</p>{/if}
   {#if isMoved}
     <div><button class="button" type="button" onclick={() => (seen = { ...seen, [fullName]: current })}>Replace version {current}</button></div>
   {/if}

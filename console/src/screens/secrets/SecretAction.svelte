@@ -3,16 +3,21 @@
   import type { ComponentProps } from 'svelte';
 
   import { fromText } from '../../api/bytes';
-  import { type Edit, plan } from '../../api/configuration';
+  import { type Edit, plan, WHEN_APPROVED } from '../../api/configuration';
+  import { connection } from '../../api/connection.svelte';
   import { RawJson, write } from '../../api/json';
-  import { May } from '../../api/may.svelte';
+  import { May, secretPath } from '../../api/may.svelte';
   import { post, Problem, randomId } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import { isGuarded } from '../../configuration/effects';
   import Reached from '../../configuration/Reached.svelte';
+  import Sentences from '../../configuration/Sentences.svelte';
+  import WhoCan from '../../configuration/WhoCan.svelte';
+  import { sentence } from '../../parts/format';
   import FormDialog from '../../parts/FormDialog.svelte';
   import Loaded from '../../parts/Loaded.svelte';
   import { Settled } from '../../parts/settled.svelte';
+  import State from '../../parts/State.svelte';
   import { router } from '../../router.svelte';
   import { questions } from './secret';
 
@@ -55,6 +60,9 @@
   let chosen = $state<Way>('propose');
   const way = $derived(needsApproval ? (ways.includes(chosen) ? chosen : 'propose') : undefined);
   let reason = $state('');
+  /** Only a change can have a time, and the other writes are no edits of a change. */
+  const canBeAutomatic = $derived(way === 'propose' && !!edit && may.is('propose'));
+  let isAutomatic = $state(false);
   const isUrgent = $derived(way === 'leaked' || way === 'bypass');
   // Who may only delete a secret may not see this plan.
   const isReviewed = $derived(asked.isCurrent && !planned.isOther && (!!planned.data || planned.problem?.status === 403));
@@ -64,7 +72,7 @@
     const why = way ? reason.trim() : '';
     if (edit && (first.length > 0 || (way === 'propose' && may.is('propose')))) {
       const change = { id, edits: [...first, edit], reason: why || `New value of ${secret}`, break_glass: way === 'bypass' };
-      return post(way === 'propose' ? '/v1/waiting' : '/v1/changes', change);
+      return post(way === 'propose' ? '/v1/waiting' : '/v1/changes', { ...change, ...(canBeAutomatic && isAutomatic && { not_before_unix_ms: WHEN_APPROVED }) });
     }
     const headers = {
       ...(why && { 'Meridian-Reason': fromText(why) }),
@@ -90,7 +98,11 @@
 {#snippet effect()}
   <Loaded of={planned}>
     {#snippet children(data)}
-      <Reached plan={data} hidesVersions={!edit} />
+      {#if edit}
+        <Sentences of={data.description} isLarge />
+        {#each data.description?.hints ?? [] as { text }, place (place)}<p class="data"><State tone="warning">{sentence(text)}</State></p>{/each}
+      {/if}
+      <Reached plan={data} />
       {#if !data.environments?.length}<p class="muted">No environment that you may see gets this secret.</p>{/if}
     {/snippet}
   </Loaded>
@@ -105,6 +117,8 @@
       <input class="input" bind:value={reason} required={isUrgent} placeholder="Why is this change necessary?" />
       {#if isUrgent}<span class="muted">Approvers see your name and the reason until one of them has reviewed it.</span>{/if}
     </label>
+    {#if canBeAutomatic}<label class="row"><input type="checkbox" bind:checked={isAutomatic} />Apply when approved</label>{/if}
+    {#if way === 'propose'}<WhoCan path={secretPath(secret)} verb="approve" author={connection.actor} />{/if}
   {/if}
 {/snippet}
 

@@ -62,7 +62,7 @@
   {#snippet actions()}
     <a class="button quiet" href={router.to('secrets')}>All secrets</a>
     {#if may.is('write')}
-      <button class="button" type="button" onclick={() => ask('put')}>New value</button>
+      <button class="button primary" type="button" onclick={() => ask('put')}>New value</button>
       <button class="button" type="button" onclick={() => ask('rotate')}>Rotate</button>
       <button class="button" type="button" onclick={() => ask('copy')}>Copy…</button>
       {#if may.is('delete')}<button class="button" type="button" onclick={() => ask('rename')}>Rename…</button>{/if}

@@ -17,6 +17,7 @@
   import Tabs from '../../parts/Tabs.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
+  import PasteSecrets from './PasteSecrets.svelte';
   import PutSecret from './PutSecret.svelte';
   import { readRotations } from './rotation';
   import { currentOf, parts, readSecrets, type Secret } from './secret';
@@ -40,6 +41,7 @@
   const matching = $derived(secrets.data?.filter(({ name }) => (isList ? name : parts(name)[0]).toLowerCase().includes(filter)));
   const shown = $derived(matching?.filter((one) => router.get('all') || isHere(one)));
   const elsewhere = $derived((secrets.data ?? []).filter((one) => !isHere(one)).length);
+  const onclose = () => router.change({ do: undefined, of: undefined });
 </script>
 
 {#if chosen}
@@ -48,7 +50,8 @@
   <Screen title="Secrets" command={command('secret', 'list')}>
     {#snippet actions()}
       {#if may.is('write')}
-        <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New secret</button>
+        <button class="button" type="button" onclick={() => router.change({ do: 'paste' })}>Paste .env…</button>
+        <button class="button primary" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New secret</button>
       {/if}
     {/snippet}
     {#snippet tools()}
@@ -107,5 +110,6 @@
       </List>
     {/if}
   </Screen>
-  {#if router.get('do') === 'new'}<PutSecret name="" onclose={() => router.change({ do: undefined, of: undefined })} />{/if}
+  {#if router.get('do') === 'new'}<PutSecret name="" {onclose} />
+  {:else if router.get('do') === 'paste'}<PasteSecrets secrets={secrets.data ?? []} {onclose} />{/if}
 {/if}

@@ -66,9 +66,3 @@
   <p><State tone="warning">It contains {plural(unseen.length, 'invisible character')} ({codeOf(unseen[0])}{unseen.length > 1 ? ', …' : ''}), stored like the others.</State></p>
 {/if}
 {#if bytes.length === 0}<label class="row"><input type="checkbox" bind:checked={isEmptyMeant} />Store an empty secret</label>{/if}
-
-<style>
-  .masked {
-    -webkit-text-security: disc;
-  }
-</style>

@@ -2,7 +2,7 @@
 
 import { fromBase64, toText } from '../../api/bytes';
 import type { Api } from '../../api/description';
-import { on, type Question } from '../../api/may.svelte';
+import { on, type Question, secretPath } from '../../api/may.svelte';
 import { get, post } from '../../api/request';
 import { command, option } from '../../parts/command';
 
@@ -28,10 +28,7 @@ export function secretCommand(verb: string, name: string, ...more: string[]): st
 
 /** What the user may do with a secret. */
 export function questions(name: string): Record<'write' | 'delete' | 'reveal' | 'rotate' | 'propose' | 'bypass', Question> {
-  const [secret, environment] = parts(name);
-  const place = environment ? `environment/${environment}` : 'defaults';
-  const path = `secret/${place}/${secret}`;
-  const ask = (verb: string) => on(verb, path);
+  const ask = (verb: string) => on(verb, secretPath(name));
   return { write: ask('write'), delete: ask('delete'), reveal: ask('reveal'), rotate: ask('rotation.run'), propose: ask('propose'), bypass: ask('bypass') };
 }
 

@@ -35,7 +35,7 @@
 <Screen title="Tenants" command={command('tenant', 'list')}>
   {#snippet actions()}
     {#if may.is('change')}
-      <button class="button" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New tenant</button>
+      <button class="button primary" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New tenant</button>
     {/if}
   {/snippet}
 
