@@ -10,13 +10,13 @@ import { Member } from './tests/member.mjs';
 
 const path = (relative) => fileURLToPath(new URL(relative, import.meta.url));
 
-/** Runs the commands of the tutorial until its change waits for approval. */
-async function followTutorial(member) {
-  const text = readFileSync(path('../docs/tutorial.md'), 'utf8');
-  const lines = text.slice(0, text.indexOf('$ meridian --as bob change plan')).split('\n');
+/** Runs the commands of a page of the manual in a tenant, up to the command `end`. */
+async function follow(member, file, tenant, end) {
+  const text = readFileSync(path(file), 'utf8');
+  const lines = text.slice(0, text.indexOf(`$ ${end}`)).split('\n');
   for (const [number, line] of lines.entries()) {
     if (!/^\$ .*meridian /.test(line)) continue;
-    const command = line.slice(2).replace(/\bmeridian /, '"$0" --tenant tutorial ');
+    const command = line.slice(2).replace(/\bmeridian /, `"$0" --tenant ${tenant} `);
     const { status, stderr } = await member.shell(command);
     if (status !== 0 && !lines[number + 1].startsWith('Error')) throw new Error(`${line}: ${stderr}`);
   }
@@ -32,8 +32,8 @@ async function startExample(member) {
 
 /** `shows` is a text that appears last. */
 const PICTURES = [
-  { name: 'document', address: 'documents?app=checkout&doc=limits&env=prod', shows: 'max_items', height: 480 },
-  { name: 'change', address: 'changes?tenant=tutorial&waiting=sale', shows: 'prod-eu', height: 500 },
+  { name: 'document', address: 'documents?app=shop&doc=settings&env=prod&path=/max_items', shows: 'in force', height: 520 },
+  { name: 'change', address: 'changes?tenant=tutorial&waiting=sale', shows: 'prod-eu', height: 480 },
 ];
 
 const [program] = process.argv.slice(2);
@@ -42,14 +42,15 @@ const member = await Member.start(program, path('dist'));
 const browser = await Browser.start();
 let example;
 try {
-  await member.cli(['--as', 'ann', 'apply', '-f', path('../client/examples/shop')]);
-  await followTutorial(member);
+  await follow(member, '../README.md', 'default', 'kill');
+  await follow(member, '../docs/tutorial.md', 'tutorial', 'meridian --as bob change plan');
   example = await startExample(member);
   for (const { name, address, shows, height } of PICTURES) {
     const person = await browser.person({ viewport: { width: 1200, height }, timezoneId: 'UTC' });
     const page = await person.open(member.url, address);
     await page.locator('main').getByText(shows).first().waitFor();
     await settled(page);
+    await page.evaluate(() => document.activeElement.blur());
     await page.screenshot({ path: path(`../docs/pictures/${name}.png`) });
     await person.leave();
   }
