@@ -251,7 +251,7 @@ impl Verb {
             }
             Self::Apply { id } => {
                 let request = api::ApplyChangeRequest { id: id.clone() };
-                let applied = client.change_apply(request).await?;
+                let applied = client.change_apply_described(request).await?;
                 let revision = applied.revision;
                 let text = format!("revision {revision} by change {id}");
                 let json = json!({"id": id, "revision": revision});

@@ -9,7 +9,7 @@ use meridian_client::config::api;
 use meridian_client::incident::api::EmergencyFreezeRequest;
 use serde_json::json;
 
-use super::config::{ChangeOptions, submit_change, submit_edits, time};
+use super::config::{ChangeOptions, description, submit_change, submit_edits, time};
 use super::failure::Failure;
 use super::out::Out;
 use crate::time;
@@ -101,6 +101,19 @@ async fn list_freezes(client: &Client, out: &mut Out) -> Result<(), Failure> {
     out.list(&json, lines, &header, rows.collect())
 }
 
+/// The description of the freeze that was written at a revision; `None` if the caller may not see it.
+async fn describe_freeze(client: &Client, revision: i64) -> Option<api::EffectDescription> {
+    let request = api::ChangeTimelineRequest {
+        before_revision: revision + 1,
+        limit: 1,
+        ..Default::default()
+    };
+    let change = client.change_timeline(request).await.ok()?.changes.pop()?;
+    let is_freeze =
+        |it: &api::EffectDescription| it.statements.iter().all(|one| one.subject == "freeze");
+    change.description.filter(|it| change.revision == revision && is_freeze(it))
+}
+
 impl Freeze {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         match &self.verb {
@@ -114,7 +127,12 @@ impl Freeze {
                 let frozen = client.freeze_now(request).await?;
                 let until = time(frozen.until_unix_ms);
                 let json = json!({"revision": frozen.revision, "until": until});
-                out.done(&json, format!("frozen until {until}"))?;
+                let described = describe_freeze(client, frozen.revision).await;
+                out.show(&json, |out| {
+                    out.line(format!("frozen until {until}"))?;
+                    description::report(described.as_ref());
+                    Ok(())
+                })?;
             }
             FreezeVerb::Set { name, env, from, until, last, options } => {
                 let from_unix_ms = from.unwrap_or_else(|| unix_ms(SystemTime::now()));

@@ -58,8 +58,8 @@ pub mod api {
     pub use meridian_api::v1::plan_change_request::Change as Planned;
     pub use meridian_api::v1::{
         ApplicationState, AppliedFile, AppliedSecretVersion, ApplyChangeRequest,
-        ApplyChangeResponse, ApproveChangeRequest, BindKeys, BindSchema, CatalogueSchema,
-        ChangeApproval, ChangeDifference, ChangeEffect, ChangeHistoryPageRequest,
+        ApplyChangeResponse as DescribedApplyResponse, ApproveChangeRequest, BindKeys, BindSchema,
+        CatalogueSchema, ChangeApproval, ChangeDifference, ChangeEffect, ChangeHistoryPageRequest,
         ChangeHistoryRequest, ChangeHistoryResponse, ChangeInstance, ChangeItem, ChangeRemark,
         ChangeSet, ChangeViolation, CheckSchemaRequest, CheckSchemaResponse, CommentChangeRequest,
         CommentChangeResponse, CommitChangeRequest, CommitChangeResponse, CompareEditsRequest,
@@ -97,6 +97,14 @@ pub mod api {
         FlagHistoryResponse, FlagLaunch, FlagRemoval, FlagRollout, FlagRuleChange, FlagSwitch,
     };
 
+    /// The response of [`Client::change_apply`](crate::Client::change_apply).
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
+    pub struct ApplyChangeResponse {
+        /// The revision of the tenant after the change.
+        #[prost(int64, tag = "1")]
+        pub revision: i64,
+    }
+
     /// The response of [`Client::change_rebase`](crate::Client::change_rebase).
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
     pub struct RebaseChangeResponse {}
@@ -123,8 +131,18 @@ impl Client {
     }
 }
 
-/// The responses of these methods have no fields, as in the first release. [`Client::last_revision`] returns the revision.
+/// The responses of these methods have only the fields of the first release. [`Client::last_revision`] returns the revision.
 impl Client {
+    /// Commits a waiting change.
+    pub async fn change_apply(
+        &self,
+        request: api::ApplyChangeRequest,
+    ) -> Result<api::ApplyChangeResponse> {
+        Ok(api::ApplyChangeResponse {
+            revision: self.change_apply_described(request).await?.revision,
+        })
+    }
+
     /// Proposes a waiting change again, based on the current configuration. It needs new approvals.
     pub async fn change_rebase(
         &self,
@@ -185,8 +203,8 @@ calls! {
     change_plan(PlanChangeRequest) -> PlanChangeResponse = change_methods::PLAN planned_read "change plan";
     /// Creates a waiting change for approval.
     change_propose(ProposeChangeRequest) -> ProposeChangeResponse = change_methods::PROPOSE planned_write "change create";
-    /// Commits a waiting change.
-    change_apply(ApplyChangeRequest) -> ApplyChangeResponse = change_methods::APPLY planned_write "change apply";
+    /// Commits a waiting change, and returns what it has changed.
+    change_apply_described(ApplyChangeRequest) -> DescribedApplyResponse = change_methods::APPLY planned_write "change apply";
     /// Lists all schemas.
     schema_list(ListSchemasRequest) -> ListSchemasResponse = schema_methods::LIST read "schema list";
     /// Returns a schema.

@@ -28,6 +28,7 @@ pub mod rows;
 pub mod table;
 
 pub mod changes;
+pub mod queue;
 pub mod rejection;
 pub mod request;
 pub mod step;

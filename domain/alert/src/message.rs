@@ -13,7 +13,6 @@ pub struct ChangeMessage {
     pub revision: Revision,
     /// The name of the change, or of the secret.
     pub change: Box<str>,
-    /// Empty if it is unknown.
     pub who: Box<str>,
     pub why: Box<str>,
     /// Those that the receiver follows.
@@ -43,8 +42,7 @@ impl ChangeMessage {
             [] => String::new(),
             names => format!(" ({})", names.join(", ")),
         };
-        let by = if self.who.is_empty() { "" } else { " by " };
-        format!("[{event}] {}{by}{}{place}", self.change, self.who)
+        format!("[{event}] {} by {}{place}", self.change, self.who)
     }
 }
 

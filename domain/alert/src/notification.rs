@@ -135,7 +135,7 @@ impl Notification {
         notification_id(self.group, self.event, occasion.unwrap_or(self.created_ms))
     }
 
-    /// Only the first notification of a queue is sent. Each group of alerts is one, and so are all messages for a channel.
+    /// The id of its queue.
     pub fn queue(&self) -> Id {
         if self.change.is_some() {
             Id::of(["changes", &*self.endpoint, &*self.to])

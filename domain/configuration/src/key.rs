@@ -20,6 +20,7 @@
 //!   r <application> 0 <document> 0 <layer>           a reference to a document from a layer, which is encoded as
 //!                                                    after its `c`; no application: that of the referring layer
 //!   s <schema>                                       a schema
+//!   t                                                the last withdrawal of a waiting change
 //!   u <change> 0 <unix ms, 8 bytes>                  the use of an exception that nobody has reviewed
 //!   v <schema> 0 <version, 4 bytes>                  a version of a schema
 //!   w <as after u>                                   the reviewed use of an exception
@@ -77,6 +78,8 @@ pub enum Key {
     Label(RevisionLabel),
     /// A waiting change.
     Waiting(ChangeId),
+    /// The last withdrawal of a waiting change. It has no state: its stamp names the change and the actor.
+    Withdrawal,
     /// The rollout of a waiting change. It exists while instances use the change before it is committed.
     Rollout(ChangeId),
     /// A rollout that has ended.
@@ -138,6 +141,7 @@ impl Key {
                 bytes.extend([applied_by(owner), object.clone()].concat());
             }
             Self::Retention => bytes.push(b'l'),
+            Self::Withdrawal => bytes.push(b't'),
             Self::Exchange => bytes.push(b'y'),
             Self::Refusals(name) => write_named(&mut bytes, b'n', name.as_str()),
             Self::Exception { is_reviewed, change, at_ms } => {
@@ -208,6 +212,7 @@ impl Key {
             b'm' => Self::Label(RevisionLabel::new(text()?).ok()?),
             b'n' => Self::Refusals(Environment::new(text()?).ok()?),
             b'u' | b'w' => read_exception(*letter == b'w', rest)?,
+            b't' if rest.is_empty() => Self::Withdrawal,
             b'y' if rest.is_empty() => Self::Exchange,
             b'z' => {
                 let (path, what) = text()?.split_once('\0')?;
@@ -277,6 +282,7 @@ impl std::fmt::Display for Key {
             Self::Secret(name) => write!(f, "secret {name}"),
             Self::Refusals(name) => write!(f, "refused exceptions and accepted reviews of {name}"),
             Self::Exception { change, .. } => write!(f, "exception of change {change}"),
+            Self::Withdrawal => f.write_str("last withdrawal of a change"),
             Self::Exchange => f.write_str("agreement to an exchange of tenants"),
             Self::Setting { what, .. } => f.write_str(what),
             Self::Detection(None) => f.write_str("setting for credentials"),
@@ -328,6 +334,7 @@ row_kinds! {
         Label = b'm',
         Rollout = b'o',
         Waiting = b'p',
+        Withdrawal = b't',
         EndedRollout = b'q',
         Reference = b'r',
         Schema = b's',
@@ -577,6 +584,7 @@ mod tests {
             (Key::Label(RevisionLabel::new("c1").unwrap()), b"mc1"),
             (Key::Label(RevisionLabel::new("a/b").unwrap()), b"ma/b"),
             (Key::Waiting(change()), b"pc1"),
+            (Key::Withdrawal, b"t"),
             (Key::Rollout(change()), b"oc1"),
             (Key::EndedRollout { at_ms: 258, change: change() }, b"q\0\0\0\0\0\0\x01\x02c1"),
             (

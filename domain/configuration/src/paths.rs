@@ -71,6 +71,7 @@ pub fn row_path(key: &Key) -> Option<String> {
         | Key::Applied { .. }
         | Key::Exception { .. }
         | Key::Waiting(_)
+        | Key::Withdrawal
         | Key::Rollout(_)
         | Key::EndedRollout { .. }
         | Key::Reference { .. } => return None,

@@ -4,10 +4,12 @@
 //! amount of them, and says where to continue.
 
 use meridian_access::principal::Caller;
-use meridian_access::request::{Call, Read, Required};
+use meridian_access::request::{Call, KeyRanges, Read, Required};
+use meridian_configuration::change::description::{EffectDescription, Selection, Subject};
 use meridian_configuration::change::diff::{self, Difference};
 use meridian_configuration::change::guard::exception_uses;
 use meridian_configuration::change::history::{self, ChangedRow, HistoryEntry};
+use meridian_configuration::change::past_impact;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Layer;
 use meridian_configuration::name::Application;
@@ -17,6 +19,7 @@ use meridian_configuration::reader::RowReader;
 use meridian_configuration::rejection::ConfigRejection;
 use meridian_configuration::value::Value;
 use meridian_configuration::visibility::Visibility;
+use meridian_core::key::{KeyRange, Space};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
@@ -28,6 +31,8 @@ use meridian_flags::DOCUMENT;
 const CHANGES_MAX: usize = 50;
 /// An answer ends after comparing layers of this size, in bytes.
 const EXAMINED_BYTES_MAX: usize = 16 << 20;
+/// The number of changes in one answer whose effect is computed. The others are described by their edits.
+const EFFECTS_MAX: usize = 20;
 
 /// Reads the changes of a flag, newest first.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,6 +52,8 @@ pub struct FlagChange {
     pub entry: HistoryEntry,
     /// The differences of the flag in each layer that the caller may read.
     pub layers: Vec<(Layer, Vec<Difference>)>,
+    /// The statements about the flag. A very large change may have none.
+    pub description: EffectDescription,
 }
 
 /// The answer to [`FlagHistory`].
@@ -78,8 +85,7 @@ impl Read for FlagHistory {
         let before = if self.before > 0 { self.before } else { Revision::MAX };
         // The one selected record is the one that ends the search.
         history::page(&reader, before, 1, |past| {
-            let items = std::mem::take(&mut past.record.items);
-            match self.edited(&items, visibility, &mut examined) {
+            match self.edited(&past.record.items, visibility, &mut examined) {
                 Ok(edited) => found.changes.extend(self.changes(past, &edited)),
                 Err(error) => failure = Some(error),
             }
@@ -91,12 +97,29 @@ impl Read for FlagHistory {
         if let Some(error) = failure {
             return Err(error.into());
         }
-        for FlagChange { entry, .. } in &mut found.changes {
+        for (at, FlagChange { flag, entry, description, .. }) in
+            found.changes.iter_mut().enumerate()
+        {
+            // The list of removed flags only needs their names.
+            if self.name.is_some() {
+                let impact =
+                    (at < EFFECTS_MAX).then(|| past_impact::if_small(call.view, entry)).flatten();
+                *description = self.describe(
+                    flag,
+                    Selection::visible(&entry.record.items, impact.as_ref(), visibility),
+                );
+            }
+            entry.record.items = vec![];
             if !entry.record.bypassed.is_empty() {
                 entry.exception = exception_uses::find(&reader, &entry.change, entry.at_ms)?;
             }
         }
         Ok(found)
+    }
+
+    /// The flags in all places that the caller may read.
+    fn revealed_keys(&self, _: &dyn View) -> Result<KeyRanges, Rejection> {
+        Ok(vec![(Space::CONFIG, KeyRange::all())])
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {
@@ -105,6 +128,21 @@ impl Read for FlagHistory {
 }
 
 impl FlagHistory {
+    /// The statements about one flag of the application.
+    fn describe(&self, flag: &str, mut selection: Selection<'_>) -> EffectDescription {
+        let own = Some(&self.application);
+        selection
+            .rows
+            .retain(|(key, ..)| matches!(key, Key::Content(it) if it.application.as_ref() == own));
+        selection.documents.retain(|(it, _)| it.application == self.application);
+        let mut statements = selection.describe().statements;
+        statements.retain(|it| {
+            matches!(it.fact.subject, Subject::Flag | Subject::Rule | Subject::Rollout)
+                && it.fact.name == flag
+        });
+        EffectDescription { statements, ..EffectDescription::default() }
+    }
+
     /// The readable layers with flags of the application. Adds their sizes to `examined`.
     fn edited(
         &self,
@@ -144,7 +182,12 @@ impl FlagHistory {
         let change = |flag: String| {
             let layers = edited.iter().map(|one| (one.layer.clone(), one.differences(&flag)));
             let layers: Vec<_> = layers.filter(|(_, found)| !found.is_empty()).collect();
-            (!layers.is_empty()).then(|| FlagChange { flag, entry: past.clone(), layers })
+            (!layers.is_empty()).then(|| FlagChange {
+                flag,
+                entry: past.clone(),
+                layers,
+                description: EffectDescription::default(),
+            })
         };
         names.into_iter().filter_map(change).take(CHANGES_MAX).collect()
     }

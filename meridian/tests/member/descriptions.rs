@@ -148,6 +148,7 @@ async fn protection_is_described_with_its_numbers_and_dates() {
             "ok needs 1 approval by others for environments eu, prod, has 0\nproposed",
         ),
         (&secured.root, "change list", "ok prod: approvals 1 → 0"),
+        (&secured.root, "freeze now --env prod --reason outage", "ok new freeze emergency of prod"),
     ];
     expect(&secured, &steps).await;
 }

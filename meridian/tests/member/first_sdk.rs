@@ -530,6 +530,7 @@ async fn configuration(client: &Client, reviewer: &Client) -> Result<()> {
     let applied: api::ApplyChangeResponse =
         client.change_apply(api::ApplyChangeRequest { id }).await?;
     assert!(applied.revision > created.revision);
+    assert_eq!([applied; 2], [api::ApplyChangeResponse { revision: applied.revision }; 2]);
     let withdrawn = api::ProposeChangeRequest { change: change("lower", [set_max("0")]) };
     let id = client.change_propose(withdrawn).await?.id;
     let withdrawn = client.change_withdraw(api::WithdrawChangeRequest { id });

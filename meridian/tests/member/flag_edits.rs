@@ -162,6 +162,8 @@ async fn the_history_of_a_flag_has_only_its_own_changes_and_outlives_it() {
     assert_eq!((&removal["reason"], &switch["reason"]), (&json!("finished"), &json!("incident")));
     assert_eq!(removal["items"].as_array().unwrap().len(), 2);
     assert_eq!(switch["items"][0]["differences"][0]["path"], "/flags/new-basket/enabled");
+    let said = &switch["description"]["statements"][0];
+    assert_eq!((&said["name"], &said["action"]), (&json!("new-basket"), &json!("disabled")));
 
     let earlier = format!("{path}?flag=new-basket&before={}", removal["revision"]);
     assert_eq!(&request(&secured, &earlier, "").await.json()["changes"][0]["change"], switch);

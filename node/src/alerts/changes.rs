@@ -81,7 +81,8 @@ fn ended(stored: &StoredRollout) -> EndedRollout {
     EndedRollout {
         revision: stored.revision,
         at_ms: stored.ended_ms,
-        change: stored.change.as_str().into(),
+        change: stored.change.clone(),
+        is_aborted: matches!(stored.rollout.status, Status::Aborted(_)),
         by: stored.transitions.last().map_or(&stored.started_by, |last| &last.by).clone(),
         outcome: outcome.into(),
         documents: documents.collect(),

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use meridian_domain::alert::documents::credential::Credential;
 use meridian_domain::alert::step::complete;
-use meridian_domain::alert::{Attempt, Documents, Id, Notification, Tables};
+use meridian_domain::alert::{Attempt, Documents, Id, Notification, Tables, queue};
 use meridian_domain::name::TenantName;
 use meridian_domain::secret::read::ReadValue;
 use meridian_domain::secret::{Label, Selector};
@@ -112,6 +112,8 @@ pub struct Deliveries {
     settled: Vec<Id>,
     /// The endpoints for which messages wait behind another one.
     queued: BTreeSet<Box<str>>,
+    /// The messages that have just failed so often that a later one is tried.
+    stuck: BTreeSet<Id>,
 }
 
 impl Deliveries {
@@ -125,6 +127,7 @@ impl Deliveries {
             finished: BTreeMap::new(),
             settled: vec![],
             queued: BTreeSet::new(),
+            stuck: BTreeSet::new(),
         }
     }
 
@@ -151,9 +154,8 @@ impl Deliveries {
                 continue;
             }
             self.settled.push(*id);
-            if let Some(notification) = tables.notifications.get(*id) {
-                let after = notification.after(attempt.clone(), now_ms);
-                tables.notifications.set(*id, after);
+            if queue::settle(tables, *id, attempt, now_ms) {
+                self.stuck.insert(*id);
             }
         }
     }
@@ -167,17 +169,10 @@ impl Deliveries {
 
     /// Starts the deliveries that are due.
     pub fn start(&mut self, tables: &Tables, documents: &Documents, now_ms: u64) {
-        let waiting = tables.notifications.iter();
-        let waiting = waiting.filter(|(_, each)| each.delivery.next_ms.is_some());
-        let mut waiting: Vec<(Id, &Notification)> = waiting.collect();
-        waiting.sort_by_key(|(id, notification)| (notification.position(), *id));
-        let mut queues = BTreeSet::new();
-        let later =
-            waiting.extract_if(.., |(_, notification)| !queues.insert(notification.queue()));
-        self.queued = later
-            .filter(|(_, it)| it.change.is_some())
-            .map(|(_, it)| it.endpoint.clone())
-            .collect();
+        let turns = queue::turns(tables, &std::mem::take(&mut self.stuck));
+        let queued = turns.iter().filter(|it| it.has_others && it.notification.change.is_some());
+        self.queued = queued.map(|it| it.notification.endpoint.clone()).collect();
+        let mut waiting: Vec<_> = turns.iter().map(|it| (it.id, it.notification)).collect();
         waiting.retain(|(id, notification)| {
             let is_due = notification.delivery.next_ms <= Some(now_ms);
             is_due && !self.sending.contains_key(id) && !self.finished.contains_key(id)

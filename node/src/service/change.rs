@@ -260,7 +260,7 @@ impl ChangeService for Changes {
         } else {
             Written::Applied(&change.set.id, &change.set.edits)
         };
-        let description = describe(&self.pipeline, &ctx, written);
+        let description = describe(&self.pipeline, &ctx, written).await;
         Ok(Response::new(CommitChangeResponse { id, revision, warnings, unchanged, description }))
     }
 
@@ -370,7 +370,7 @@ impl ChangeService for Changes {
         }
         let revision =
             self.write(ctx.clone(), ChangeOperation::Apply { change: change.clone() }).await?;
-        let description = describe(&self.pipeline, &ctx, Written::Applied(&change, &[]));
+        let description = describe(&self.pipeline, &ctx, Written::Applied(&change, &[])).await;
         Ok(Response::new(ApplyChangeResponse { revision, description }))
     }
 

@@ -1,5 +1,6 @@
 //! The description in the answer of a write. The write has succeeded, so nothing here may fail it.
 
+use meridian_domain::access::Action;
 use meridian_domain::config::name::SecretName;
 use meridian_domain::config::query::Written;
 use meridian_domain::revision::Revision;
@@ -9,9 +10,22 @@ use meridian_proto::api::v1::EffectDescription;
 use crate::pipeline::Pipeline;
 use crate::request::RequestContext;
 
-/// Describes a write that has taken effect. Its work is limited, so it takes no turn: the answer to a kill switch must not wait behind
-/// the plans of others.
-pub fn describe(
+/// Describes a change that has taken effect. If reads are audited, there is no description without its record.
+pub async fn describe(
+    pipeline: &Pipeline,
+    ctx: &RequestContext,
+    written: Written<'_>,
+) -> Option<EffectDescription> {
+    let description = compute(pipeline, ctx, written)?;
+    if !description.statements.is_empty() {
+        let tenant = pipeline.known_tenant(ctx).ok()?;
+        pipeline.audit_revealed_keys(&tenant, ctx, Action::Read(&written)).await.ok()?;
+    }
+    Some(description)
+}
+
+/// The work is limited, so it takes no turn: the answer to a kill switch must not wait behind the plans of others.
+fn compute(
     pipeline: &Pipeline,
     ctx: &RequestContext,
     written: Written<'_>,
@@ -27,5 +41,5 @@ pub fn describe_secret(
     name: &SecretName,
     revision: Revision,
 ) -> Option<EffectDescription> {
-    ctx.propose.is_none().then(|| describe(pipeline, ctx, Written::Secret(name, revision)))?
+    ctx.propose.is_none().then(|| compute(pipeline, ctx, Written::Secret(name, revision)))?
 }

@@ -179,6 +179,7 @@ fn change(change: &Change, tenant: &str, period: Period) -> v1::ScopedChange {
         environments: change.environments.iter().map(ToString::to_string).collect(),
         possible_environments: change.possible.iter().map(ToString::to_string).collect(),
         objects: texts(&change.objects),
+        effect: texts(&change.effect),
         author_name: change.author.to_string(),
         applied_by_name: change.applied_by.to_string(),
         approver_names: change.approvers.iter().map(ToString::to_string).collect(),

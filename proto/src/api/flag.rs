@@ -138,6 +138,7 @@ pub fn write_history(found: FlagChanges) -> Result<v1::FlagHistoryResponse, Conf
 
 fn write_change(found: FlagChange) -> Result<v1::FlagChange, ConfigRejection> {
     let mut change = write_done_change(&found.entry, false)?;
+    change.description = Some(super::description::write(found.description));
     for (layer, leaves) in found.layers {
         change.items.push(v1::ChangeItem {
             layer: Some(write_layer(&layer)),

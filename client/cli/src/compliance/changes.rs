@@ -81,7 +81,8 @@ fn cells(out: &Out, change: &api::ScopedChange) -> [String; HEADER.len()] {
         change.approver_names.join(", "),
         change.ticket.clone(),
         exception,
-        change.objects.join("; "),
+        // Members of earlier versions send no sentences.
+        if change.effect.is_empty() { &change.objects } else { &change.effect }.join("; "),
     ];
     cells.map(|cell| out.cell(cell.as_bytes()))
 }
@@ -112,6 +113,7 @@ pub(super) fn change_json(change: &api::ScopedChange) -> Value {
         "environments": change.environments,
         "possible_environments": change.possible_environments,
         "objects": change.objects,
+        "effect": change.effect,
         "author_name": change.author_name,
         "applied_by_name": change.applied_by_name,
         "approver_names": change.approver_names,

@@ -17,7 +17,6 @@ use std::sync::Arc;
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
 use meridian_configuration::change::recent_activity::{self, News, Subject};
-use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
 use meridian_core::revision::Revision;
@@ -80,18 +79,8 @@ impl Read for ReadMessages {
         if !self.documents.is_valid_for(view)? {
             return Ok(Messages { until: self.after, has_more: true, ..Messages::default() });
         }
-        let (mut all, until) = recent_activity::after(view, self.after, CHANGES_MAX)?;
+        let (all, until) = recent_activity::after(view, self.after, CHANGES_MAX)?;
         let ended = (self.rollouts)(view, self.after)?;
-        if view.cluster().level() >= level::WITHDRAWAL_MESSAGES {
-            let mut withdrawn = recent_activity::ended_waiting(view, [self.after, until], now_ms)?;
-            // A commit and the end of a rollout also remove a waiting change.
-            withdrawn.retain(|news| {
-                let mut others =
-                    all.iter().map(|it| it.revision).chain(ended.iter().map(|it| it.revision));
-                others.all(|other| other != news.revision)
-            });
-            all.extend(withdrawn);
-        }
         let revisions = all.iter().map(|it| it.revision).chain(ended.iter().map(|it| it.revision));
         let mut revisions: Vec<Revision> = revisions.filter(|at| *at <= until).collect();
         revisions.sort_unstable();
@@ -118,7 +107,7 @@ impl Read for ReadMessages {
             let news = all.iter().filter(|it| it.revision == revision && is_recent(it.at_ms));
             let ended = ended.iter().filter(|it| it.revision == revision && is_recent(it.at_ms));
             let news = news.map(|news| Occurrence::of_news(view, news, now_ms));
-            for occurrence in news.chain(ended.map(Occurrence::of_rollout)) {
+            for occurrence in news.chain(ended.map(|it| Occurrence::of_rollout(view, it, now_ms))) {
                 found.notifications.extend(audience::messages(
                     view,
                     &documents.documents,

@@ -7,6 +7,7 @@ use meridian_configuration::change::recent_activity::{News, NewsEffect, Subject}
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Layer;
+use meridian_configuration::name::ChangeId;
 use meridian_core::actor;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
@@ -19,7 +20,8 @@ pub struct EndedRollout {
     pub revision: Revision,
     /// In milliseconds since 1970-01-01T00:00:00Z.
     pub at_ms: u64,
-    pub change: Box<str>,
+    pub change: ChangeId,
+    pub is_aborted: bool,
     /// The actor who has ended it.
     pub by: Box<str>,
     /// How it has ended, for people.
@@ -96,19 +98,24 @@ impl Occurrence {
         Self { message, events, at_ms: news.at_ms, effect }
     }
 
-    pub(super) fn of_rollout(ended: &EndedRollout) -> Self {
+    pub(super) fn of_rollout(view: &dyn View, ended: &EndedRollout, now_ms: u64) -> Self {
         let message = ChangeMessage {
             event: ChangeEvent::RolloutEnded,
             revision: ended.revision,
-            change: ended.change.clone(),
+            change: ended.change.as_str().into(),
             who: actor::name(&ended.by).into(),
             why: ended.outcome.clone(),
             environments: vec![],
-            lines: vec![],
+            lines: Vec::from_iter(
+                ended.is_aborted.then(|| "this is undone: no instance gets it any more".into()),
+            ),
             link: format!("rollouts?change={}", ended.change).into(),
         };
         let rows = ended.documents.iter().cloned().map(Key::Content).collect();
-        let effect = NewsEffect { rows, ..NewsEffect::default() };
+        let effect = NewsEffect {
+            rows,
+            ..NewsEffect::of_change(view, &ended.change, ended.revision - 1, now_ms)
+        };
         Self { events: vec![message.event], message, at_ms: ended.at_ms, effect }
     }
 }

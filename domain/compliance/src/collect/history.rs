@@ -37,7 +37,7 @@ use crate::scope::Move;
 
 /// The number of rows in one read.
 const BATCH: usize = 200;
-/// The number of sentences about a change.
+/// The number of edited things that a change names, and of its sentences.
 const OBJECTS_MAX: usize = 5;
 /// The control whose attestations count as reviews.
 const REVIEWS: u8 = 46;
@@ -237,7 +237,7 @@ impl Search<'_, '_> {
             }
         }
         let rows = Selection::of_rows(&record.items, |key| Some(Detail::of_published_row(key)));
-        let objects = rows.describe().sentences(OBJECTS_MAX).iter().map(|it| shown(it)).collect();
+        let effect = rows.describe().sentences(OBJECTS_MAX).iter().map(|it| shown(it)).collect();
         let exception = match record.bypassed.as_slice() {
             [] => None,
             _ => Some(self.used_exception(id, at_ms, record, environments.union(&possible))?),
@@ -271,7 +271,8 @@ impl Search<'_, '_> {
             exception,
             environments,
             possible,
-            objects,
+            objects: objects(&keys),
+            effect,
             audit_record: None,
         });
         Ok(())
@@ -372,4 +373,11 @@ fn may_reach(key: &Key, environment: &str, parents: &[Box<str>]) -> bool {
         Some(owner) => owner == environment || parents.iter().any(|parent| **parent == *owner),
         None => !matches!(key, Key::Label(_) | Key::Freeze(_) | Key::RawBinding(_)),
     }
+}
+
+/// The names of the first rows, and the number of the others.
+fn objects(keys: &[Key]) -> Vec<Box<str>> {
+    let more = keys.len().saturating_sub(OBJECTS_MAX);
+    let first = keys.iter().take(OBJECTS_MAX).map(|key| shown(&key.to_string()));
+    first.chain((more > 0).then(|| format!("and {more} more").into())).collect()
 }

@@ -58,8 +58,10 @@ pub struct Change {
     pub environments: BTreeSet<Box<str>>,
     /// Further ones that it may have reached: earlier versions did not record the effect.
     pub possible: BTreeSet<Box<str>>,
-    /// The first sentences of its description.
+    /// The first things that it has edited.
     pub objects: Vec<Box<str>>,
+    /// The first sentences of its description.
+    pub effect: Vec<Box<str>>,
     /// The number of its audit record, if that was read.
     pub audit_record: Option<u64>,
 }

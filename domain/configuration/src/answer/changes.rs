@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use meridian_access::decide::is_allowed;
 use meridian_access::person;
 use meridian_access::principal::{Caller, Principal};
-use meridian_access::request::{Call, Read, Required};
+use meridian_access::request::{Call, KeyRanges, Read, Required};
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::Requirements;
+use meridian_core::requirement::{Requirements, Target};
 use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -34,6 +34,15 @@ use crate::visibility::{Disclosure, Visibility};
 /// as the largest plan.
 const LISTED_HASHES_MAX: usize = 100;
 const LISTED_VALUES_MAX: usize = 100_000;
+
+/// The paths of a waiting change, for the audit of reads. Its plan only requires `read_masked`, but has the values for those who may read them.
+fn planned_keys(required: Requirements) -> KeyRanges {
+    let each = required.into_iter().filter_map(|it| match (it.verb, it.target) {
+        (Verb::Read | Verb::ReadMasked, Target::Keys { space, range }) => Some((space, range)),
+        _ => None,
+    });
+    each.collect()
+}
 
 impl Read for query::DryRun {
     type Answer = ChangePreview;
@@ -93,6 +102,10 @@ impl Read for query::Waiting {
         let is_due = (1..=call.now_ms).contains(&set.not_before_ms);
         let waiting = Some(waiting);
         Ok(ChangePreview { effect_hash, waiting, conflicts, problems, is_due, ..preview })
+    }
+
+    fn revealed_keys(&self, view: &dyn View) -> Result<KeyRanges, Rejection> {
+        self.required_permissions(view, None).map(planned_keys)
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {

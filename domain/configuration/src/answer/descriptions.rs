@@ -1,7 +1,7 @@
 //! The descriptions in the answers of writes. The write was authorized, and they have only what its caller may see.
 
 use meridian_access::principal::Caller;
-use meridian_access::request::{Call, Read, Required};
+use meridian_access::request::{Call, KeyRanges, Read, Required};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::view::View;
@@ -10,7 +10,7 @@ use crate::change::description::{EffectDescription, Selection};
 use crate::change::impact::Impact;
 use crate::change::{history, past_impact, plan, recent_activity};
 use crate::key::Key;
-use crate::query::Written;
+use crate::query::{AppliedChange, Waiting, Written};
 use crate::reader::RowReader;
 use crate::visibility::Visibility;
 
@@ -43,6 +43,17 @@ impl Read for Written<'_> {
         let impact = past_impact::if_small(view, &past);
         let selection = Selection::visible(&past.record.items, impact.as_ref(), visibility);
         Ok(selection.describe_for_author(view, visibility, edits))
+    }
+
+    /// Sentences have the previous values, so they count as a read of the change.
+    fn revealed_keys(&self, view: &dyn View) -> Result<KeyRanges, Rejection> {
+        match *self {
+            Self::Applied(change, _) => {
+                AppliedChange { change: change.clone() }.revealed_keys(view)
+            }
+            Self::Proposed(change) => Waiting { change: change.clone() }.revealed_keys(view),
+            Self::Nothing | Self::Secret(..) => Ok(vec![]),
+        }
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {

@@ -204,6 +204,7 @@ impl Search<'_, '_> {
             | Key::Retention
             | Key::Label(_)
             | Key::Waiting(_)
+            | Key::Withdrawal
             | Key::Rollout(_)
             | Key::EndedRollout { .. }
             | Key::RawBinding(_)

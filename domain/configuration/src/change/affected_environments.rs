@@ -131,6 +131,7 @@ pub(super) fn by_rows(
             | Key::History { .. }
             | Key::Exception { .. }
             | Key::Waiting(_)
+            | Key::Withdrawal
             | Key::Rollout(_)
             | Key::EndedRollout { .. } => {}
         }

@@ -160,6 +160,7 @@ pub fn state_as_value(key: &Key, state: &[u8]) -> Result<Option<Value>, ConfigRe
         | Key::Applied { .. }
         | Key::Exception { .. }
         | Key::Waiting(_)
+        | Key::Withdrawal
         | Key::Rollout(_)
         | Key::EndedRollout { .. }
         | Key::Reference { .. } => return Ok(None),

@@ -75,7 +75,7 @@ pub mod layer_files;
 pub mod outbound_permissions;
 pub mod ownership;
 mod parent_secrets;
-pub(crate) mod past_impact;
+pub mod past_impact;
 pub mod permissions;
 pub mod persons;
 pub mod plan;

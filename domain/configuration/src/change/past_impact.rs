@@ -26,7 +26,7 @@ pub(crate) fn impact(view: &dyn View, past: &HistoryEntry) -> Result<Impact, Rej
 }
 
 /// The effect for answers that must not take long. Without it, they describe the edited rows.
-pub(crate) fn if_small(view: &dyn View, past: &HistoryEntry) -> Option<Impact> {
+pub fn if_small(view: &dyn View, past: &HistoryEntry) -> Option<Impact> {
     if past.revision < view.compacted() {
         let reader = RowReader::of(view);
         let later = HistoryIndex::of(&reader).ok()?.after(past.revision, SMALL_UNDONE_MAX + 1);

@@ -138,16 +138,22 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
             }
             Ok(apply(&reader, change, principal, &caller, now_ms, &may_see)?.txn)
         }
-        ChangeOperation::Withdraw { change } => withdraw(view, change),
+        ChangeOperation::Withdraw { change } => withdraw(call, change),
     }
 }
 
 /// Plans the removal of a waiting change.
-pub fn withdraw(view: &dyn View, change: &ChangeId) -> Result<Txn, Rejection> {
+pub fn withdraw(call: Call<'_>, change: &ChangeId) -> Result<Txn, Rejection> {
+    let Call { view, now_ms, .. } = call;
     let reader = RowReader::of(view);
     check_no_rollout(&reader, change)?;
     read_waiting(&reader, change)?;
-    guarded_txn(&reader, vec![delete(&Key::Waiting(change.clone()))], &[])
+    let mut ops = vec![delete(&Key::Waiting(change.clone()))];
+    if view.cluster().level() >= level::WITHDRAWAL_MESSAGES {
+        let stamps = vec![stamp(&author(call)?, now_ms, change)];
+        ops.push(put(&Key::Withdrawal, &Row { state: bytes::Bytes::new(), stamps, blame: vec![] }));
+    }
+    guarded_txn(&reader, ops, &[])
 }
 
 /// Plans the end of a rollout: applies its change, with the same checks as without a rollout.

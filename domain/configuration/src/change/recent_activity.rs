@@ -4,18 +4,19 @@
 //! |---|---|
 //! | a record of the history | a change was applied, perhaps as an exception |
 //! | a version of a waiting change | it was proposed, approved or declined |
-//! | a waiting change that ends without a record | it was withdrawn; no row says by whom |
+//! | a version of the last withdrawal | a waiting change was withdrawn |
 //! | a secret without a record at its revision | a direct write has replaced it |
 //!
-//! Writes store nothing for this, so they do not become slower, and a kill switch does not depend on it. Earlier versions of rows are
+//! Other writes store nothing for this, so they do not become slower, and a kill switch does not depend on it. Earlier versions of rows are
 //! read from the history of keys. If that was compacted within the second, only the last step of a waiting change is news.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use meridian_access::principal::Principal;
 use meridian_access::reach::Exception;
 use meridian_access::request::Call;
+use meridian_core::after::After;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{Range, RevisionBounds};
 use meridian_core::rejection::Rejection;
@@ -43,7 +44,7 @@ pub struct News {
     /// In milliseconds since 1970-01-01T00:00:00Z.
     pub at_ms: u64,
     pub change: ChangeId,
-    /// The actor who has caused it; empty if that is unknown.
+    /// The actor who has caused it.
     pub by: Box<str>,
     pub subject: Subject,
 }
@@ -75,6 +76,9 @@ pub fn after(
     for (key, at) in written_after(view, RowKind::Waiting, revision)? {
         found.extend(versions(view, &key, revision, at).iter().filter_map(|row| of_waiting(row)));
     }
+    for held in versions(view, &Key::Withdrawal, revision, until) {
+        found.extend(of_withdrawal(view, &held, revision).into_iter().flatten());
+    }
     let mut secrets = written_after(view, RowKind::Secret, revision)?;
     secrets.sort_by_key(|(_, at)| *at);
     until = secrets.get(limit).map_or(until, |(_, at)| until.min(*at));
@@ -99,41 +103,15 @@ pub fn after(
     Ok((found, until))
 }
 
-/// The changes that waited at the first revision, and have ceased to by the second one, also by being applied. Each is news of `now_ms`.
-pub fn ended_waiting(
-    view: &dyn View,
-    [first, last]: [Revision; 2],
-    now_ms: u64,
-) -> Result<Vec<News>, Rejection> {
-    let first = first.max(view.compacted()).max(1);
-    if first >= last {
-        return Ok(vec![]);
-    }
-    let waiting = |range: KeyRange, revision| -> Result<BTreeSet<_>, Rejection> {
-        let rows =
-            view.range(&Range { keys_only: true, revision, ..Range::of(Space::CONFIG, range) })?;
-        Ok(rows.kvs.into_iter().map(|row| (row.key, row.create_revision)).collect())
-    };
-    let (all, mut found) = (|| KeyRange::prefix(RowKind::Waiting.prefix()), vec![]);
-    for ended @ (key, _) in waiting(all(), first)?.difference(&waiting(all(), last)?) {
-        // A deletion leaves no row, so its revision is found by bisection.
-        let (mut present, mut revision) = (first, last);
-        while revision - present > 1 {
-            let middle = present.midpoint(revision);
-            if waiting(KeyRange::single(key.clone()), middle)?.contains(ended) {
-                present = middle;
-            } else {
-                revision = middle;
-            }
-        }
-        let Some(held) = Key::decode(key).and_then(|key| row_at(view, &key, present)) else {
-            continue;
-        };
-        let waiting: WaitingChange = held.state()?;
-        let (change, subject) = (waiting.set.id.clone(), Subject::Withdrawn(waiting));
-        found.push(News { revision, at_ms: now_ms, change, by: "".into(), subject });
-    }
-    Ok(found)
+/// A withdrawal, and the steps of its change after a revision.
+fn of_withdrawal(view: &dyn View, held: &DecodedRow, after: Revision) -> Option<Vec<News>> {
+    let (revision, stamp) = (held.revision, held.row.stamps.first()?.clone());
+    let key = Key::Waiting(stamp.change.clone());
+    let subject = Subject::Withdrawn(row_at(view, &key, revision - 1)?.state().ok()?);
+    let end =
+        News { revision, at_ms: stamp.at_ms, change: stamp.change, by: stamp.author, subject };
+    let steps = versions(view, &key, after, revision - 1);
+    Some(steps.iter().filter_map(|row| of_waiting(row)).chain([end]).collect())
 }
 
 /// The rows of a kind that were written after a revision, each with its own.
@@ -272,27 +250,15 @@ impl News {
 
     /// What the change does. The effect is empty if it cannot be computed, because a message without it is better than none.
     pub fn effect(&self, view: &dyn View, now_ms: u64) -> NewsEffect {
-        let of_record = |past: &HistoryEntry| {
-            NewsEffect::of(&past.record.items, past_impact::impact(view, past).ok())
-        };
-        let waiting = match &self.subject {
-            Subject::Applied(past) | Subject::Secret(past) => return of_record(past),
+        match &self.subject {
+            Subject::Applied(past) | Subject::Secret(past) => NewsEffect::of_record(view, past),
             Subject::Proposed(waiting)
             | Subject::Approved(waiting)
             | Subject::Withdrawn(waiting)
-            | Subject::Declined(waiting, _) => waiting,
-        };
-        let past = history::find(&RowReader::of(view), &self.change);
-        if let Some(past) = past.ok().filter(|past| past.revision > self.revision) {
-            return of_record(&past);
+            | Subject::Declined(waiting, _) => {
+                NewsEffect::of_waiting(view, waiting, self.revision, now_ms)
+            }
         }
-        let dry = plan::dry_run(Call::new(view, &Principal::System, now_ms), &waiting.set);
-        let planned = dry.map(|dry| NewsEffect {
-            uncounted: dry.tally.problems,
-            ..NewsEffect::of(&dry.items, Some(dry.impact))
-        });
-        let rows = waiting.bases.iter().filter_map(|(key, _)| Key::decode(key)).collect();
-        NewsEffect { rows, ..planned.unwrap_or_default() }
     }
 }
 
@@ -308,6 +274,39 @@ pub struct NewsEffect {
 }
 
 impl NewsEffect {
+    /// The effect of the change that waited at a revision; empty if it cannot be computed.
+    pub fn of_change(view: &dyn View, change: &ChangeId, at: Revision, now_ms: u64) -> Self {
+        let waiting =
+            row_at(view, &Key::Waiting(change.clone()), at).and_then(|it| it.state().ok());
+        waiting.map(|waiting| Self::of_waiting(view, &waiting, at, now_ms)).unwrap_or_default()
+    }
+
+    fn of_waiting(view: &dyn View, waiting: &WaitingChange, at: Revision, now_ms: u64) -> Self {
+        let past = history::find(&RowReader::of(view), &waiting.set.id);
+        if let Some(past) = past.ok().filter(|past| past.revision > at) {
+            return Self::of_record(view, &past);
+        }
+        // Only with its row can a withdrawn change be planned after others have edited the same layer.
+        let key = Key::Waiting(waiting.set.id.clone());
+        let is_gone = row_at(view, &key, view.revision()).is_none();
+        let last =
+            row_at(view, &key, at).or_else(|| row_at(view, &key, at - 1)).filter(|_| is_gone);
+        let restored = last
+            .map(|held| After::new(view, &[Space::CONFIG.put(key.encode(), held.row.encode())]));
+        let view = restored.as_ref().map_or(view, |it| it as &dyn View);
+        let dry = plan::dry_run(Call::new(view, &Principal::System, now_ms), &waiting.set);
+        let planned = dry.map(|dry| Self {
+            uncounted: dry.tally.problems,
+            ..Self::of(&dry.items, Some(dry.impact))
+        });
+        let rows = waiting.bases.iter().filter_map(|(key, _)| Key::decode(key)).collect();
+        Self { rows, ..planned.unwrap_or_default() }
+    }
+
+    fn of_record(view: &dyn View, past: &HistoryEntry) -> Self {
+        Self::of(&past.record.items, past_impact::impact(view, past).ok())
+    }
+
     fn of(items: &[ChangedRow], impact: Option<Impact>) -> Self {
         let rows = items.iter().filter_map(|item| Key::decode(&item.key)).collect();
         Self { rows, items: items.to_vec(), impact, uncounted: vec![] }

@@ -20,6 +20,7 @@ use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::change::{
     ChangeOperation, ConfigIntent, history, outbound_permissions,
 };
+use meridian_configuration::key::Key;
 use meridian_configuration::name::ChangeId;
 use meridian_configuration::paths::{any_key, path};
 use meridian_configuration::permissions;
@@ -229,7 +230,7 @@ impl StoredRun {
     }
 
     /// The transaction that replaces this run, in addition to `txn`. Proposals of steps that end without them are withdrawn.
-    fn replace(&self, view: &dyn View, next: &Run, txn: Txn) -> Result<Txn, Rejection> {
+    fn replace(&self, call: Call<'_>, next: &Run, txn: Txn) -> Result<Txn, Rejection> {
         let mut txn = if txn == Txn::default() {
             // The configuration has the requested state already.
             Txn::guarded(vec![], vec![])
@@ -243,8 +244,11 @@ impl StoredRun {
             if has_given_up
                 && before == Some(Phase::Active)
                 && let Some(set) = self.run.change(self.number, at as u32)?
-                && let Some(withdrawal) = withdraw(view, &set.id)?
+                && let Some(withdrawal) = withdraw(call, &set.id)?
             {
+                // A transaction writes each row once.
+                let last = Key::Withdrawal.encode();
+                txn.success.retain(|op| !matches!(op, Op::Put(put) if put.key == last));
                 txn.compares.extend(withdrawal.compares);
                 txn.success.extend(withdrawal.success);
             }
@@ -257,11 +261,11 @@ impl StoredRun {
 }
 
 /// Withdraws the proposal of a step, if there is one.
-fn withdraw(view: &dyn View, change: &ChangeId) -> Result<Option<Txn>, Rejection> {
-    if read_waiting(&RowReader::of(view), change).is_err() {
+fn withdraw(call: Call<'_>, change: &ChangeId) -> Result<Option<Txn>, Rejection> {
+    if read_waiting(&RowReader::of(call.view), change).is_err() {
         return Ok(None);
     }
-    plan::withdraw(view, change).map(Some)
+    plan::withdraw(call, change).map(Some)
 }
 
 /// The answer to [`ReadProcedures`].
@@ -563,7 +567,7 @@ impl FeatureWrite for ConfirmStep {
         let mut next = stored.run.clone();
         self.apply(call, &mut next, stored.revision)?;
         next.settle(call.now_ms);
-        stored.replace(call.view, &next, Txn::default())
+        stored.replace(call, &next, Txn::default())
     }
 }
 
@@ -591,7 +595,7 @@ impl FeatureWrite for StopRun {
         let mut next = stored.run.clone();
         next.stop(&format!("{}: {}", actor::name(&caller), self.reason), call.now_ms);
         next.settle(call.now_ms);
-        stored.replace(call.view, &next, Txn::default())
+        stored.replace(call, &next, Txn::default())
     }
 }
 
@@ -693,7 +697,7 @@ impl LeaderWrite for AdvanceRun {
             // Older members could not read the row. They have one time for all conditions.
             next.forget_violations();
         }
-        stored.replace(view, &next, change)
+        stored.replace(call, &next, change)
     }
 }
 

@@ -65,6 +65,20 @@ async fn records_name_the_operation_the_object_and_the_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn previous_values_in_the_answer_of_a_write_are_an_audited_read() {
+    let secured = SecuredMember::start().await;
+    run_all(&secured, &["app create shop", "access policy set --audit-reads full:"]).await;
+    let auditor = &*join(&secured, "aud", &["meridian:auditor"]).await;
+    for (document, option) in [("done", ""), ("waits", " --propose")] {
+        run_all(&secured, &[&format!("config set shop/{document} /max 1{option}")]).await;
+        let path = format!("defaults/shop/{document}");
+        find(&secured, auditor, |it| it["action"] == "read" && it.to_string().contains(&path))
+            .await;
+    }
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rejected_token_is_recorded_with_its_id() {
     let secured = SecuredMember::start().await;
     let auditor = &*join(&secured, "aud", &["meridian:auditor"]).await;

@@ -161,6 +161,8 @@ async fn a_change_of_many_documents_and_the_end_of_a_rollout_are_one_message_eac
     let [ended] = test.messages(["rollout-ended"]).await;
     assert!(ended["why"].as_str().unwrap().starts_with("aborted"), "{ended}");
     assert_eq!(ended["environments"], json!(["eu", "prod"]));
+    let undone = "this is undone: no instance gets it any more";
+    assert_eq!(ended["effect"], json!(["shop/limits /max: 1 → 2 in eu, prod", undone]));
 
     let incidents = r#"config set shop/notification-channels /changes [{"receiver":"on-call"}]"#;
     let misspelt = r#"config set shop/notification-channels /changes [{"receiver":"team","events":["aplied"]}]"#;
@@ -242,4 +244,17 @@ async fn a_channel_hears_of_secrets_of_withdrawals_and_of_its_own_end() {
     );
     assert!(!secret.to_string().contains("bypassed"), "{secret}");
     assert_eq!(last["effect"][2], "this channel no longer follows such changes");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_withdrawal_names_its_actor_and_the_effect_after_other_edits_of_the_layer() {
+    let test = Test::following_prod().await;
+    // All of this can happen between two checks of the leader.
+    test.run("flag rollout shop pay 25 --env eu").await;
+    test.run("flag rollout shop pay 50 --env eu --propose=half").await;
+    test.run("flag off shop pay --env eu").await;
+    test.run("change withdraw half").await;
+    let [.., withdrawn] = test.messages(["applied", "proposed", "kill-switch", "withdrawn"]).await;
+    assert_eq!(withdrawn["who"], "user:root");
+    assert_eq!(withdrawn["effect"][0], "flag shop/pay: rule rollout 25 % → 50 % in eu");
 }

@@ -87,6 +87,7 @@ fn change(report: &Report, subject: &ReportSubject, change: &Change) -> Value {
         "environments": change.environments,
         "possible_environments": change.possible,
         "objects": change.objects,
+        "effect": change.effect,
         "author_name": change.author,
         "applied_by_name": change.applied_by,
         "approver_names": change.approvers,

@@ -174,7 +174,7 @@ impl Writer<'_> {
         json!({
             "uuid": uuid(&format!("{}/change/{}/{}", self.prefix, change.id, change.revision)),
             "title": text(&format!("Change {}", change.id)),
-            "description": text(&change.objects.join("; ")),
+            "description": text(&change.effect.join("; ")),
             "props": properties,
             "methods": ["EXAMINE"],
             "collected": rfc3339(change.at_ms),

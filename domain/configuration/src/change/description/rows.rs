@@ -43,6 +43,7 @@ pub(super) fn facts(key: &Key, row: &ChangedRow, detail: &Detail) -> Vec<Fact> {
         | Key::History { .. }
         | Key::Exception { .. }
         | Key::Waiting(_)
+        | Key::Withdrawal
         | Key::Rollout(_)
         | Key::EndedRollout { .. } => return vec![],
     };

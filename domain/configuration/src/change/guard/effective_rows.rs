@@ -88,6 +88,7 @@ fn of_configuration(kind: RowKind) -> Effective {
         // These describe changes. A rollout only distributes one that the guard lets pass.
         RowKind::Applied
         | RowKind::Waiting
+        | RowKind::Withdrawal
         | RowKind::Rollout
         | RowKind::EndedRollout
         | RowKind::OpenException

@@ -56,6 +56,7 @@ pub(super) fn class_of(row: &ChangedRow) -> Result<RowClass, ConfigRejection> {
         | Key::History { .. }
         | Key::Exception { .. }
         | Key::Waiting(_)
+        | Key::Withdrawal
         | Key::Rollout(_)
         | Key::EndedRollout { .. } => RowClass::Rules,
     })
