@@ -69,6 +69,21 @@ export function first() {
     await visit.close(page);
   });
 
+  test('without authentication, a change can be declined and approved', async () => {
+    const cli = (line) => member.cli(['--tenant', 'reviews', '--as', 'ann', ...line.split(' ')]);
+    await member.cli(['tenant', 'create', 'reviews']);
+    for (const line of ['app create shop', 'env create prod --approvals 1', 'config set shop/limits /max 7 --propose --apply-when-approved -m sale']) await cli(line);
+    const person = await context.browser.person();
+    const page = await person.open(member.url, 'home?tenant=reviews');
+    await page.getByRole('button', { name: 'Decline sale' }).click();
+    await page.getByLabel('What has to be different?').fill('too early');
+    await page.getByRole('dialog').getByRole('button', { name: 'Decline' }).click();
+    await page.getByText('declined by as:console').waitFor();
+    await page.getByRole('button', { name: 'Approve sale' }).click();
+    await page.getByRole('link', { name: /^Undo new document shop.limits/ }).waitFor();
+    await person.leave();
+  });
+
   test('the result of loading the example stays when the first environments exist', async () => {
     await member.cli(['tenant', 'create', 'trial']);
     const page = await visit.open('home?tenant=trial');

@@ -187,6 +187,25 @@ export function release() {
     assert.equal(await cli('flag evaluate shop pay --env prod --targeting-key ann'), 'false\n');
   });
 
+  test('the main action stays in sight at the end of a screen', async () => {
+    const actions = { 'applications?app=shop': 'Add a value', 'flags?app=shop&env=prod&flag=pay': 'Enable in prod…', 'access?view=roles': 'New role…' };
+    for (const one of [page, await signIn('ann', PHONE)]) {
+      for (const [address, name] of Object.entries(actions)) {
+        await go(one, address);
+        await one.locator('main').evaluate((main) => main.scrollTo(0, main.scrollHeight));
+        assert.ok(await isInSight(one.getByText(name, { exact: true })), address);
+      }
+    }
+  });
+
+  test('an approver sees the content of a schema, which its sentence lacks', async () => {
+    await cli('schema put limits --file -', '{"maxProperties": 10}');
+    await cli('schema put limits --file - --propose=wider', '{"maxProperties": 4711}');
+    await go(approver, 'changes?waiting=wider');
+    await approver.getByText('4711').first().waitFor();
+    await cli('change withdraw wider');
+  });
+
   test('a pasted .env file gives the same secrets as the command line, and only its write has the values', async () => {
     const variables = { PIN: '0012 # comment', HASH: 'a#b=c', KEY: '"one\\n\\"two\\"\n\\q three" # comment', RAW: "'it\\'s $ü\\n'", TICK: ' `a\\n`' };
     const file = `# exported\n\nexport ${Object.entries(variables).map((pair) => pair.join('=')).join('\n')}\n`;

@@ -1583,7 +1583,7 @@ export interface components {
             author_name: string;
             /** @description The bypassed conditions, as text. */
             bypassed: string[];
-            /** @description What it has changed. In lists other than the timeline, it only names the edited objects. */
+            /** @description What it has changed. In lists other than the timeline and the history of a flag, it only names the edited objects. */
             description?: components["schemas"]["EffectDescription"];
             /** @description The exception that it has used: emergency-change, kill-switch, secret-replacement, scheduled-rotation, chaos-rollback, erasure, secret-restore, tenant-exchange, experiment-guardrail, reviewed-elsewhere or forecast-scaling. Empty if there is none, or if an earlier version has recorded the change. */
             exception: string;
@@ -5125,6 +5125,8 @@ export interface components {
             audit_record?: components["schemas"]["ControlReference"];
             /** @description Its author, for people to read. */
             author_name: string;
+            /** @description The first sentences of its description, for people. */
+            effect: string[];
             /** @description The environments that it has reached. */
             environments: string[];
             /** @description The exception from approvals and freezes that it has used, such as emergency-change; empty: none. */

@@ -42,10 +42,12 @@ export const isAboutFlag = ({ subject }: Statement): boolean => ['flag', 'rule',
 export function isFullyDescribed({ description, effects, items }: Plan): boolean {
   const hasValue = ({ subject, action, before, after }: Statement) =>
     subject === 'secret' || !['created', 'changed'].includes(action) || (after !== '' && after !== before && !/(…|\.\.\.)$/.test(after));
-  // The sentences about a flag name its variants, which is enough only if `on` is true and `off` is false.
+  // The sentences about a flag name its variants, which is enough only if `on` is true, `off` is false, and disabling it serves `off`.
   const isUnusual = ({ path, after }: Difference) =>
-    after !== undefined && /^\/flags\/[^/]+\/(variants|users|requires)/.test(path) && !/\/variants\/(on true|off false)$/.test(`${path} ${after}`);
+    after !== undefined && /^\/flags\/[^/]+\/(variants|users|requires|off)/.test(path) && !/\/(variants\/on true|variants\/off false|off "off")$/.test(`${path} ${after}`);
   if (!description || description.omitted > 0 || items.some((item) => fileLinesOf(item).length > 0)) return false;
+  // The sentence about a schema has only its version.
+  if (description.statements.some(({ subject }) => subject === 'schema')) return false;
   return description.statements.every(hasValue) && !effects.some(({ differences }) => differences.some(isUnusual));
 }
 

@@ -25,7 +25,7 @@
 <div class="screen" class:fills>
   <header>
     <h1 class="data" tabindex="-1">{title}</h1>
-    {#if actions}<div class="row actions">{@render actions()}</div>{/if}
+    {#if actions}<div class="row actions main-actions">{@render actions()}</div>{/if}
   </header>
   {#if tools}<div class="tools">{@render tools()}</div>{/if}
   <div class="content">{@render children()}</div>
@@ -111,7 +111,8 @@
 
   /* The main action stays in sight. */
   @media (width >= 640px) and (height >= 600px) {
-    header:has(:global(.primary)) {
+    header:has(:global(.primary)),
+    .content :global(.tools.main-actions) {
       position: sticky;
       z-index: 2;
       top: 0;

@@ -179,7 +179,7 @@
     min-height: 0;
     overflow: auto;
     /* The title and the buttons of a screen must not cover the focus. */
-    scroll-padding: 64px 0 88px;
+    scroll-padding: 96px 0 88px;
     outline: none;
   }
 

@@ -25,7 +25,7 @@
   }, ['access']);
 </script>
 
-<p class="tools row">
+<p class="tools row main-actions">
   <Filter name="filter" label="Filter groups and certificates" others={{ after: undefined }} />
   {#if may.is('rules')}<a class="button primary" href={router.with({ do: 'assign' })}>Assign a role…</a>{/if}
 </p>

@@ -25,7 +25,7 @@
   const sorted = $derived((roles.data?.entries ?? []).toSorted((a, b) => Number(a.shipped) - Number(b.shipped)));
 </script>
 
-<p class="tools row">
+<p class="tools row main-actions">
   <Filter name="filter" label="Filter roles" others={{ after: undefined }} />
   {#if may.is('rules')}<a class="button primary" href={router.with({ do: 'role' })}>New role…</a>{/if}
 </p>

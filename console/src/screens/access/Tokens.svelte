@@ -26,7 +26,7 @@
   }, ['access']);
 </script>
 
-<p class="tools row">
+<p class="tools row main-actions">
   <Filter name="filter" label="Filter tokens by holder" others={{ after: undefined }} />
   {#if may.is('credentials')}<a class="button primary" href={router.with({ do: 'token' })}>New token…</a>{/if}
 </p>

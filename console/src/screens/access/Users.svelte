@@ -23,7 +23,7 @@
   const subjectName = (user: User) => nameOf({ kind: 'SUBJECT_KIND_USER', name: user.name });
 </script>
 
-<p class="tools row">
+<p class="tools row main-actions">
   <Filter name="filter" label="Filter users" others={{ after: undefined }} />
   {#if may.is('credentials')}<a class="button primary" href={router.with({ do: 'user' })}>New user…</a>{/if}
 </p>

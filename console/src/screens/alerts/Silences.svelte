@@ -26,7 +26,7 @@
 </script>
 
 {#if may.is('write')}
-  <p class="tools"><a class="button primary" href={router.with({ do: 'silence' })}>New silence…</a></p>
+  <p class="tools main-actions"><a class="button primary" href={router.with({ do: 'silence' })}>New silence…</a></p>
 {/if}
 <List of={silences} entries={silences.data} key={(one) => one.id}>
   {#snippet empty()}

@@ -4,6 +4,7 @@
   import Action from '../../parts/Action.svelte';
   import { command } from '../../parts/command';
   import { Fields } from '../../parts/fields.svelte';
+  import { reviewerHeaders } from './decision';
 
   interface Props {
     id: string;
@@ -30,6 +31,7 @@
   isDangerous
   path={path`/v1/waiting/${id}/decline`}
   body={text ? { hash, text } : undefined}
+  headers={reviewerHeaders()}
   commands={[command('change', 'decline', id, '-m', text || 'REASON')]}
   {form}
   ondone={finish}

@@ -2,7 +2,6 @@
 <script lang="ts">
   import { awaits, deniedEnvironments, hasDeclined, objectionsOf } from '../../api/approval';
   import { hashOf, readApplied, readWaitingPlan } from '../../api/configuration';
-  import { connection } from '../../api/connection.svelte';
   import { changePath, May, onLayer } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
@@ -22,7 +21,7 @@
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
   import Decline from './Decline.svelte';
-  import { APPLYING, decide, type Decision, isReady } from './decision';
+  import { APPLYING, decide, type Decision, isReady, reviewer } from './decision';
   import Remarks from './Remarks.svelte';
   import StartRollout from './StartRollout.svelte';
 
@@ -42,7 +41,7 @@
     const layer = plan.data.items[0]?.layer;
     return { approve: onLayer('approve', layer), apply: onLayer('apply', layer), write: onLayer('write', layer), propose: onLayer('propose', layer) };
   });
-  const me = $derived(connection.access.state === 'signed-in' ? connection.access.actor : undefined);
+  const me = $derived(reviewer());
   /** The user approves what was shown first. If the content or its effect changes, they must look again. */
   let seen = $state('');
   let isBusy = $state(false);

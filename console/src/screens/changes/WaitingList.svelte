@@ -2,7 +2,6 @@
 <script lang="ts">
   import { awaits, hasDeclined, objectionsOf } from '../../api/approval';
   import { hashOf, WHEN_APPROVED } from '../../api/configuration';
-  import { connection } from '../../api/connection.svelte';
   import { changePath, May, onLayer } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
   import { ActiveRollouts } from '../../api/rollouts.svelte';
@@ -20,7 +19,7 @@
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
   import Decline from './Decline.svelte';
-  import { APPLYING, decide, type Decision, isReady } from './decision';
+  import { APPLYING, decide, type Decision, isReady, reviewer } from './decision';
 
   const { changes, ondone }: { changes: readonly Pending[]; ondone: (change: Pending, decision: Decision) => void } = $props();
 
@@ -28,7 +27,7 @@
   let shown = $state(100);
   let isBusy = $state(false);
   let failed = $state.raw<{ id: string; problem: Problem }>();
-  const me = $derived(connection.access.state === 'signed-in' ? connection.access.actor : undefined);
+  const me = $derived(reviewer());
   const may = new May<string>(() =>
     Object.fromEntries(
       changes.flatMap(({ id, items }) => (items[0] ? ['approve', ...APPLYING].map((verb) => [`${verb} ${id}`, onLayer(verb, items[0]?.layer)] as const) : [])),
@@ -37,9 +36,9 @@
 
   /** Changes that the user can approve come first. */
   const sorted = $derived(changes.toSorted((a, b) => Number(canApprove(b)) - Number(canApprove(a)) || b.unix_ms - a.unix_ms));
-  const canApprove = (change: Pending) => me !== undefined && awaits(change, me) && may.is(`approve ${change.id}`) && !change.plan?.moved.length;
+  const canApprove = (change: Pending) => awaits(change, me) && may.is(`approve ${change.id}`) && !change.plan?.moved.length;
   const canDecline = (change: Pending) =>
-    me !== undefined && change.author !== me && may.is(`approve ${change.id}`) && !hasDeclined(change, me);
+    change.author !== me && may.is(`approve ${change.id}`) && !hasDeclined(change, me);
   /** The change in the dialog. */
   const declined = $derived(router.get('do') === 'decline' ? changes.find((one) => one.id === router.get('of')) : undefined);
   const canApply = ({ id, plan }: Pending) => !!plan && !rollouts.has(id) && isReady(plan, clock.now) && may.is(...APPLYING.map((verb) => `${verb} ${id}`));

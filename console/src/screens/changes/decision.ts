@@ -2,6 +2,7 @@
 
 import { objectionsOf } from '../../api/approval';
 import type { Plan } from '../../api/configuration';
+import { connection } from '../../api/connection.svelte';
 import { path, send } from '../../api/request';
 import { needsOf } from '../../configuration/effects';
 
@@ -13,10 +14,15 @@ export function isReady(plan: Plan, now: number): boolean {
 /** Each of these permissions is sufficient to apply an approved change. */
 export const APPLYING = ['apply', 'write'] as const;
 
+/** Anonymous callers cannot approve or decline. Without authentication, the console therefore names itself, as `--as` does. */
+const OWN_NAME = 'console';
+export const reviewer = (): string => (connection.access.state === 'signed-in' ? connection.access.actor : `as:${OWN_NAME}`);
+export const reviewerHeaders = (): Record<string, string> => (connection.access.state === 'open' ? { 'Meridian-As': OWN_NAME } : {});
+
 export type Decision = 'approve' | 'decline' | 'apply' | 'rebase' | 'withdraw';
 
 /** `seen` is the hash of the change that the user has looked at. */
 export async function decide(id: string, decision: Exclude<Decision, 'decline'>, seen: string): Promise<void> {
   if (decision === 'withdraw') await send('DELETE', path`/v1/waiting/${id}`);
-  else await send('POST', `${path`/v1/waiting/${id}`}/${decision}`, { query: { hash: decision === 'approve' ? seen : undefined } });
+  else await send('POST', `${path`/v1/waiting/${id}`}/${decision}`, decision === 'approve' ? { query: { hash: seen }, headers: reviewerHeaders() } : {});
 }

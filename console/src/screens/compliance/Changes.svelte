@@ -32,7 +32,7 @@
             <td class="time">{time(one.time_unix_ms)}</td>
             <td class="data">
               <span class="mono">{one.id}</span>{KINDS[one.kind] ?? ''}
-              <div class="muted">{one.objects.join('; ')}</div>
+              <div class="muted">{one.effect.join('; ')}</div>
               {#if one.audit_record}<a href={one.audit_record.address}>audit record {one.audit_record.number}</a>{/if}
             </td>
             <td class="data">{[...one.environments, ...one.possible_environments.map((name) => `perhaps ${name}`)].join(', ')}</td>

@@ -66,7 +66,7 @@
       <State tone={toneOf(flag)}><strong>{summary(flag)}</strong></State>
       {#if isDisabled(flag)}<Switcher {application} {environment} {name} {flag} />{:else}<p class="muted">The flag is enabled in {where}.</p>{/if}
     </div>
-    <div class="row">
+    <div class="row main-actions">
       {#if canEdit && !flag.killed}
         {#if isDisabled(flag)}
           <button class="button primary" type="button" onclick={() => router.change({ do: 'on' })}>Enable in {where}…</button>
@@ -196,6 +196,7 @@
     align-items: center;
     justify-content: space-between;
     gap: 12px 24px;
+    background: var(--panel);
   }
 
   .disabled {
@@ -203,11 +204,12 @@
     background: color-mix(in srgb, var(--bad) 6%, var(--panel));
   }
 
-  @media (width < 640px) {
-    .state .row,
-    .kill,
-    .primary {
-      width: 100%;
+  /* The kill switch stays in sight. */
+  @media (width >= 640px) and (height >= 600px) {
+    .state {
+      position: sticky;
+      z-index: 2;
+      top: 0;
     }
   }
 
