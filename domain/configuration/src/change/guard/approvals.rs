@@ -32,6 +32,7 @@ use crate::pointer::Pointer;
 use crate::reader::{DecodedRow, Draft, RowReader};
 use crate::rejection::ConfigRejection;
 use crate::row::WriteStamp;
+use crate::value::Value;
 use crate::visibility::{Disclosure, Visibility};
 
 /// The beginning of a SHA-256 hash of the differences in an environment.
@@ -254,7 +255,7 @@ fn digest(
     for effect in impact.effects.iter().filter(|it| is_here(&it.target.environment) && is_shown(it))
     {
         for Difference { pointer, after, .. } in effect.differences() {
-            if !is_scheduled_value(set, effect, &pointer) {
+            if !is_scheduled_value(set, effect, &pointer, after.as_ref()) {
                 // The number of a new version of a secret is only final when it is stored.
                 let after = after.map(|after| without_versions(&json::write(&after)));
                 let name = (effect.application.clone(), effect.document.clone());
@@ -293,18 +294,28 @@ fn extent(variants: &[(Option<Region>, Labels)], targets: &[&Target]) -> String 
     format!("{} {}", if is_general { "except" } else { "only" }, special.join(" "))
 }
 
-/// Whether a scheduled change names this path. It can restore a value that an earlier step will replace, so that its plan shows no
-/// difference yet.
-fn is_scheduled_value(set: &ChangeSet, effect: &Effect, at: &Pointer) -> bool {
-    let names_it = |edit: &Edit| match edit {
-        Edit::SetPath { layer, pointer, .. } | Edit::UnsetPath { layer, pointer } => {
-            layer.document == effect.document
-                && layer.application.as_ref().is_none_or(|name| *name == effect.application)
-                && pointer.is_prefix_of(at)
-        }
-        _ => false,
+/// Whether a scheduled change states this value itself. It can restore a value that an earlier step will replace, so that its plan shows
+/// no difference yet. What it only uncovers, refers to or merges can be changed by others after the approval.
+fn is_scheduled_value(
+    set: &ChangeSet,
+    effect: &Effect,
+    at: &Pointer,
+    after: Option<&Value>,
+) -> bool {
+    let states_it = |edit: &Edit| {
+        let (layer, pointer, value) = match edit {
+            Edit::SetPath { layer, pointer, value } => (layer, pointer, Some(value)),
+            Edit::UnsetPath { layer, pointer } => (layer, pointer, None),
+            _ => return false,
+        };
+        let mut below = at.steps().iter().skip(pointer.steps().len());
+        let stated = value.and_then(|value| below.try_fold(value, |it, step| it.step(step)));
+        layer.document == effect.document
+            && layer.application.as_ref().is_none_or(|name| *name == effect.application)
+            && pointer.is_prefix_of(at)
+            && stated.filter(|it| !matches!(it, Value::Null)) == after
     };
-    set.scheduled_ms().is_some() && set.edits.iter().any(names_it)
+    set.scheduled_ms().is_some() && set.edits.iter().any(states_it)
 }
 
 /// Removes the numbers from `******** (version 3)`.
