@@ -175,8 +175,12 @@ impl Lexer<'_> {
             {
                 return;
             }
-            if byte == b'\n' && self.depth == 0 {
+            if self.ends_line() && self.depth == 0 {
                 return self.skip_indented_lines();
+            }
+            if byte == b'-' && self.follows_blank() && self.is_flow_indicator(1) {
+                self.advance();
+                return self.add(' ', 1);
             }
             self.advance();
         }
@@ -184,7 +188,7 @@ impl Lexer<'_> {
 
     /// Moves to the next byte. In brackets and quotes, it indents a new line.
     fn advance(&mut self) {
-        let ends_line = self.peek(0) == Some(b'\n');
+        let ends_line = self.ends_line();
         self.at += 1;
         if ends_line {
             (self.line_start, self.key_column) = (self.at, None);
@@ -195,7 +199,9 @@ impl Lexer<'_> {
     }
 
     fn skip_line(&mut self) {
-        self.at += self.rest().iter().take_while(|byte| **byte != b'\n').count();
+        while self.peek(0).is_some() && !self.ends_line() {
+            self.at += 1;
+        }
     }
 
     /// Skips the rest of a text without quotes.
@@ -235,6 +241,11 @@ impl Lexer<'_> {
         self.at.checked_sub(1).and_then(|at| self.bytes.get(at)).is_none_or(u8::is_ascii_whitespace)
     }
 
+    /// Whether this is the last byte of a line break.
+    fn ends_line(&self) -> bool {
+        matches!(self.peek(0), Some(b'\r' | b'\n')) && !self.rest().starts_with(b"\r\n")
+    }
+
     fn is_colon(&self) -> bool {
         self.peek(0) == Some(b':') && self.is_blank(1)
     }
@@ -266,6 +277,8 @@ mod tests {
                 r#"{"x":[{"a":{"b":["c d"]},"e":1}]}"#,
             ),
             ("x: 'a''s\nb'\ny: \"c\\\n\td\"\n", r#"{"x":"a's b","y":"cd"}"#),
+            ("# c\rw: it's\rx:\r  t: [\r    1,\r  ]\r", r#"{"w":"it's","x":{"t":[1]}}"#),
+            ("x: [sh, -c, cat -]\n", r#"{"x":["sh","-c","cat -"]}"#),
             ("x: [-f, -]#c\n", r#"{"x":["-f","-"]}"#),
             ("x: &a k\n*a: 1\n", r#"{"x":"k","k":1}"#),
             ("x:\n|\n  [ \"\n\n  a\ny: [\n1]\n", r#"{"x":"[ \"\n\na\n","y":[1]}"#),

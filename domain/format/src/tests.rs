@@ -116,12 +116,21 @@ fn a_block_without_a_line_break_at_its_end_has_none() {
 }
 
 #[test]
+fn yaml_tags_with_one_meaning_in_json_are_accepted() {
+    let text = "a: ! '%d'\nb: ! [1]\nc: !!timestamp 2026-01-31\nd: !!omap [x: 1, y: 2]\n";
+    let wanted = r#"{"a":"%d","b":[1],"c":"2026-01-31","d":[{"x":1},{"y":2}]}"#;
+    assert_eq!(yaml::read(text.as_bytes()).unwrap(), json(wanted));
+}
+
+#[test]
 fn yaml_that_would_lose_values_is_rejected() {
     for (text, why) in [
         ("a: {port:8080}\n", "a space after its colon"),
         ("a: {b: 1, port:8080, c: 2}\n", "a space after its colon"),
         ("a: !!set {x, y}\n", "!!map"),
         ("a: !!binary [1]\n", "!!map"),
+        ("a: !!binary aGk=\n", "remove !!binary"),
+        ("a: ! 12\n", "parsers disagree"),
         ("a: !Join [x, y]\n", "!!map"),
         ("a: \"x\ny: 1\n", "close the quotes"),
     ] {

@@ -231,10 +231,15 @@ impl Builder {
         if self.wants_name() {
             return Err(fault(span, NAME));
         }
-        let is_usual =
-            |tag: &Tag| tag.is_yaml_core_schema() && matches!(tag.suffix.as_str(), "map" | "seq");
+        // `!!omap` and `!!pairs` are lists of mappings. The members of a `!!set` would be `null`, which removes them.
+        let is_usual = |tag: &Tag| {
+            matches!(
+                (tag.is_yaml_core_schema(), tag.suffix.as_str()),
+                (true, "map" | "seq" | "omap" | "pairs") | (false, "!")
+            )
+        };
         if tag.is_some_and(|tag| !is_usual(tag)) {
-            let why = "lists and mappings can only have the tags !!seq and !!map";
+            let why = "lists and mappings can only have the tags !!seq, !!map, !!omap and !!pairs";
             return Err(fault(span, why));
         }
         let depth = self.open.len() + 1;
@@ -407,6 +412,12 @@ fn resolve(
 ) -> Result<Value, &'static str> {
     match (style, tag) {
         (_, Some((true, suffix))) => tagged(text, &suffix),
+        (_, Some((false, suffix))) if suffix == "!" => match plain(text) {
+            Ok(text @ Value::Text(_)) => Ok(text),
+            _ => Err(
+                "parsers disagree whether `!` makes this value a text: remove the tag, or write !!str",
+            ),
+        },
         (_, Some((false, suffix))) if !suffix.is_empty() => {
             Err("only YAML's own tags are supported")
         }
@@ -418,7 +429,10 @@ fn resolve(
 /// Converts a scalar with one of YAML's own tags.
 fn tagged(text: &str, tag: &str) -> Result<Value, &'static str> {
     match tag {
-        "str" => Ok(Value::text(text)),
+        "str" | "timestamp" => Ok(Value::text(text)),
+        "binary" => {
+            Err("a document has no binary values: remove !!binary to store the Base64 as text")
+        }
         "null" | "bool" | "int" | "float" => {
             let value = plain(text)?;
             let fits = match (&value, tag) {
@@ -432,7 +446,7 @@ fn tagged(text: &str, tag: &str) -> Result<Value, &'static str> {
             };
             if fits { Ok(value) } else { Err("the value does not match its tag") }
         }
-        _ => Err("only the tags !!str !!int !!float !!bool !!null are supported"),
+        _ => Err("only the tags !!str !!int !!float !!bool !!null !!timestamp are supported"),
     }
 }
 
