@@ -17,18 +17,10 @@ pub(crate) struct FlagName {
 impl FlagName {
     /// Splits `APPLICATION/FLAG`. What the parser took for the flag is then the `next` argument, if the command has one.
     pub(crate) fn split(&mut self, next: Option<&mut Option<String>>) -> Result<(), Failure> {
-        if let Some((application, flag)) = self.application.split_once('/') {
-            let name = Self { application: application.into(), flag: flag.into() };
-            let word = std::mem::replace(self, name).flag;
-            let surplus = match next {
-                _ if word.is_empty() => None,
-                Some(next) => next.replace(word),
-                None => Some(word),
-            };
-            if let Some(word) = surplus {
-                return Err(Failure::usage(format!("unexpected argument {word:?}")));
-            }
-        }
+        reject_surplus(match (split_application(&mut self.application, &mut self.flag), next) {
+            (Some(word), Some(next)) => next.replace(word),
+            (word, _) => word,
+        })?;
         if self.flag.is_empty() {
             let failure =
                 Failure::usage(format!("{:?} is not the name of a flag", self.application));
@@ -38,6 +30,18 @@ impl FlagName {
         }
         Ok(())
     }
+}
+
+/// Moves the second part of `APPLICATION/NAME` to `name`, and returns the argument that the parser has put there.
+pub(crate) fn split_application(application: &mut String, name: &mut String) -> Option<String> {
+    let (first, second) = application.split_once('/')?;
+    let next = std::mem::replace(name, second.into());
+    *application = first.into();
+    (!next.is_empty()).then_some(next)
+}
+
+pub(crate) fn reject_surplus(word: Option<String>) -> Result<(), Failure> {
+    word.map_or(Ok(()), |word| Err(Failure::usage(format!("unexpected argument {word:?}"))))
 }
 
 #[cfg(test)]

@@ -7,12 +7,15 @@ use std::time::Duration;
 use meridian_client::config::api;
 use meridian_client::{Client, Error};
 use meridian_domain::rejection::Detail;
+use meridian_domain::schema::catalogue::ENTRIES;
 use meridian_domain::schema::fields::closest;
 
 use crate::failure::Failure;
 
 /// How long an error waits for its suggestion.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// The beginning of the names of built-in schemas.
+const CATALOGUE: &str = "catalogue:";
 
 /// Adds the nearest name to the error of a member, if it is about a missing object.
 pub(crate) async fn complete(failure: Failure, client: &Client) -> Failure {
@@ -39,6 +42,10 @@ fn nearest(name: &str, known: &[String]) -> Option<String> {
     // It exists in another environment.
     if known.iter().any(|other| other == name) {
         return None;
+    }
+    if let Some(noun) = name.strip_prefix(CATALOGUE) {
+        let nouns: Vec<&str> = known.iter().filter_map(|it| it.strip_prefix(CATALOGUE)).collect();
+        return Some(format!("{CATALOGUE}{}", closest(noun, &nouns)?));
     }
     let Some((application, own)) = name.split_once('/') else {
         let known: Vec<&str> = known.iter().map(String::as_str).collect();
@@ -82,6 +89,17 @@ async fn names(client: &Client, kind: &str, missing: &str) -> Result<Vec<String>
         "label" => {
             let all = client.config_labels(api::ListLabelsRequest {}).await?;
             all.labels.into_iter().map(|it| it.name).collect()
+        }
+        "freeze window" => {
+            let all = client.config_freezes(api::ListFreezesRequest {}).await?;
+            all.freezes.into_iter().map(|it| it.name).collect()
+        }
+        "schema" if missing.starts_with(CATALOGUE) => {
+            ENTRIES.iter().map(|it| format!("{CATALOGUE}{}", it.noun)).collect()
+        }
+        "schema" => {
+            let all = client.schema_list(api::ListSchemasRequest::default()).await?;
+            all.schemas.into_iter().map(|it| it.name).collect()
         }
         _ => vec![],
     })

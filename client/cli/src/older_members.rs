@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use meridian_client::config::api;
-use meridian_client::{Client, Kind};
+use meridian_client::{Client, Error, Kind};
 use meridian_domain::level;
 
 use crate::failure::Failure;
@@ -21,14 +21,15 @@ pub(crate) async fn require<const LEVEL: u32>(
     client: &Client,
     option: &str,
 ) -> Result<(), Failure> {
-    // The status of the cluster needs a permission that few callers have. But exactly the members that know this level have the
-    // method for applied files, and others say so to every caller.
-    const { assert!(LEVEL == level::APPLIED_FILES, "another level needs another question") };
+    const {
+        assert!(
+            matches!(LEVEL, level::APPLIED_FILES | level::RULE_INTENTIONS),
+            "another level needs another question"
+        );
+    };
     let ask = |endpoint: String| async move {
         let answer = match client.with_endpoints([endpoint.clone()]) {
-            Ok(member) => {
-                member.change_applied_files(api::ListAppliedFilesRequest::default()).await
-            }
+            Ok(member) => ask_member(&member, LEVEL).await,
             Err(error) => Err(error),
         };
         (endpoint, answer)
@@ -38,7 +39,7 @@ pub(crate) async fn require<const LEVEL: u32>(
         while let Some((endpoint, answer)) = answers.next().await {
             match answer {
                 // The cluster has the level, so all members know it.
-                Ok(answer) if answer.supported => break,
+                Ok(true) => break,
                 Err(error) if *error.kind() == Kind::Unsupported => return Some(endpoint),
                 // A member that knows the option honours it or refuses it. The command itself reports all other errors.
                 _ => {}
@@ -53,4 +54,15 @@ pub(crate) async fn require<const LEVEL: u32>(
         .hint("name only upgraded members in --endpoints, or upgrade all and run `meridian upgrade finish`")),
         _ => Ok(()),
     }
+}
+
+/// Calls a method that came with a level, and returns whether the answer shows that the whole cluster has it. The status of the cluster
+/// needs a permission that few callers have, but a member that lacks a method says so to every caller.
+async fn ask_member(member: &Client, wanted: u32) -> Result<bool, Error> {
+    if wanted == level::APPLIED_FILES {
+        let request = api::ListAppliedFilesRequest::default();
+        return Ok(member.change_applied_files(request).await?.supported);
+    }
+    let nothing = api::ChangeTimelineRequest { before_revision: 1, limit: 1, ..Default::default() };
+    member.change_timeline(nothing).await.map(|_| false)
 }

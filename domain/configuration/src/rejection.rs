@@ -47,6 +47,8 @@ rejections! {
                 "change" => "see `meridian change list`",
                 "schema" => "see `meridian schema list` and `meridian schema catalogue`",
                 "document" | "content of" => "see `meridian config list`",
+                "flag" => "see `meridian flag list`",
+                "freeze window" => "see `meridian freeze list`",
                 "label" => "see `meridian label list`",
                 "format" => "select json, yaml, toml, properties or env, for example with --format yaml; --format text stores a file as text",
                 "secret" => "create it with `meridian secret put`; if the text is a placeholder of another tool, write `$${secret:`",

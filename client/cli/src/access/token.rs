@@ -185,9 +185,11 @@ impl IssueArgs {
                 holder(token),
                 rfc3339_ms(token.expires_ms)
             );
-if let Some(application) = &self.app {
-let place = self.env.as_ref().map_or("the defaults, but in no environment", Environment::as_str);
-eprintln!("it reads the values, flags and secrets of {application} in {place}"); }
+            if let Some(application) = &self.app {
+                let defaults = "the defaults, but in no environment";
+                let place = self.env.as_ref().map_or(defaults, Environment::as_str);
+                eprintln!("it reads the values, flags and secrets of {application} in {place}");
+            }
             if token.is_unconfirmed {
                 eprintln!(
                     "it has only permissions that you have, unless another administrator runs `meridian access token confirm {}`",

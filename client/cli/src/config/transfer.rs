@@ -3,10 +3,12 @@
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::level;
 
 use super::{ChangeOptions, submit_edits};
 use crate::failure::Failure;
 use crate::flag_name::FlagName;
+use crate::older_members;
 use crate::out::Out;
 
 #[derive(Debug, Args)]
@@ -28,6 +30,9 @@ pub(crate) struct Promote {
 
 impl Promote {
     pub(crate) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+        if !self.only.is_empty() {
+            older_members::require::<{ level::RULE_INTENTIONS }>(client, "--only").await?;
+        }
         let edit = api::Edit::Promote(api::PromoteChange {
             change: self.change.clone(),
             environment: self.to.clone(),

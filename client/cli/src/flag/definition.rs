@@ -4,10 +4,12 @@ use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::flags::definition::Day;
+use meridian_domain::level;
 
 use super::edit::FlagPath;
 use super::rule::share;
 use crate::failure::Failure;
+use crate::older_members;
 use crate::out::Out;
 
 /// The fields that both commands set.
@@ -86,6 +88,9 @@ impl Fields {
 
 impl Create {
     pub async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+        if self.rollout.is_some() {
+            older_members::require::<{ level::RULE_INTENTIONS }>(client, "--rollout").await?;
+        }
         let place = self.rollout_env.as_ref().map(|name| format!("environment/{name}"));
         let launch = self.rollout.clone().map(|percent| api::FlagLaunch {
             place: place.unwrap_or_default(),

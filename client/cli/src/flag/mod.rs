@@ -147,6 +147,7 @@ impl Flag {
             | Verb::Set(Set { path, .. })
             | Verb::Remove(path) => path.name.split(None),
             Verb::Rule(rule) => rule.split_name(),
+            Verb::Segment(command) => command.split_name(),
             Verb::Rollout(rollout) => rollout.split_name(),
             Verb::Copy(flag) | Verb::Rename(flag) => flag.split_names(),
             Verb::Evaluate { query } | Verb::Explain { query } => query.name.split(None),

@@ -25,6 +25,7 @@ use super::key_file;
 use super::query::{ALL, compile, read, read_or_empty};
 use crate::config::{ChangeMode, ChangeOptions, DocumentPath, LayerOptions, Target, submit_edits};
 use crate::failure::Failure;
+use crate::flag_name::{reject_surplus, split_application};
 use crate::out::Out;
 
 /// How often keys are added or removed again because somebody else has changed the layer meanwhile.
@@ -33,10 +34,11 @@ const ATTEMPTS_MAX: u32 = 20;
 /// A segment in a layer.
 #[derive(Debug, Args)]
 pub(super) struct SegmentPath {
-    /// The application; * is the defaults of all applications
+    /// The segment as APPLICATION/SEGMENT, or only its application; * is the defaults of all applications
+    #[arg(value_name = "APPLICATION[/SEGMENT]")]
     application: String,
-    /// The name of the segment
-    #[arg(value_name = "SEGMENT")]
+    /// The name of the segment; leave it out after APPLICATION/SEGMENT
+    #[arg(value_name = "SEGMENT", default_value = "", hide_default_value = true)]
     name: String,
     #[command(flatten)]
     layer: LayerOptions,
@@ -46,7 +48,7 @@ pub(super) struct SegmentPath {
 #[derive(Debug, Args)]
 pub(super) struct Keys {
     /// The keys
-    #[arg(value_name = "KEYS", required_unless_present = "file")]
+    #[arg(value_name = "KEYS")]
     given: Vec<String>,
     /// File with more keys: one per line, or CSV; - is standard input
     #[arg(long, short)]
@@ -94,7 +96,7 @@ pub(super) enum SegmentCommand {
     },
     /// Show the segments of an application with the number of their keys
     Show {
-        /// The application
+        /// The application, or one segment as APPLICATION/SEGMENT
         application: String,
         /// Only this segment
         segment: Option<String>,
@@ -103,12 +105,13 @@ pub(super) enum SegmentCommand {
     },
     /// Check whether keys are in a segment: by its lists, its stored keys and its condition
     Check {
-        /// The application
+        /// The segment as APPLICATION/SEGMENT, or only its application
+        #[arg(value_name = "APPLICATION[/SEGMENT]")]
         application: String,
-        /// The name of the segment
+        /// The name of the segment; leave it out after APPLICATION/SEGMENT
+        #[arg(default_value = "", hide_default_value = true)]
         segment: String,
         /// The keys
-        #[arg(required = true)]
         keys: Vec<String>,
         #[command(flatten)]
         target: Target,
@@ -165,7 +168,45 @@ impl Keys {
     }
 }
 
+/// Splits `APPLICATION/SEGMENT`, and returns what the parser took for the segment behind it.
+fn split(application: &mut String, segment: &mut String) -> Result<Option<String>, Failure> {
+    let next = split_application(application, segment);
+    if segment.is_empty() {
+        return Err(
+            Failure::usage("the name of the segment is missing").hint("write APPLICATION/SEGMENT")
+        );
+    }
+    Ok(next)
+}
+
 impl SegmentCommand {
+    /// Brings the name into one form. Also checks the keys, whose position depends on that form.
+    pub fn split_name(&mut self) -> Result<(), Failure> {
+        let (first, keys, has_file) = match self {
+            Self::Import { path, .. } => {
+                return reject_surplus(split(&mut path.application, &mut path.name)?);
+            }
+            Self::Show { application, .. } if !application.contains('/') => return Ok(()),
+            Self::Show { application, segment, .. } => {
+                return reject_surplus(split(application, segment.get_or_insert_default())?);
+            }
+            Self::Add { path, keys, .. } | Self::Remove { path, keys, .. } => (
+                split(&mut path.application, &mut path.name)?,
+                &mut keys.given,
+                keys.file.is_some(),
+            ),
+            Self::Check { application, segment, keys, .. } => {
+                (split(application, segment)?, keys, false)
+            }
+        };
+        keys.splice(..0, first);
+        if keys.is_empty() && !has_file {
+            return Err(Failure::usage("the keys are missing")
+                .hint("write them after the name of the segment"));
+        }
+        Ok(())
+    }
+
     pub async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         match self {
             Self::Import { path, file, column, by, options } => {

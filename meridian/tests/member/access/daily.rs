@@ -1,5 +1,7 @@
 //! Daily work with the command line in a tenant with a protected environment: flags, tokens of programs, promotions and typing errors.
 
+use std::io::Write as _;
+
 use super::configuration::{run, run_all};
 use super::team::{expect, join, start};
 
@@ -85,6 +87,7 @@ async fn a_typing_error_gets_the_nearest_name_that_the_caller_may_see() {
         "config set shop/merger /max 1 --env qa",
         "secret put shop/password --env dev --file Cargo.toml",
         "flag create shop/dark --env dev",
+        "freeze set holidays --env qa --from 14days --for 2days -m closed",
     ];
     run_all(&secured, &furnish).await;
     let root = &*secured.root;
@@ -96,6 +99,8 @@ async fn a_typing_error_gets_the_nearest_name_that_the_caller_may_see() {
         ),
         (root, "config set shp/limits /max 1", "no did you mean `shop`?"),
         (root, "secret get shop/pasword -e dev", "no did you mean `shop/password`?"),
+        (root, "schema bind catalogue:rety shop/retry", "no did you mean `catalogue:retry`?"),
+        (root, "freeze delete holiday", "no `holidays`?\n      see `meridian freeze list`"),
         (root, "flag off shop/drak -e dev", "no did you mean `shop/dark`?"),
         (root, "flag explain shop drak -e dev", "no did you mean `shop/dark`?"),
     ];
@@ -119,4 +124,55 @@ async fn a_promotion_takes_only_the_selected_values() {
         (root, "config get shop/db /db/host -e qa", "no"),
     ];
     expect(&secured, &steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_approval_of_a_scheduled_change_does_not_cover_what_it_uncovers_later() {
+    let secured = start().await;
+    let (root, bob) = (&*secured.root, &*join(&secured, "bob", &["meridian:approver"]).await);
+    let flag = "flag create shop/dark --rollout 5 --rollout-env prod --propose=new";
+    expect(&secured, &[(root, flag, "ok"), (bob, "change approve new", "ok")]).await;
+    run_all(&secured, &["change apply new", "config set shop/limits /max 2"]).await;
+    let rules = r#"--set shop/flags#/flags/dark/rules=[{"name":"r","percent":9,"serve":"on"}] --unset shop/flags@environment/prod#/flags/dark/rules"#;
+    // The later edits need no approval, because `prod` still overrides them.
+    for (name, edits, later) in [
+        ("rules", rules, "flag rule shop/dark qa --attribute team=qa --serve on"),
+        ("value", "--unset shop/limits@environment/prod#/max", "config set shop/limits /max 666"),
+    ] {
+        let create = format!("change create {name} --not-before 2h {edits}");
+        let [approve, plan] = ["approve", "plan"].map(|verb| format!("change {verb} {name}"));
+        expect(&secured, &[(root, &create, "ok"), (bob, &approve, "ok")]).await;
+        assert!(!run(&secured, root, &plan).await.1.contains("approve again"));
+        expect(&secured, &[(root, later, "ok"), (root, &plan, "ok approve again")]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_segment_is_named_like_a_flag() {
+    let secured = start().await;
+    let root = &*secured.root;
+    let steps = [
+        (root, "flag segment add shop/vips ann bob -e dev", "ok"),
+        (root, "flag segment remove shop/vips bob -e dev", "ok"),
+        (
+            root,
+            "flag segment check shop/vips ann bob -e dev",
+            "ok ann is in the segment vips\nbob is not",
+        ),
+        (root, "flag segment show shop/vips -e dev -o json", "ok \"stored\":1"),
+        (root, "flag segment add shop vips -e dev", "no the keys are missing"),
+        (root, "flag segment import shop -f keys", "no the name of the segment is missing"),
+        (root, "flag segment import shop/vips ann -f keys", "no unexpected argument"),
+    ];
+    expect(&secured, &steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_names_the_fields_that_meridian_ignores() {
+    let secured = start().await;
+    let mut file = tempfile::NamedTempFile::with_suffix(".yaml").unwrap();
+    write!(file, "steps: [setWeight: 5]\nmaxSurge: 1").unwrap();
+    let set = format!("config set shop/release -e dev --file {}", file.path().display());
+    run_all(&secured, &["schema bind catalogue:canary shop/release -e dev"]).await;
+    expect(&secured, &[(&secured.root, &set, "ok Meridian ignores /maxSurge")]).await;
 }
