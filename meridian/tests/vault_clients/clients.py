@@ -88,6 +88,14 @@ def command_line(setting: Setting) -> None:
     found = json.loads(vault("kv get -format=json secret/cli/db"))["data"]
     assert (found["data"]["user"], found["metadata"]["version"], found["metadata"]["custom_metadata"]) == ("app", 3, {"team": "shop"}), found
     assert json.loads(vault("kv list -format=json secret/cli")) == ["db"]
+    vault("kv put secret/cli/db user=only")
+    vault("kv rollback -version=3 secret/cli/db")
+    assert vault("kv get -field=.dockerconfigjson secret/cli/db") == "first"
+    # A deletion that uncovers inherited keys has a body, with a warning.
+    vault("kv patch secret/shop/db password=own")
+    assert "inherits these keys" in vault("delete -format=json secret/data/shop/db")
+    vault("kv metadata delete secret/shop/db")
+    assert vault("kv get -field=password secret/shop/db") == "second"
     vault("kv delete secret/cli/db")
     assert "No data found" in vault("kv get -field=user secret/cli/db", 2)
     vault("kv metadata delete secret/cli/db")
