@@ -307,7 +307,7 @@ mod tests {
                 Some(member) => PeerAnswer::Empty(member.clone()),
                 None => PeerAnswer::Silent(DialError::NotListening(url.clone())),
             };
-            answers.insert(url, answer);
+            assert!(answers.insert(url, answer).is_none(), "a peer was asked twice");
         }
         answers
     }
@@ -417,5 +417,69 @@ mod tests {
         let not_added = step(4, member(7, 1, None), silent());
         assert!(matches!(not_added, Err(JoinError::NotAdded { cluster_id: 7, .. })));
         assert!(matches!(step(3, silent(), silent()), Err(JoinError::NoAnswer(_))));
+    }
+
+    #[tokio::test]
+    async fn a_survey_asks_a_limited_number_of_urls_and_the_rest_prevents_founding() {
+        // These are no URLs, so nothing is dialled.
+        let listed_urls = (0..300).map(|number| format!("peer {number:03}")).collect();
+        let own = EmptyMember { listed_urls, ..empty(0, &[]) };
+        let answers = survey(&own, None).await;
+        assert_eq!(answers.len(), 256);
+        let step = decide(&own, Way::Asking, &answers);
+        assert!(
+            matches!(&step, Step::Wait(Obstacle::Silent(text)) if text.contains("peer 299")),
+            "{step:?}"
+        );
+    }
+
+    #[test]
+    fn a_process_that_answers_at_several_urls_is_one_member() {
+        let (own, other) = (empty(0, &[1, 2, 3]), empty(1, &[0]));
+        let answers = [(1, &other), (2, &other), (3, &own)]
+            .map(|(at, member)| (url(at), PeerAnswer::Empty(member.clone())));
+        assert_eq!(decide(&own, Way::Asking, &answers.into()), Step::Found);
+    }
+
+    #[test]
+    fn a_peer_without_a_member_list_counts_by_its_cluster() {
+        let step = |cluster_id| {
+            let answer = PeerAnswer::WithoutList { cluster_id, reason: "starting".into() };
+            decide(
+                &empty(3, &[1]),
+                Way::Initial { cluster_id: 7, id: 3 },
+                &[(url(1), answer)].into(),
+            )
+        };
+        assert_eq!(step(7), Step::Follow);
+        assert!(matches!(step(8), Step::Fail(JoinError::Unexpected { cluster_id: 8, .. })));
+    }
+
+    #[test]
+    fn a_member_that_was_not_added_is_told_of_the_cluster_with_a_leader() {
+        for (led, other) in [(1, 2), (2, 1)] {
+            let answers =
+                [(url(led), member(7, led, Some(led))), (url(other), member(8, other, None))];
+            let step = decide(&empty(4, &[1, 2]), Way::Added, &answers.into());
+            assert!(
+                matches!(step, Step::Fail(JoinError::NotAdded { cluster_id: 7, .. })),
+                "{step:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_a_failed_handshake_is_blamed_on_certificates() {
+        for (url, kind, is_tls) in [
+            ("https://m1:1", io::ErrorKind::InvalidData, true),
+            ("https://m1:1", io::ErrorKind::ConnectionReset, false),
+            ("http://m1:1", io::ErrorKind::InvalidData, false),
+        ] {
+            let error =
+                DialError::Io { operation: "dial", address: url.into(), source: kind.into() };
+            let checked =
+                check_all_empty(&empty(0, &[]), &[(url.into(), PeerAnswer::Silent(error))].into());
+            assert_eq!(matches!(checked, Err(Obstacle::Tls { .. })), is_tls, "{url}: {kind}");
+        }
     }
 }

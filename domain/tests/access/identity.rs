@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use meridian_domain::access::compile::{CompiledRights, compile};
+use meridian_domain::access::compile::{CompiledRights, compile, compile_possible};
 use meridian_domain::access::decide::decide;
 use meridian_domain::access::document::{self, Location, encode};
 use meridian_domain::access::grant::{
@@ -91,7 +91,7 @@ pub(super) fn token(networks: Vec<Network>) -> Token {
     }
 }
 
-fn issuer(name: &str) -> Issuer {
+pub(super) fn issuer(name: &str) -> Issuer {
     Issuer {
         name: name.into(),
         issuer: format!("https://{name}.example").into(),
@@ -515,5 +515,17 @@ fn users_can_read_a_role_while_they_have_it_without_restrictions() {
         change(&mut tenant, assign);
         let found = [NOW_MS, NOW_MS + 1_000].map(|now_ms| may_read_role(&tenant, now_ms));
         assert_eq!(found, expected);
+    }
+}
+
+#[test]
+fn a_review_counts_roles_that_begin_later_but_not_those_that_have_ended() {
+    let tenant = tenant_with_grants(1, &[("read!", "a")]);
+    let eve = identity(IdentityKind::User, "eve", AuthMethod::Password);
+    let window = Window { not_before_ms: NOW_MS + 10, not_after_ms: NOW_MS + 20 };
+    let roles = [Assignment { window, ..Assignment::of("role") }];
+    for (from_ms, is_possible) in [(NOW_MS, true), (NOW_MS + 20, false)] {
+        let rights = compile_possible(&tenant, &eve, &roles, from_ms).unwrap();
+        assert_eq!(reads(&tenant, &rights, "a"), is_possible);
     }
 }

@@ -5,13 +5,16 @@
 mod approvers;
 mod browse;
 mod bypass;
+mod children;
 mod configuration;
+mod errors;
 mod guard;
 mod holders;
 mod identity;
 mod limits;
 mod operating;
 mod oracle;
+mod people;
 mod preview;
 mod requests;
 mod runs;

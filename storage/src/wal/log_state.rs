@@ -230,4 +230,11 @@ mod tests {
         assert_eq!(LogState::decode(&[0; 57]), None, "bytes of a vote without a vote");
         assert_eq!(LogState::decode(&[16; 56]), None);
     }
+
+    #[test]
+    fn a_vote_may_have_the_maximum_length() {
+        let vote = |bytes| after(&[StateChange::Vote(vec![1; bytes].into())]);
+        assert!(vote(VOTE_BYTES_MAX).is_ok());
+        assert!(vote(VOTE_BYTES_MAX + 1).is_err());
+    }
 }

@@ -431,4 +431,12 @@ mod tests {
             [vec![7, 8, 9], vec![], vec![0, 1]]
         );
     }
+
+    #[test]
+    fn an_entry_before_the_first_does_not_replace_the_log() {
+        let mut memory = Memory::new(LogState::default(), 0);
+        memory.append(entry(1, 5, 1), None).unwrap();
+        assert!(memory.truncate_for(3).is_err());
+        assert_eq!(memory.truncate_for(5), Ok(Some(StateChange::Truncated(None))));
+    }
 }

@@ -319,3 +319,26 @@ impl State {
         Fault::Poisoned { part: COMPONENT, cause }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wal::log_state::LogState;
+
+    #[test]
+    fn a_batch_is_limited_by_the_bytes_of_its_jobs() {
+        let jobs_in_batch = |bytes: usize| {
+            let settings = Settings { batch_bytes: 10_000, ..Settings::default() };
+            let shared = Shared::new(Memory::new(LogState::default(), 0), settings);
+            for _ in 0..3 {
+                shared.push(shared.state(), Job::Vote(vec![1; bytes].into(), Box::new(drop)));
+            }
+            match shared.next_task(Duration::ZERO) {
+                WriterTask::Jobs(jobs) => jobs.len(),
+                WriterTask::WriteFlushMarker | WriterTask::Stop => 0,
+            }
+        };
+        assert_eq!(jobs_in_batch(10), 3);
+        assert_eq!(jobs_in_batch(10_000), 1);
+    }
+}

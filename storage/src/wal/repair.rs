@@ -131,7 +131,7 @@ pub(super) fn inspect_with(
 ) -> Result<Report, Fault> {
     let mut inspector = Inspector {
         seal,
-        report: Report { vote_certain: true, ..Report::default() },
+        report: Report::default(),
         last: None,
         first: None,
         needs_next_entry: false,

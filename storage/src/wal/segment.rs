@@ -388,4 +388,33 @@ mod tests {
         file.write_at(&newer, 0).unwrap();
         assert!(matches!(SegmentHeader::read(&*file, 1), Err(Fault::NewerFormat { found: 3, .. })));
     }
+
+    fn segment_with(content: &[u8]) -> Segment {
+        let disk = FaultyDisk::new();
+        disk.create_dir_all(Path::new("/d")).unwrap();
+        let file = disk.create(&path(Path::new("/d"), 1)).unwrap();
+        file.write_at(content, SEGMENT_HEADER_BYTES as u64).unwrap();
+        let binding = Binding { segment: 1, salt: 5, is_encrypted: false };
+        let header = SegmentHeader { binding, capacity: 64, previous_end: 0, previous_chain: 0 };
+        Segment { header, file }
+    }
+
+    #[test]
+    fn a_rest_that_is_too_short_for_a_header_must_be_empty() {
+        let read =
+            |rest: [u8; 8]| Scanner::new(&segment_with(&rest), 0).unwrap().read_next().unwrap();
+        assert!(matches!(read([0; 8]), Scanned::End));
+        assert!(matches!(read([1; 8]), Scanned::Invalid(None, _)));
+    }
+
+    #[test]
+    fn a_search_finds_the_exact_end_of_a_torn_write() {
+        let from = SEGMENT_HEADER_BYTES as u64;
+        for written in [0, 1, 7, 8, 13, 5_000] {
+            let segment = segment_with(&[vec![1; written], vec![0; 100]].concat());
+            let (header, end) = Scanner::new(&segment, 0).unwrap().find_header(from).unwrap();
+            assert!(header.is_none());
+            assert_eq!(end, from + written as u64);
+        }
+    }
 }

@@ -85,7 +85,7 @@ pub struct Spares {
 struct State {
     ready: VecDeque<Spare>,
     retired: VecDeque<(PathBuf, Arc<dyn File>)>,
-    name_next: u64,
+    last_name: u64,
     stopping: bool,
     fail_when_full: bool,
     /// The number of threads that wait for a spare.
@@ -108,7 +108,7 @@ impl Spares {
             let number = name.strip_prefix("spare-").and_then(|rest| rest.split('.').next());
             let number = number.and_then(|digits| u64::from_str_radix(digits, 16).ok());
             let Some(number) = number else { continue };
-            state.name_next = state.name_next.max(number.saturating_add(1));
+            state.last_name = state.last_name.max(number);
             if name.ends_with(READY_SUFFIX) && state.ready.len() < SPARES_MAX {
                 let file = disk.open(&path)?;
                 if file.size()? == segment_bytes {
@@ -354,10 +354,8 @@ impl Spares {
     }
 
     fn drop_unfinished(&self, name: u64) -> Result<(), Fault> {
-        match self.disk.remove(&self.path(name, UNFINISHED_SUFFIX)) {
-            Err(fault) if !fault.is_not_found() => Err(fault),
-            _ => self.disk.sync_dir(&self.dir),
-        }
+        if_present(self.disk.remove(&self.path(name, UNFINISHED_SUFFIX)))?;
+        self.disk.sync_dir(&self.dir)
     }
 
     fn path(&self, name: u64, ending: &str) -> PathBuf {
@@ -367,8 +365,8 @@ impl Spares {
 
 impl State {
     fn take_name(&mut self) -> u64 {
-        self.name_next += 1;
-        self.name_next - 1
+        self.last_name = self.last_name.wrapping_add(1);
+        self.last_name
     }
 }
 

@@ -310,7 +310,7 @@ impl Writer {
         self.shared.state().memory.segments.insert(number, begun.segment.clone());
         let (end, chain) = (begun.end, begun.chain);
         self.tip = LogEnd { segment: begun.segment, end, begin: end, chain };
-        metrics::SEGMENTS.set(self.older_segments.len() as i64 + 1);
+        metrics::SEGMENTS.inc();
         Ok(())
     }
 

@@ -302,3 +302,11 @@ fn reading_a_missing_entry_stops_the_log() {
     drop(wal);
     assert_eq!(all(&open(&disk).0), entries(1, 0..3, 10));
 }
+
+#[test]
+fn an_entry_of_several_megabytes_is_read_after_a_restart() {
+    let disk = FaultyDisk::new();
+    let large = vec![entry(1, 0, 4 << 20)];
+    append(&open(&disk).0, large.clone()).unwrap();
+    assert!(all(&open(&disk).0) == large);
+}

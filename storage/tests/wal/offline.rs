@@ -104,3 +104,17 @@ fn a_log_continues_behind_damage_whenever_the_power_fails() {
         }
     }
 }
+
+#[test]
+fn a_log_that_continues_after_a_lost_snapshot_has_only_the_committed_entries_before_it() {
+    let disk = FaultyDisk::new();
+    let (wal, _) = open(&disk);
+    append(&wal, entries(1, 1..6, 10)).unwrap();
+    wal.save_committed(id(1, 4));
+    wal.purge(id(2, 10));
+    append(&wal, entries(2, 11..13, 10)).unwrap();
+    drop(wal);
+    let (log, found) = read(&disk, &(Arc::new(Plain) as Arc<dyn Seal>), id(1, 2));
+    assert_eq!(found, entries(1, 3..5, 10));
+    assert!(matches!(log.loss(), Some(Fault::Inconsistent { .. })));
+}

@@ -98,3 +98,14 @@ fn a_log_cannot_be_created_on_a_full_disk() {
     disk.set_capacity(None);
     open(&disk);
 }
+
+#[test]
+fn a_restart_keeps_the_spare_because_there_may_be_no_space_for_another() {
+    let disk = FaultyDisk::new();
+    let (wal, _) = open(&disk);
+    spare_is_ready(&disk);
+    drop(wal);
+    let spares = files(&disk, ".spare");
+    let _log = open(&disk);
+    assert_eq!(files(&disk, ".spare"), spares);
+}

@@ -52,3 +52,53 @@ fn intersect(own: &GrantRegion, other: &GrantRegion, verbs: Verbs) -> Option<Gra
 const fn both(one: Verbs, other: Verbs) -> Verbs {
     one.without(one.without(other))
 }
+
+#[cfg(test)]
+mod tests {
+    use meridian_core::verb::Verb;
+
+    use super::*;
+    use crate::scope::Region;
+
+    fn grant(effect: Effect, verbs: &[Verb]) -> GrantRegion {
+        GrantRegion {
+            verbs: Verbs::of(verbs),
+            effect,
+            region: Region::Tenant,
+            pattern: None,
+            grant: 0,
+        }
+    }
+
+    #[test]
+    fn the_grants_of_the_issuer_count_only_for_the_limited_verbs() -> Result<(), Rejection> {
+        let own = vec![grant(Effect::Allow, &[Verb::Read, Verb::Approve, Verb::Bypass])];
+        let issuer = [
+            grant(Effect::Allow, &[Verb::Approve, Verb::List]),
+            grant(Effect::Deny, &[Verb::Read, Verb::Bypass]),
+        ];
+        let limited = limit(own, &issuer, crate::token::DECISIONS)?;
+        let with = |effect| {
+            limited
+                .iter()
+                .filter(|raw| raw.effect == effect)
+                .fold(Verbs::NONE, |all, raw| all.union(raw.verbs))
+        };
+        assert_eq!(with(Effect::Allow), Verbs::of(&[Verb::Read, Verb::Approve]));
+        assert_eq!(with(Effect::Deny), Verbs::of(&[Verb::Bypass]));
+        Ok(())
+    }
+
+    #[test]
+    fn the_work_and_the_result_are_limited() {
+        for (count, exceeded) in
+            [(400, limits::GRANTS_PER_SUBJECT_MAX), (4_000, limits::PREVIEW_COMPARISONS_MAX)]
+        {
+            let grants = vec![grant(Effect::Allow, &[Verb::Approve]); count];
+            let limited = limit(grants.clone(), &grants, crate::token::DECISIONS);
+            assert!(
+                matches!(limited, Err(Rejection::AccessTooLarge { limit, .. }) if limit == exceeded)
+            );
+        }
+    }
+}

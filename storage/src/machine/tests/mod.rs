@@ -18,6 +18,7 @@ use meridian_audit::record::Origin;
 use meridian_core::command::{Command, Guards, Proposal, Receipt, Reply, Verdict};
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{LeaseId, Put, Range, RangeReply};
+use meridian_core::limits::LEASE_TTL_SECONDS_MAX;
 use meridian_core::name::TenantId;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::{LogId, Revision};
@@ -274,4 +275,20 @@ fn the_digest_is_published_at_multiples_of_a_thousand() {
     let at: Vec<u64> = digests.iter().map(|digest| digest.applied.index).collect();
     assert_eq!(at, [1000, 2000]);
     assert_ne!(digests[0].hash, digests[1].hash);
+}
+
+#[test]
+fn an_entry_without_a_proposal_is_applied_and_changes_no_key() {
+    let mut rig = Rig::new();
+    let at = LogId { term: 2, index: 1 };
+    rig.machine.advance(at);
+    assert_eq!(rig.machine.applied(), at);
+    assert_eq!(rig.machine.revision(TenantId::DEFAULT), Some(1));
+}
+
+#[test]
+fn a_lease_may_have_the_maximum_lifetime() {
+    let grant = |ttl_seconds| Rig::new().run(Command::LeaseGrant { id: 7, ttl_seconds });
+    assert!(matches!(grant(LEASE_TTL_SECONDS_MAX).verdict, Verdict::Applied(_)));
+    assert_eq!(rejection(&grant(LEASE_TTL_SECONDS_MAX + 1)), &Rejection::LeaseTtlTooLarge);
 }

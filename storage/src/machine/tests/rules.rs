@@ -294,3 +294,23 @@ fn a_revision_has_a_maximum_number_of_rules() {
     assert_eq!(rig.run(rule()).revision, 2);
     assert_eq!(rig.run(rule()).revision, 2);
 }
+
+#[test]
+fn only_builtin_alerts_of_a_tenant_without_configuration_keep_the_revision() {
+    let keeps_revision = |rig: &mut Rig, actor: &str, space| {
+        let before = rig.machine.revision(TenantId::DEFAULT);
+        let command = write(space, b"row", Bytes::from_static(b"v"));
+        let receipt = rig.apply(&record(&Proposal { actor: actor.into(), ..proposal_of(command) }));
+        assert!(matches!(reply(&receipt), Reply::Txn(_)));
+        Some(receipt.revision) == before
+    };
+    let system = meridian_access::Principal::System.name();
+    let mut rig = Rig::new();
+    rig.put("k", "1");
+    assert!(!keeps_revision(&mut rig, system, Space::ALERT), "before their level");
+    raise(&mut rig, level::ALERTS_KEEP_REVISION);
+    assert!(keeps_revision(&mut rig, system, Space::ALERT));
+    assert!(!keeps_revision(&mut rig, "user:ann", Space::ALERT));
+    assert!(!keeps_revision(&mut rig, system, Space::CONFIG));
+    assert!(!keeps_revision(&mut rig, system, Space::ALERT), "with configuration");
+}

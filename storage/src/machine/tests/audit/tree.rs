@@ -185,3 +185,17 @@ proptest! {
         check_proofs(&trail(&other), &leaves, &[(0, size), (size / 2, size), (size / 3, size / 2 + 1)]);
     }
 }
+
+#[test]
+fn pruned_bodies_of_the_cluster_leave_the_version_store() {
+    let mut rig = audited();
+    rig.apply(&record(&batch(1, 1, 1, &[TenantId::SYSTEM.0; 300])));
+    rig.machine.publish();
+    // A trail from before the pruning reads whatever is still stored.
+    let held = rig.machine.store().audit();
+    let prune = AdminCommand::AuditPrune { cluster: true, before: 300 };
+    reply(&rig.apply(&record(&of_system(Command::Admin(prune)))));
+    while rig.machine.reclaim(100) {}
+    rig.history.flush().unwrap();
+    assert_eq!(all(&held)[0].0, TILE_HASHES);
+}
