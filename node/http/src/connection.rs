@@ -11,7 +11,8 @@
 
 use std::convert::Infallible;
 use std::error::Error;
-use std::pin::pin;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use axum::body::Body;
@@ -113,15 +114,17 @@ pub fn serve(
         let http = builder(streams, requests.executor(), TokioTimer::new());
         let headers = HeaderWatch::default();
         let stream = JoinedWrites::new(ObservedStream::new(stream, headers.clone()));
-        let connection =
-            http.serve_connection_with_upgrades(TokioIo::new(stream), respond.observed(headers));
+        let respond = respond.observed(headers);
+        let connection = http.serve_connection_with_upgrades(TokioIo::new(stream.clone()), respond);
         let mut connection = pin!(connection);
+        let mut serving = poll_fn(|cx| stream.send_after(connection.as_mut(), cx));
+        let driven = requests.drive(Pin::new(&mut serving));
         tokio::select! {
-            ended = requests.drive(connection.as_mut()) => return ended,
+            ended = driven => return ended,
             () = stop.cancelled() => {}
         }
         connection.as_mut().graceful_shutdown();
-        requests.drive(connection).await
+        requests.drive(pin!(poll_fn(|cx| stream.send_after(connection.as_mut(), cx)))).await
     })
 }
 
@@ -155,7 +158,6 @@ fn builder(
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use std::pin::Pin;
     use std::task::{Context, Poll};
     use std::time::Instant;
 

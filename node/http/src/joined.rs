@@ -1,85 +1,154 @@
-//! Lets h2 send small responses together.
+//! Sends the frames of HTTP/2 together.
 //!
-//! h2 copies a small body behind the others that it is about to send. A larger one is sent from its own memory, which needs a system
-//! call for this response alone. The limit is 1,024 bytes, but only 256 if the stream supports vectored writes when the connection
-//! begins. Most values of a configuration are between the two, and sending is a fifth of the work for a read. Therefore this stream
-//! does not announce vectored writes before the first write of an HTTP/2 connection. Later they are used for larger bodies.
+//! h2 writes and flushes each data frame of more than a few hundred bytes by itself, and most clients accept only frames of 16 KiB. A
+//! system call and a packet for each are a third of the work for a list. So this stream collects what h2 writes while it is polled once,
+//! and sends it afterwards. No frame waits for a later one, and an idle connection has no buffer.
+//!
+//! HTTP/1 is passed through: it writes large parts itself, and an upgraded connection is not polled here.
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// A stream on which small responses of HTTP/2 are sent together.
-pub struct JoinedWrites<S> {
+/// The maximum number of collected bytes. Writes wait until they are sent.
+const JOINED_BYTES_MAX: usize = 128 << 10;
+/// A buffer that exceeds this size gets its maximum size at once, so that it is not copied again.
+const SMALL_BYTES: usize = 8 << 10;
+/// The first bytes of a connection with HTTP/2.
+const PREFACE: &[u8] = b"PRI * HTTP/2.0";
+
+/// A stream that collects the writes of HTTP/2 until [`JoinedWrites::send_after`]. Clones are the same stream.
+pub struct JoinedWrites<S>(Arc<Mutex<State<S>>>);
+
+struct State<S> {
     stream: S,
-    /// Whether the client has begun an HTTP/2 connection, and nothing was written yet.
-    is_new_http2: bool,
+    /// `None` before the first read.
+    is_http2: Option<bool>,
+    joined: Vec<u8>,
+    /// The number of bytes of `joined` that the stream has accepted.
+    sent: usize,
 }
 
-impl<S> JoinedWrites<S> {
+impl<S> Clone for JoinedWrites<S> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<S: AsyncWrite + Unpin> JoinedWrites<S> {
     pub fn new(stream: S) -> Self {
-        Self { stream, is_new_http2: false }
+        Self(Arc::new(Mutex::new(State { stream, is_http2: None, joined: vec![], sent: 0 })))
+    }
+
+    /// Polls the connection that uses this stream, and then sends what it has written.
+    pub fn send_after<E: From<io::Error>>(
+        &self,
+        connection: Pin<&mut impl Future<Output = Result<(), E>>>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<(), E>> {
+        let polled = connection.poll(cx);
+        let mut state = self.0.lock();
+        // A connection that ends in order has sent everything with its shutdown.
+        if polled.is_pending() && state.is_http2 == Some(true) {
+            ready!(state.poll_send(cx))?;
+            state.joined = vec![];
+            ready!(Pin::new(&mut state.stream).poll_flush(cx))?;
+        }
+        polled
+    }
+}
+
+impl<S: AsyncWrite + Unpin> State<S> {
+    fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while let Some(rest) = self.joined.get(self.sent..).filter(|rest| !rest.is_empty()) {
+            match ready!(Pin::new(&mut self.stream).poll_write(cx, rest))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                sent => self.sent += sent,
+            }
+        }
+        self.joined.clear();
+        self.sent = 0;
+        Poll::Ready(Ok(()))
     }
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for JoinedWrites<S> {
     fn poll_read(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let before = buf.filled().len();
-        let read = Pin::new(&mut self.stream).poll_read(cx, buf);
-        // The preface of HTTP/2. No method of HTTP/1 begins like this.
-        if buf.filled().get(before..).is_some_and(|received| received.starts_with(b"PRI")) {
-            self.is_new_http2 = true;
-        }
-        read
+        let mut state = self.0.lock();
+        ready!(Pin::new(&mut state.stream).poll_read(cx, buf))?;
+        state.is_http2.get_or_insert_with(|| buf.filled().starts_with(PREFACE));
+        Poll::Ready(Ok(()))
     }
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for JoinedWrites<S> {
     fn poll_write(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.is_new_http2 = false;
-        Pin::new(&mut self.stream).poll_write(cx, buf)
+        self.poll_write_vectored(cx, &[IoSlice::new(buf)])
     }
 
     fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-        bufs: &[io::IoSlice<'_>],
+        bufs: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.is_new_http2 = false;
-        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
+        let mut state = self.0.lock();
+        let length: usize = bufs.iter().map(|buf| buf.len()).sum();
+        if state.joined.len() + length > JOINED_BYTES_MAX {
+            ready!(state.poll_send(cx))?;
+        }
+        if state.is_http2 != Some(true) || length > JOINED_BYTES_MAX {
+            return Pin::new(&mut state.stream).poll_write_vectored(cx, bufs);
+        }
+        let joined = &mut state.joined;
+        if joined.len() + length > SMALL_BYTES {
+            joined.reserve_exact(JOINED_BYTES_MAX - joined.len());
+        }
+        for buf in bufs {
+            joined.extend_from_slice(buf);
+        }
+        Poll::Ready(Ok(length))
     }
 
     fn is_write_vectored(&self) -> bool {
-        !self.is_new_http2 && self.stream.is_write_vectored()
+        self.0.lock().stream.is_write_vectored()
     }
 
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let mut state = self.0.lock();
+        if state.is_http2 == Some(true) {
+            return Poll::Ready(Ok(()));
+        }
+        Pin::new(&mut state.stream).poll_flush(cx)
     }
 
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let mut state = self.0.lock();
+        ready!(state.poll_send(cx))?;
+        Pin::new(&mut state.stream).poll_shutdown(cx)
     }
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use std::sync::Arc;
+    use std::future::poll_fn;
+    use std::pin::pin;
 
     use axum::body::Body;
     use http::Response;
-    use parking_lot::Mutex;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio_util::sync::CancellationToken;
 
     use crate::{ByteStream, Respond, serve};
@@ -160,11 +229,36 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn small_responses_are_sent_together_and_large_ones_with_their_headers() {
-        let joined = writes(1_000).await;
-        assert!(joined.iter().any(|length| *length > 3_000), "{joined:?}");
-        // A separate write for the header would be short.
-        let large = writes(3_000).await;
-        assert_eq!(large.iter().filter(|length| **length > 3_000).count(), 3, "{large:?}");
+    async fn responses_are_sent_together() {
+        for bytes in [100, 3_000, 20_000] {
+            let joined = writes(bytes).await;
+            assert!(joined.iter().any(|length| *length > 3 * bytes), "{joined:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_slow_client_gets_everything_in_order_from_a_limited_buffer() {
+        let content: Vec<u8> = (0..500_000).map(|n| (n % 251) as u8).collect();
+        for (frame, closes) in [(900, false), (16_393, true), (200_000, false)] {
+            let (mut client, server) = tokio::io::duplex(5_000);
+            client.write_all(PREFACE).await.unwrap();
+            let (joined, sent) = (JoinedWrites::new(server), content.clone());
+            let mut stream = joined.clone();
+            let connection = async move {
+                stream.read_exact(&mut [0; PREFACE.len()]).await?;
+                for part in sent.chunks(frame) {
+                    stream.write_all(part).await?;
+                    assert!(stream.0.lock().joined.capacity() <= JOINED_BYTES_MAX);
+                }
+                if closes { stream.shutdown().await } else { std::future::pending().await }
+            };
+            tokio::spawn(async move {
+                let mut connection = pin!(connection);
+                poll_fn(|cx| joined.send_after(connection.as_mut(), cx)).await
+            });
+            let mut received = vec![0; content.len()];
+            client.read_exact(&mut received).await.unwrap();
+            assert!(received == content, "frames of {frame} bytes");
+        }
     }
 }
