@@ -2,8 +2,8 @@
 //!
 //! 1. Revision: zero or less means the current one; future and compacted revisions are rejected.
 //! 2. `count` is the number of keys in the range at that revision, regardless of limit and bounds. At the current
-//!    revision it is the difference of two subtree weights; at an older revision the index is walked, without reading
-//!    values.
+//!    revision it is the difference of two subtree weights; at an older revision it is corrected by the keys that have
+//!    changed since.
 //! 3. The bounds filter, then the rows are sorted, then the limit applies; `more` is set if rows were cut off.
 //! 4. A quirk of etcd that clients can observe: without an order but with a target other than the key, the limit is
 //!    applied in key order first, and the remaining rows are sorted.
@@ -225,11 +225,13 @@ impl<'a> Reader<'a> {
             return i64::from(version.is_some());
         }
         let (lower, upper) = bounds(self.keys);
-        if self.at.is_none() {
-            return i64::from(self.slots.weight_within(lower, upper).counted);
-        }
-        let slots = self.slots.ascend(lower, upper, Filter::All);
-        slots.filter(|slot| self.visible_version(slot).is_some()).count() as i64
+        let current = i64::from(self.slots.weight_within(lower, upper).counted);
+        let Some(revision) = self.at else { return current };
+        let changed = self.slots.ascend(lower, upper, Filter::ChangedAfter(revision));
+        changed.fold(current, |count, slot| {
+            count - i64::from(slot.live().is_some())
+                + i64::from(self.visible_version(slot).is_some())
+        })
     }
 
     /// Passes every key in the range to `take`, in ascending or descending order, until `take` returns false.

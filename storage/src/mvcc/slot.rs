@@ -100,7 +100,11 @@ impl Entry for Slot {
 
     fn weight(&self) -> Weight {
         let alive = self.newest.is_alive();
-        Weight { counted: u32::from(alive), marked: u32::from(!alive || !self.past.is_empty()) }
+        Weight {
+            counted: u32::from(alive),
+            marked: u32::from(!alive || !self.past.is_empty()),
+            changed: self.newest.mod_revision(),
+        }
     }
 }
 

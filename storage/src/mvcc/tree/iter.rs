@@ -5,6 +5,7 @@
 
 use std::ops::Bound;
 
+use meridian_core::revision::Revision;
 use smallvec::SmallVec;
 
 use super::sorted::{Item, Sorted};
@@ -22,6 +23,8 @@ pub enum Filter {
     Counted,
     /// Marked entries, see [`Weight::marked`].
     Marked,
+    /// Entries that have changed after a revision, see [`Weight::changed`].
+    ChangedAfter(Revision),
 }
 
 impl Filter {
@@ -30,6 +33,7 @@ impl Filter {
             Self::All => true,
             Self::Counted => weight.counted > 0,
             Self::Marked => weight.marked > 0,
+            Self::ChangedAfter(revision) => weight.changed > revision,
         }
     }
 }

@@ -25,6 +25,8 @@ mod sorted;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use meridian_core::revision::Revision;
+
 pub use iter::{Ascend, Descend, Filter};
 pub use sorted::Head;
 
@@ -39,21 +41,27 @@ const LEAF_MIN: usize = 5;
 /// Like [`LEAF_MIN`], for the children of inner nodes.
 const INNER_MIN: usize = 5;
 
-/// The number of entries of a subtree that match each filter.
+/// What the filters need to know about the entries of a subtree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Weight {
     /// Counted entries (for slots: keys that exist).
     pub counted: u32,
     /// Marked entries (for slots: those from which compaction may remove versions).
     pub marked: u32,
+    /// No entry has changed after this revision. It is only an upper bound, because removing entries does not lower it.
+    pub changed: Revision,
 }
 
 impl Weight {
     /// The weight of a counted, unmarked entry.
-    pub const ONE: Self = Self { counted: 1, marked: 0 };
+    pub const ONE: Self = Self { counted: 1, marked: 0, changed: 0 };
 
     fn plus(self, other: Self) -> Self {
-        Self { counted: self.counted + other.counted, marked: self.marked + other.marked }
+        Self {
+            counted: self.counted + other.counted,
+            marked: self.marked + other.marked,
+            changed: self.changed.max(other.changed),
+        }
     }
 
     /// `other` is part of `self`, so the result cannot be negative.
@@ -61,6 +69,7 @@ impl Weight {
         Self {
             counted: self.counted.saturating_sub(other.counted),
             marked: self.marked.saturating_sub(other.marked),
+            changed: self.changed,
         }
     }
 }

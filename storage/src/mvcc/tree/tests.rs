@@ -7,6 +7,9 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::*;
+use crate::mvcc::cell::Cell;
+use crate::mvcc::slot::Slot;
+use crate::row::RowPosition;
 
 /// A key with a number; odd numbers are counted, multiples of three are marked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +23,7 @@ impl Entry for Pair {
     }
 
     fn weight(&self) -> Weight {
-        Weight { counted: self.1 % 2, marked: u32::from(self.1.is_multiple_of(3)) }
+        Weight { counted: self.1 % 2, marked: u32::from(self.1.is_multiple_of(3)), changed: 0 }
     }
 }
 
@@ -266,4 +269,25 @@ fn a_fence_is_the_shortest_key_between_two_blocks() {
 
 fn between(below: &[u8], at: &[u8]) -> Arc<[u8]> {
     Fence::between(below, at).0
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
+
+    #[test]
+    fn all_entries_that_changed_after_a_revision_are_found(
+        steps in proptest::collection::vec((key(), 0..4), 1..1500),
+        (lower, upper) in (bound(), bound()),
+    ) {
+        let mut tree = Tree::new();
+        for (revision, (key, action)) in (1..).zip(&steps) {
+            let cell = Cell::tombstone(RowPosition { revision, sub: 0 }, key);
+            tree.edit(key, |_| (*action > 0).then(|| Slot::new(cell)));
+        }
+        let found = |only| tree.ascend(as_slice(&lower), as_slice(&upper), only).map(Slot::newest);
+        for revision in (0..=steps.len() as i64).rev().step_by(37) {
+            let expected = found(Filter::All).filter(|cell| cell.mod_revision() > revision);
+            prop_assert!(found(Filter::ChangedAfter(revision)).eq(expected));
+        }
+    }
 }
