@@ -81,7 +81,7 @@ impl Read for Range {
     }
 
     fn is_light(&self) -> bool {
-        self.0.range.is_single() && self.0.revision <= 0
+        self.0.range.is_single()
     }
 
     fn is_heavy(&self, view: &dyn View) -> bool {
@@ -246,7 +246,8 @@ impl Read for Members {
 
 fn is_heavy_range(view: &dyn View, range: &kv::Range) -> bool {
     if range.revision > 0 && range.revision < view.revision() {
-        return true;
+        let is_in_memory = || view.is_in_memory(range.space, &range.range.start, range.revision);
+        return !(range.range.is_single() && is_in_memory());
     }
     if range.range.is_single() || range.count_only {
         return false;

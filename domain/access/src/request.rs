@@ -87,7 +87,7 @@ pub trait Read: Debug + Send + Sync {
         Ok(ranges.collect())
     }
 
-    /// Whether the read is cheap for every view, like the current value of one key. Other reads run in their own task.
+    /// Whether the read is cheap unless it takes a turn, like that of one key. Other reads run in their own task.
     fn is_light(&self) -> bool {
         false
     }

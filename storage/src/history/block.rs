@@ -9,9 +9,8 @@
 //! ```
 
 use std::path::Path;
-use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Buf, BufMut, Bytes};
 use meridian_core::name::TenantId;
 
 use super::envelope::{self, CONTENT_BYTES};
@@ -21,23 +20,13 @@ use crate::fault::Fault;
 use crate::row::{RowPosition, Version};
 
 const HEADER_BYTES: usize = 16;
+/// The size of both headers before the rows.
+const ROWS_OFFSET: usize = envelope::HEADER_BYTES + HEADER_BYTES;
 
-/// A decoded block.
-#[derive(Clone, Debug, Default)]
-pub struct Block {
-    /// Ascending by `at`.
-    pub rows: Vec<Arc<Version>>,
-    /// Its approximate size in memory, in bytes.
-    pub bytes: usize,
-}
-
-impl Block {
-    /// The rows at or after `at`.
-    pub fn rows_from(&self, at: RowPosition) -> &[Arc<Version>] {
-        let first = self.rows.partition_point(|row| row.at < at);
-        self.rows.get(first..).unwrap_or_default()
-    }
-}
+/// A block exceeds [`CONTENT_BYTES`] to have this many rows, but not [`LARGE_BYTES`]. Each block costs a write to sled, and a system call
+/// when it is read.
+const LARGE_ROWS: usize = 8;
+const LARGE_BYTES: usize = 24 << 10;
 
 /// An encoded block, and its row in the backend.
 #[derive(Debug)]
@@ -65,11 +54,16 @@ impl Default for BlockWriter {
 impl BlockWriter {
     /// Adds a row. Returns the previous block if this row begins a new one.
     pub fn push(&mut self, tenant: TenantId, row: &Version) -> Option<Packed> {
-        let fits = has_room(self.packer.bytes().len(), row);
+        let fits = has_room(self.packer.bytes().len().saturating_sub(ROWS_OFFSET), row);
         let closed = match self.range {
             Some(((current, _), _)) if current == tenant && fits => None,
             _ => self.finish(),
         };
+        if self.rows == 0 {
+            let value = self.packer.raw();
+            value.reserve_exact(ROWS_OFFSET + bytes_max(row).max(row_bytes(row)));
+            value.resize(ROWS_OFFSET, 0);
+        }
         self.packer.push(row);
         self.rows += 1;
         let first = self.range.map_or((tenant, row.at), |(first, _)| first);
@@ -81,18 +75,16 @@ impl BlockWriter {
     pub fn finish(&mut self) -> Option<Packed> {
         let (block, last) = self.range.take()?;
         let rows = std::mem::take(&mut self.rows);
-        let content = [
-            &(rows as u32).to_le_bytes()[..],
-            &last.revision.to_le_bytes(),
-            &last.sub.to_le_bytes(),
-            self.packer.bytes(),
-        ]
-        .concat();
-        // The next block uses the same buffer.
-        self.packer.raw().clear();
+        let mut value = std::mem::take(self.packer.raw());
+        // A batch can have the small blocks of thousands of tenants.
+        value.shrink_to_fit();
+        let mut header = value.get_mut(envelope::HEADER_BYTES..ROWS_OFFSET)?;
+        header.put_u32_le(rows as u32);
+        header.put_i64_le(last.revision);
+        header.put_u32_le(last.sub);
         self.packer.forget_previous();
         let key = envelope::block_key(block.0, block.1);
-        let value = envelope::wrap(&key, &content);
+        let value = envelope::wrap_in_place(&key, value);
         let info = BlockInfo::new(&key, &value, rows, last);
         Some(Packed { block, info, key, value })
     }
@@ -100,7 +92,12 @@ impl BlockWriter {
 
 /// Whether a block of `bytes` has room for a row.
 pub fn has_room(bytes: usize, row: &Version) -> bool {
-    bytes + row_bytes(row) <= CONTENT_BYTES
+    bytes + row_bytes(row) <= bytes_max(row)
+}
+
+/// The size up to which a block takes such a row.
+fn bytes_max(row: &Version) -> usize {
+    (LARGE_ROWS * row_bytes(row)).clamp(CONTENT_BYTES, LARGE_BYTES)
 }
 
 /// The approximate size of a row in a block, rounded up, in bytes.
@@ -108,70 +105,50 @@ pub fn row_bytes(row: &Version) -> usize {
     row.key.len() + row.actor.len() + row.after.as_ref().map_or(0, |kv| kv.value.len()) + 40
 }
 
-/// The header of a block.
-#[derive(Clone, Copy, Debug)]
-pub struct Header {
-    pub rows: usize,
-    /// The last row.
+/// A block whose checksum was verified. Its rows are decoded when they are read. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct Block {
+    pub first: RowPosition,
     pub last: RowPosition,
+    /// The number of rows.
+    pub rows: usize,
+    pub packed: Bytes,
 }
 
-/// Verifies a block and returns its header and packed rows.
-pub fn header(dir: &Path, key: &[u8], value: &Bytes) -> Result<(Header, Bytes), Fault> {
-    let content = envelope::unwrap(dir, key, value)?;
-    let parsed = content.split_first_chunk::<HEADER_BYTES>().and_then(|(header, _)| {
-        let (rows, rest) = header.split_first_chunk::<4>()?;
-        let (revision, sub) = rest.split_first_chunk::<8>()?;
-        let last = RowPosition {
-            revision: i64::from_le_bytes(*revision),
-            sub: u32::from_le_bytes(sub.try_into().ok()?),
+impl Block {
+    /// Verifies a value of the backend. `dir` is the path in errors.
+    pub fn open(dir: &Path, key: &[u8], value: &Bytes) -> Result<Self, Fault> {
+        let mut packed = envelope::unwrap(dir, key, value)?;
+        let Some((_, first)) = envelope::parse_block_key(key) else {
+            return Err(Fault::damaged(dir, "a key is not the key of a block"));
         };
-        Some(Header { rows: u32::from_le_bytes(*rows) as usize, last })
-    });
-    match parsed {
-        Some(header) if header.rows > 0 => Ok((header, content.slice(HEADER_BYTES..))),
-        _ => Err(Fault::damaged(dir, "a block has no rows")),
+        let header = (packed.try_get_u32_le(), packed.try_get_i64_le(), packed.try_get_u32_le());
+        let (Ok(rows @ 1..), Ok(revision), Ok(sub)) = header else {
+            return Err(Fault::damaged(dir, "a block has no rows"));
+        };
+        Ok(Self { first, last: RowPosition { revision, sub }, rows: rows as usize, packed })
     }
-}
 
-/// Verifies a block and passes its rows to `each` in order.
-pub fn read(
-    dir: &Path,
-    key: &[u8],
-    value: &Bytes,
-    memory: Memory,
-    each: &mut dyn FnMut(Version) -> Result<(), Fault>,
-) -> Result<Header, Fault> {
-    let (header, rows) = header(dir, key, value)?;
-    let Some((_, first)) = envelope::parse_block_key(key) else {
-        return Err(Fault::damaged(dir, "a key is not the key of a block"));
-    };
-    let mut unpacker = Unpacker::new(rows, memory).with_prefixes();
-    let mut last: Option<RowPosition> = None;
-    for _ in 0..header.rows {
-        let row = unpacker.row().map_err(|what| Fault::damaged(dir, what))?;
-        let in_order = last.map_or(row.at == first, |last| last < row.at);
-        if !in_order {
-            return Err(Fault::damaged(dir, "the rows of a block are out of order"));
-        }
-        last = Some(row.at);
-        each(row)?;
+    /// The wanted rows, ascending. The caller must stop at the first error.
+    pub fn read(
+        &self,
+        dir: &Path,
+        memory: Memory,
+        is_wanted: impl Fn(RowPosition) -> bool,
+    ) -> impl Iterator<Item = Result<Version, Fault>> {
+        let mut unpacker = Unpacker::new(self.packed.clone(), memory).with_prefixes();
+        let mut previous = None;
+        let mut next = move |is_last: bool| {
+            let (at, row) = unpacker.row_if(&is_wanted)?;
+            if !previous.replace(at).map_or(at == self.first, |previous| previous < at) {
+                return Err("the rows of a block are out of order");
+            }
+            if is_last && !(unpacker.is_empty() && at == self.last) {
+                return Err("a block does not end with the last row in its header");
+            }
+            Ok(row)
+        };
+        let rows = (1..=self.rows).filter_map(move |row| next(row == self.rows).transpose());
+        rows.map(move |row| row.map_err(|what| Fault::damaged(dir, what)))
     }
-    if !unpacker.is_empty() || last != Some(header.last) {
-        let what = "a block does not end with the last row in its header";
-        return Err(Fault::damaged(dir, what));
-    }
-    Ok(header)
-}
-
-/// Verifies and decodes a block.
-pub fn load(dir: &Path, key: &[u8], value: &Bytes) -> Result<Block, Fault> {
-    let mut block = Block { rows: Vec::new(), bytes: value.len() };
-    read(dir, key, value, Memory::Shared, &mut |row| {
-        // Keys can be much longer than their part of the value.
-        block.bytes += row.key.len();
-        block.rows.push(Arc::new(row));
-        Ok(())
-    })?;
-    Ok(block)
 }

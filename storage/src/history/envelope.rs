@@ -29,9 +29,10 @@ use crate::row::RowPosition;
 /// The newest format of values: blocks whose keys share prefixes. All other values have format 1.
 pub const FORMAT: u8 = 2;
 
-const HEADER_BYTES: usize = 6;
+/// The size of the header of a value.
+pub const HEADER_BYTES: usize = 6;
 
-/// The maximum size of the content of a value, unless a single row or entry is larger. A read decodes the complete value,
+/// The maximum size of the content of a value, unless its rows or entries are large. A read verifies the complete value,
 /// and the index needs memory for each.
 pub const CONTENT_BYTES: usize = 6 << 10;
 
@@ -83,13 +84,18 @@ pub fn parse_run_key(key: &[u8]) -> Option<(u64, u32)> {
 
 /// Prepends the header for its key to the content of a value.
 pub fn wrap(key: &[u8], content: &[u8]) -> Bytes {
+    wrap_in_place(key, [&[0; HEADER_BYTES], content].concat())
+}
+
+/// As [`wrap`], for content that follows [`HEADER_BYTES`] of room.
+pub fn wrap_in_place(key: &[u8], mut value: Vec<u8>) -> Bytes {
     let kind = key.first().copied().unwrap_or_default();
     let format = if key.starts_with(BLOCK) { FORMAT } else { 1 };
-    let mut out = Vec::with_capacity(HEADER_BYTES + content.len());
-    out.extend_from_slice(&[format, kind]);
-    out.extend_from_slice(&checksum(format, key, kind, content).to_le_bytes());
-    out.extend_from_slice(content);
-    out.into()
+    if let Some((header, content)) = value.split_first_chunk_mut::<HEADER_BYTES>() {
+        let [a, b, c, d] = checksum(format, key, kind, content).to_le_bytes();
+        *header = [format, kind, a, b, c, d];
+    }
+    value.into()
 }
 
 /// Verifies a value and returns its content. `dir` is the path in errors.

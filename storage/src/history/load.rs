@@ -13,7 +13,7 @@ use meridian_core::name::TenantId;
 use meridian_core::revision::LogId;
 use parking_lot::Mutex;
 
-use super::block;
+use super::block::Block;
 use super::contents::Contents;
 use super::envelope::{self, BLOCK, CONTENTS, RUN};
 use super::index::{BlockInfo, BlockKey, Index};
@@ -190,17 +190,16 @@ impl Shared {
             if before.is_some_and(|before| before >= (tenant, first)) {
                 return Err(Fault::damaged(dir, "two blocks overlap"));
             }
-            let header = match each.as_mut().filter(|_| !loaded.removed.contains(&tenant)) {
-                None => block::header(dir, key, &value)?.0,
-                Some(each) => block::read(dir, key, &value, Memory::Own, &mut |row| {
-                    if loaded.dropped.contains(&(tenant, row.at)) {
-                        return Ok(());
-                    }
-                    each(tenant, row)
-                })?,
-            };
-            before = Some((tenant, header.last));
-            let info = BlockInfo::new(key, &value, header.rows, header.last);
+            let block = Block::open(dir, key, &value)?;
+            if let Some(each) = each.as_mut().filter(|_| !loaded.removed.contains(&tenant)) {
+                for row in
+                    block.read(dir, Memory::Own, |at| !loaded.dropped.contains(&(tenant, at)))
+                {
+                    each(tenant, row?)?;
+                }
+            }
+            before = Some((tenant, block.last));
+            let info = BlockInfo::new(key, &value, block.rows, block.last);
             index.insert((tenant, first), info);
             Ok(Step::Next)
         })?;

@@ -94,7 +94,7 @@ pub struct Settings {
     pub batch_bytes: usize,
     /// ... or this long after the first row became pending, in milliseconds.
     pub batch_wait_ms: u64,
-    /// Size of the cache of decoded blocks, in bytes.
+    /// Size of the cache of blocks, in bytes.
     pub cache_bytes: usize,
     /// Up to this many dropped versions in the blocks, only blocks that are at least half dead are rewritten.
     pub dead_rows_threshold: u64,
@@ -117,7 +117,7 @@ impl Default for Settings {
             pending_bytes_max: 64 << 20,
             batch_bytes: 256 << 10,
             batch_wait_ms: 200,
-            cache_bytes: 4 << 20,
+            cache_bytes: 8 << 20,
             dead_rows_threshold: 256 << 10,
             reserve_bytes: RESERVE_BYTES,
             segment_bytes_min: row_log::Options::default().segment_bytes_min,
@@ -316,6 +316,12 @@ impl History {
     pub fn size_of_rows(&self) -> u64 {
         let pending = self.shared().state.lock().pending_bytes();
         self.shared().backend().size_of_rows() + pending as u64
+    }
+
+    /// As [`History::size_of_rows`], without the stored facts. It never waits for the disk.
+    pub fn size_of_versions(&self) -> u64 {
+        let state = self.shared().state.lock();
+        state.index.as_ref().map_or(0, |index| index.totals().bytes) + state.pending_bytes() as u64
     }
 
     /// The free disk space below which the disk counts as full, in bytes.

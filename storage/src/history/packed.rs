@@ -26,9 +26,10 @@
 //!
 //! Only blocks use PREFIX. Snapshots are also read by members of earlier versions.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use meridian_core::key::Space;
 use meridian_core::kv::KeyValue;
 
@@ -48,15 +49,16 @@ const KNOWN: u8 = AFTER | PREV | ACTOR | SPACE | LEASE;
 struct PreviousKey(Vec<u8>);
 
 impl PreviousKey {
-    fn set(&mut self, key: &[u8]) {
-        self.0.clear();
-        self.0.extend_from_slice(key.get(..usize::from(u8::MAX)).unwrap_or(key));
+    /// Replaces everything after the first `prefix` bytes.
+    fn set_after(&mut self, prefix: usize, rest: &[u8]) {
+        self.0.truncate(prefix);
+        self.0.extend_from_slice(rest.get(..usize::from(u8::MAX) - self.0.len()).unwrap_or(rest));
     }
 
     /// Continues with `key`, and returns the length of its common prefix with the previous one.
     fn follow(&mut self, key: &[u8]) -> u8 {
         let common = self.0.iter().zip(key).take_while(|(previous, next)| previous == next).count();
-        self.set(key);
+        self.set_after(0, key);
         common as u8
     }
 }
@@ -135,7 +137,7 @@ impl Packer {
         (self.revision, self.stamp_ms) = (0, 0);
         self.actor = Arc::from("");
         if let Some(previous) = &mut self.key {
-            previous.set(&[]);
+            previous.0.clear();
         }
     }
 
@@ -167,7 +169,9 @@ pub enum Memory {
 /// Decodes packed rows. Any input returns rows or an error, never a panic.
 #[derive(Debug)]
 pub struct Unpacker {
-    rest: Bytes,
+    input: Bytes,
+    /// The offset of the next byte.
+    offset: usize,
     memory: Memory,
     revision: i64,
     stamp_ms: u64,
@@ -176,13 +180,40 @@ pub struct Unpacker {
     key: Option<PreviousKey>,
 }
 
+/// A valid row whose key and value are still in the input. Skipping a row therefore allocates neither.
+struct LocatedRow {
+    at: RowPosition,
+    space: Space,
+    /// The number of bytes of the previous key that precede `key`.
+    prefix: usize,
+    key: Range<usize>,
+    prev: Option<RowPosition>,
+    after: Option<LocatedValue>,
+}
+
+struct LocatedValue {
+    create_revision: i64,
+    mod_revision: i64,
+    version: i64,
+    lease: i64,
+    value: Range<usize>,
+}
+
 /// Why packed bytes are invalid.
 pub type Malformed = &'static str;
 
 impl Unpacker {
     /// Creates an unpacker for `bytes`.
     pub fn new(bytes: Bytes, memory: Memory) -> Self {
-        Self { rest: bytes, memory, revision: 0, stamp_ms: 0, actor: Arc::from(""), key: None }
+        Self {
+            input: bytes,
+            offset: 0,
+            memory,
+            revision: 0,
+            stamp_ms: 0,
+            actor: Arc::from(""),
+            key: None,
+        }
     }
 
     /// Also reads the rows of [`Packer::with_prefixes`].
@@ -193,6 +224,20 @@ impl Unpacker {
 
     /// Decodes the next row.
     pub fn row(&mut self) -> Result<Version, Malformed> {
+        let row = self.locate_row()?;
+        Ok(self.decode(row))
+    }
+
+    /// Returns the position of the next row, and decodes the row only if it is wanted.
+    pub fn row_if(
+        &mut self,
+        is_wanted: impl FnOnce(RowPosition) -> bool,
+    ) -> Result<(RowPosition, Option<Version>), Malformed> {
+        let row = self.locate_row()?;
+        Ok((row.at, is_wanted(row.at).then(|| self.decode(row))))
+    }
+
+    fn locate_row(&mut self) -> Result<LocatedRow, Malformed> {
         let at = RowPosition {
             revision: self.revision.wrapping_add(self.number()? as i64),
             sub: self.small_number()?,
@@ -206,11 +251,19 @@ impl Unpacker {
             return Err("a row has an unknown flag");
         }
         let space = Space(if flags & SPACE == 0 { 0 } else { self.byte()? });
-        let key = self.key(flags & PREFIX != 0)?;
+        let prefix = if flags & PREFIX == 0 { 0 } else { usize::from(self.byte()?) };
+        let key = self.span()?;
+        if let Some(previous) = &mut self.key {
+            if prefix > previous.0.len() {
+                return Err("a prefix is longer than the previous key");
+            }
+            previous.set_after(prefix, self.input.get(key.clone()).unwrap_or_default());
+        }
         let stamp_ms = self.stamp_ms.wrapping_add(self.signed()? as u64);
         if flags & ACTOR != 0 {
-            let actor = self.slice()?;
-            let actor = std::str::from_utf8(&actor).map_err(|_| "an actor is not valid UTF-8")?;
+            let actor = self.span()?;
+            let actor =
+                std::str::from_utf8(self.part(actor)).map_err(|_| "an actor is not valid UTF-8")?;
             self.actor = Arc::from(actor);
         }
         let prev = if flags & PREV == 0 {
@@ -222,42 +275,44 @@ impl Unpacker {
         let after = if flags & AFTER == 0 {
             None
         } else {
-            Some(Arc::new(KeyValue {
-                key: key.clone(),
+            Some(LocatedValue {
                 create_revision: at.revision.wrapping_sub(self.signed()?),
                 mod_revision: at.revision.wrapping_sub(self.signed()?),
                 version: self.signed()?,
                 lease: if flags & LEASE == 0 { 0 } else { self.signed()? },
-                value: self.bytes()?,
-            }))
+                value: self.span()?,
+            })
         };
         (self.revision, self.stamp_ms) = (at.revision, stamp_ms);
-        Ok(Version { at, space, key, after, prev, stamp_ms, actor: Arc::clone(&self.actor) })
+        Ok(LocatedRow { at, space, prefix, key, prev, after })
     }
 
-    fn key(&mut self, has_prefix: bool) -> Result<Bytes, Malformed> {
-        let key = if has_prefix {
-            let length = usize::from(self.byte()?);
-            let rest = self.slice()?;
-            let prefix = self.key.as_ref().and_then(|previous| previous.0.get(..length));
-            [prefix.ok_or("a prefix is longer than the previous key")?, &rest].concat().into()
-        } else {
-            self.bytes()?
+    /// Decodes the row that was located last.
+    fn decode(&self, row: LocatedRow) -> Version {
+        let LocatedRow { at, space, prefix, key, prev, after } = row;
+        let key: Bytes = match self.key.as_ref().and_then(|key| key.0.get(..prefix)) {
+            None | Some([]) => self.keep(key),
+            Some(prefix) => [prefix, self.part(key)].concat().into(),
         };
-        if let Some(previous) = &mut self.key {
-            previous.set(&key);
-        }
-        Ok(key)
+        let after = after.map(|after| {
+            let LocatedValue { create_revision, mod_revision, version, lease, value } = after;
+            let (key, value) = (key.clone(), self.keep(value));
+            Arc::new(KeyValue { key, create_revision, mod_revision, version, value, lease })
+        });
+        let (stamp_ms, actor) = (self.stamp_ms, Arc::clone(&self.actor));
+        Version { at, space, key, after, prev, stamp_ms, actor }
     }
 
     /// Whether the end of the input is reached.
     pub fn is_empty(&self) -> bool {
-        self.rest.is_empty()
+        self.offset == self.input.len()
     }
 
     /// Reads one byte.
     pub fn byte(&mut self) -> Result<u8, Malformed> {
-        self.rest.try_get_u8().map_err(|_| "the data ends inside a row")
+        let byte = *self.input.get(self.offset).ok_or("the data ends inside a row")?;
+        self.offset += 1;
+        Ok(byte)
     }
 
     /// Reads a varint.
@@ -289,19 +344,28 @@ impl Unpacker {
 
     /// Reads a byte string, copied or shared as selected in [`Unpacker::new`].
     pub fn bytes(&mut self) -> Result<Bytes, Malformed> {
-        let shared = self.slice()?;
-        Ok(match self.memory {
-            Memory::Shared => shared,
-            Memory::Own => Bytes::copy_from_slice(&shared),
-        })
+        self.span().map(|span| self.keep(span))
     }
 
-    fn slice(&mut self) -> Result<Bytes, Malformed> {
+    /// Skips a byte string, and returns where it is in the input.
+    fn span(&mut self) -> Result<Range<usize>, Malformed> {
         let length = usize::try_from(self.number()?).unwrap_or(usize::MAX);
-        if length > self.rest.len() {
+        if length > self.input.len() - self.offset {
             return Err("the data ends inside a row");
         }
-        Ok(self.rest.split_to(length))
+        self.offset += length;
+        Ok(self.offset - length..self.offset)
+    }
+
+    fn part(&self, span: Range<usize>) -> &[u8] {
+        self.input.get(span).unwrap_or_default()
+    }
+
+    fn keep(&self, span: Range<usize>) -> Bytes {
+        match self.memory {
+            Memory::Shared => self.input.slice(span),
+            Memory::Own => Bytes::copy_from_slice(self.part(span)),
+        }
     }
 
     /// Decodes the next row like a first one: the counterpart of [`Packer::forget_previous`].
@@ -309,7 +373,7 @@ impl Unpacker {
         (self.revision, self.stamp_ms) = (0, 0);
         self.actor = Arc::from("");
         if let Some(previous) = &mut self.key {
-            previous.set(&[]);
+            previous.0.clear();
         }
     }
 }

@@ -6,12 +6,9 @@ use meridian_core::name::TenantId;
 use meridian_core::revision::Revision;
 
 use super::History;
-use super::read::successor;
+use super::read::{SCAN_ROWS, successor};
 use crate::fault::Fault;
 use crate::row::{RowPosition, Version};
-
-/// The maximum number of rows read at a time.
-const STEP_ROWS: usize = 1024;
 
 /// Keeps all versions that existed when it was created readable until it is dropped. This costs disk space, and 24
 /// bytes of memory for each version dropped meanwhile.
@@ -48,7 +45,7 @@ impl Pin {
         let shared = self.history.shared();
         let mut next = RowPosition::default();
         loop {
-            let rows = shared.rows_from(tenant, next, STEP_ROWS)?;
+            let rows = shared.rows_from(tenant, next, SCAN_ROWS)?;
             if shared.state.lock().epoch != self.epoch {
                 return Err(Fault::Replaced);
             }

@@ -146,9 +146,7 @@ impl Shared {
     ) -> Result<Vec<Arc<Version>>, Fault> {
         let mut rows = Vec::new();
         if block.dead.len() < block.rows {
-            let read = self.fetch(self.backend().as_ref(), tenant, first, &block)?;
-            rows.extend_from_slice(&read.rows);
-            rows.retain(|row| !block.is_dead(row.at));
+            rows = self.fetch(self.backend().as_ref(), tenant, first, &block, first, usize::MAX)?;
         }
         plan.delete(tenant, first, block);
         Ok(rows)

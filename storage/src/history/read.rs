@@ -14,16 +14,17 @@ use meridian_core::revision::{LogId, Revision};
 use meridian_core::stamp::Stamp;
 
 use super::History;
-use super::block::{self, Block};
+use super::block::Block;
 use super::envelope;
 use super::index::BlockInfo;
+use super::packed::Memory;
 use super::state::Shared;
 use crate::backend::Backend;
 use crate::fault::Fault;
 use crate::row::{RowPosition, Version};
 
-/// The maximum number of rows that one lookup in memory returns.
-const PENDING_ROWS_MAX: usize = 1024;
+/// The maximum number of rows that a scan reads at a time.
+pub const SCAN_ROWS: usize = 1024;
 
 /// The result of a lookup.
 enum Lookup {
@@ -46,6 +47,14 @@ impl History {
         Ok(rows.into_iter().next().filter(|row| row.at == at))
     }
 
+    /// Whether [`History::version`] would not need the disk now.
+    pub fn is_in_memory(&self, tenant: TenantId, at: RowPosition) -> bool {
+        let shared = self.shared();
+        let found = shared.state.lock().index.as_ref().map(|index| index.find(tenant, at));
+        // Rows after the last block are pending.
+        found.is_some_and(|block| block.is_none_or(|(_, of)| shared.cache.get(of.hash).is_some()))
+    }
+
     /// The transactions of a tenant from revision `from` to `to` inclusive, ascending and complete. With `before`, each
     /// change contains the value that it replaced, if that still exists; this costs one lookup for each change.
     ///
@@ -65,7 +74,7 @@ impl History {
         let mut bytes = 0usize;
         let mut next = RowPosition { revision: from.max(0), sub: 0 };
         'rows: loop {
-            let rows = self.shared().rows_from(tenant, next, PENDING_ROWS_MAX)?;
+            let rows = self.shared().rows_from(tenant, next, SCAN_ROWS)?;
             let Some(last) = rows.last() else { break };
             let Some(after_last) = successor(last.at) else {
                 break;
@@ -85,7 +94,7 @@ impl History {
                         log_id: LogId::default(),
                         stamp: Stamp { unix_ms: row.stamp_ms },
                         actor: Arc::clone(&row.actor),
-                        changes: Changes { revision: row.at.revision, rows: Vec::new() },
+                        changes: Changes { revision: row.at.revision, rows: Vec::with_capacity(1) },
                     });
                 }
                 let before = if before { self.before(tenant, &row)? } else { None };
@@ -144,8 +153,8 @@ impl Shared {
                 Lookup::NotFound => return Ok(Vec::new()),
                 Lookup::Rows(rows) => return Ok(rows),
                 Lookup::Block { backend, first, info } => {
-                    match self.fetch(backend.as_ref(), tenant, first, &info) {
-                        Ok(block) => (live_rows(&block, &info, at, limit), info.last),
+                    match self.fetch(backend.as_ref(), tenant, first, &info, at, limit) {
+                        Ok(rows) => (rows, info.last),
                         Err(_) => match self.find_locked(tenant, at, limit)? {
                             (rows, Some(last)) => (rows, last),
                             (rows, None) => return Ok(rows),
@@ -177,11 +186,11 @@ impl Shared {
             Lookup::NotFound => Ok((Vec::new(), None)),
             Lookup::Rows(rows) => Ok((rows, None)),
             Lookup::Block { backend, first, info } => {
-                let fetched = self.fetch(backend.as_ref(), tenant, first, &info);
+                let fetched = self.fetch(backend.as_ref(), tenant, first, &info, at, limit);
                 if fetched.as_ref().is_err_and(Fault::is_damage) {
                     self.state.lock().damaged = true;
                 }
-                Ok((live_rows(&*fetched?, &info, at, limit), Some(info.last)))
+                Ok((fetched?, Some(info.last)))
             }
         }
     }
@@ -214,18 +223,39 @@ impl Shared {
         self.ensure_index()
     }
 
-    /// Returns a decoded block from the cache or the backend. Fails if the stored block is not the one in the index: it
-    /// is damaged, or was just rewritten.
+    /// Up to `limit` live rows of a block at or after `at`, from the cache or the backend.
     pub fn fetch(
         &self,
         backend: &dyn Backend,
         tenant: TenantId,
         first: RowPosition,
         info: &BlockInfo,
-    ) -> Result<Arc<Block>, Fault> {
-        if let Some(block) = self.cache.get(info.hash) {
-            return Ok(block);
-        }
+        at: RowPosition,
+        limit: usize,
+    ) -> Result<Vec<Arc<Version>>, Fault> {
+        let block = match self.cache.get(info.hash) {
+            Some(block) => block,
+            None => {
+                let block = self.read_block(backend, tenant, first, info)?;
+                // A scan does not return to a block, and would evict those of other reads.
+                if limit < SCAN_ROWS {
+                    self.cache.put(info.hash, block.clone());
+                }
+                block
+            }
+        };
+        let rows = block.read(self.path(), Memory::Shared, |row| row >= at && !info.is_dead(row));
+        rows.take(limit).map(|row| row.map(Arc::new)).collect()
+    }
+
+    /// Fails if the stored block is not the one in the index: it is damaged, or was just rewritten.
+    fn read_block(
+        &self,
+        backend: &dyn Backend,
+        tenant: TenantId,
+        first: RowPosition,
+        info: &BlockInfo,
+    ) -> Result<Block, Fault> {
         let key = envelope::block_key(tenant, first);
         let Some(value) = backend.get(&key)? else {
             return Err(Fault::damaged(self.path(), "a block is missing"));
@@ -234,14 +264,6 @@ impl Shared {
             let what = "a block does not match the index";
             return Err(Fault::damaged(self.path(), what));
         }
-        let block = Arc::new(block::load(self.path(), &key, &value)?);
-        self.cache.put(info.hash, Arc::clone(&block));
-        Ok(block)
+        Block::open(self.path(), &key, &value)
     }
-}
-
-/// The live rows of a block at or after `at`.
-fn live_rows(block: &Block, info: &BlockInfo, at: RowPosition, limit: usize) -> Vec<Arc<Version>> {
-    let rows = block.rows_from(at).iter();
-    rows.filter(|row| !info.is_dead(row.at)).take(limit).cloned().collect()
 }

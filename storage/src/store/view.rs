@@ -14,7 +14,7 @@ use crate::fault::Fault;
 use crate::mvcc::Keyspace;
 use crate::mvcc::lease::Lease;
 use crate::mvcc::range::{self, ReadError};
-use crate::mvcc::slot::OlderVersion;
+use crate::mvcc::slot::{OlderVersion, VersionRef};
 use crate::store::{ClusterFacts, Tenant};
 
 /// One tenant at one revision. Reads take no lock; a read at an older revision may access the disk.
@@ -109,6 +109,15 @@ impl View for TenantView {
                 Rejection::Compacted { compacted: self.root.revision() }
             }
         })
+    }
+
+    fn is_in_memory(&self, space: Space, key: &[u8], revision: Revision) -> bool {
+        match self.root.space(space).and_then(|slots| slots.get(key)?.alive_at(revision)) {
+            Some(VersionRef::Older(past)) => {
+                self.tenant.history().is_in_memory(self.tenant.id(), past.at())
+            }
+            Some(VersionRef::Newest(_)) | None => true,
+        }
     }
 
     fn lease(&self, id: LeaseId) -> Option<LeaseView> {

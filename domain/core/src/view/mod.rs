@@ -34,6 +34,12 @@ pub trait View: Send + Sync {
     fn usage(&self) -> Usage;
     /// Reads keys, with etcd's rules for revisions, order and limit.
     fn range(&self, range: &Range) -> Result<RangeReply, Rejection>;
+
+    /// Whether the version of a key at a revision can be read without the disk. The result can change, so it may only decide on which
+    /// thread a read runs.
+    fn is_in_memory(&self, _space: Space, _key: &[u8], _revision: Revision) -> bool {
+        false
+    }
     fn lease(&self, id: LeaseId) -> Option<LeaseView>;
     /// All leases, ascending.
     fn leases(&self) -> Vec<LeaseId>;

@@ -142,6 +142,7 @@ impl Pipeline {
         ctx: &RequestContext,
         read: &mut dyn Answerable,
     ) -> Result<(), RequestError> {
+        move_to_own_task().await;
         let mut mebibytes = 0;
         loop {
             let allowance = self.allowance(ctx, LongWork::Reads, mebibytes).await?;

@@ -9,7 +9,7 @@ use meridian_core::kv::KeyValue;
 use meridian_core::name::TenantId;
 use meridian_core::revision::LogId;
 
-use crate::history::block::{self, BlockWriter};
+use crate::history::block::{Block, BlockWriter};
 use crate::history::contents::Contents;
 use crate::history::envelope;
 use crate::history::packed::Memory;
@@ -72,8 +72,9 @@ fn blocks_have_the_released_format() {
     let frozen = ["block-1.bin", "block-2.bin"].map(|name| bytes(name, &encoded.value));
     assert!(encoded.value == frozen[1], "the bytes of format 2 have changed");
     for frozen in frozen {
-        let read = block::load(Path::new("x"), &encoded.key, &frozen.into()).unwrap();
-        assert_eq!(read.rows.iter().map(|row| (**row).clone()).collect::<Vec<_>>(), rows());
+        let block = Block::open(Path::new("x"), &encoded.key, &frozen.into()).unwrap();
+        let read = block.read(Path::new("x"), Memory::Shared, |_| true);
+        assert_eq!(read.map(Result::unwrap).collect::<Vec<_>>(), rows());
     }
 }
 

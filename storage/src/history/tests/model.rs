@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use super::naive::{BatchGenerator, Naive, flatten, small_settings};
 use crate::backend::memory::Memory;
 use crate::backend::tests::rows;
-use crate::history::History;
+use crate::history::{History, Settings};
 use crate::row::RowPosition;
 
 #[derive(Clone, Debug)]
@@ -401,4 +401,20 @@ fn rows_submitted_twice_stop_the_history() {
     // Afterwards it neither blocks nor panics.
     history.submit(maker.batch(TenantId(1), 5));
     assert!(history.version(TenantId(1), RowPosition::default()).is_err());
+}
+
+#[test]
+fn a_read_of_one_version_caches_its_block_but_a_scan_does_not() {
+    let (history, tenant) = (History::in_memory(Settings::default()).unwrap(), TenantId(1));
+    let mut generator = BatchGenerator::new(1);
+    generator.value_bytes = 4000;
+    let batch = generator.batch(tenant, 100);
+    history.submit(batch.clone());
+    history.flush().unwrap();
+    assert!(!history.commits(tenant, 0, i64::MAX, 1000, usize::MAX, false).unwrap().is_empty());
+    assert!(batch.created.iter().all(|(_, row)| !history.is_in_memory(tenant, row.at)));
+    for (_, row) in &batch.created {
+        assert_eq!(history.version(tenant, row.at).unwrap().as_ref(), Some(row));
+        assert!(history.is_in_memory(tenant, row.at));
+    }
 }
