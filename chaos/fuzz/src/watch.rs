@@ -263,7 +263,7 @@ impl World {
                 Step::Batch(batch) => {
                     let watcher = self.watchers.get_mut(&batch.slot).expect("the watch exists");
                     let mut body = vec![];
-                    batch.events().for_each(|event| body.extend_from_slice(event.bytes()));
+                    batch.events().for_each(|event| body.extend_from_slice(&event.shared()));
                     let events = WatchResponse::decode(&*body).expect("events").events;
                     let received: Vec<_> =
                         events.into_iter().filter_map(|event| event.kv).collect();

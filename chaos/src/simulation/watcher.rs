@@ -226,7 +226,7 @@ async fn next_step(tenant: &Arc<Tenant>, session: &mut Session, last_progress: i
             Step::ReadHistory { from, to, before } => SessionStep::ReadHistory(from, to, before),
             Step::Batch(batch) => {
                 let mut bytes = BytesMut::new();
-                batch.events().for_each(|event| bytes.extend_from_slice(event.bytes()));
+                batch.events().for_each(|event| bytes.extend_from_slice(&event.shared()));
                 let (events, previous) = decode(&bytes);
                 SessionStep::Events(events, previous)
             }

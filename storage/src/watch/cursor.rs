@@ -137,7 +137,7 @@ impl Cursor {
         for (index, change) in entry.changes().iter().enumerate() {
             if self.wants(change) {
                 events += 1;
-                bytes += entry.encoded(index, form).len();
+                bytes += entry.encoded_len(index, form);
             }
         }
         (events, bytes)

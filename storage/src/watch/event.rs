@@ -15,12 +15,8 @@ use meridian_core::changes::Change;
 use meridian_core::command::Commit;
 use meridian_core::kv::KeyValue;
 use meridian_core::revision::Revision;
-use meridian_record::mvccpb;
-use prost::Message;
-use prost::encoding::{WireType, encode_key, encode_varint};
 
-/// The number of the field `events` in etcd's `WatchResponse`.
-const EVENTS_FIELD: u32 = 11;
+use super::wire;
 
 /// The optional content of an event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,14 +40,21 @@ type Encodings = [OnceLock<Bytes>; 4];
 #[derive(Debug)]
 pub struct Entry {
     commit: Arc<Commit>,
+    /// Whether many sessions read it, so that its encoded events are worth keeping.
+    is_shared: bool,
     /// One element per change; allocated on first use.
     encodings: OnceLock<Box<[Encodings]>>,
 }
 
 impl Entry {
-    /// Wraps a commit.
+    /// Wraps a commit for all sessions.
     pub fn new(commit: Arc<Commit>) -> Self {
-        Self { commit, encodings: OnceLock::new() }
+        Self { commit, is_shared: true, encodings: OnceLock::new() }
+    }
+
+    /// Wraps a commit that one session has read from history.
+    pub fn unshared(commit: Commit) -> Self {
+        Self { is_shared: false, ..Self::new(Arc::new(commit)) }
     }
 
     /// The revision of the commit.
@@ -85,6 +88,23 @@ impl Entry {
             .unwrap_or_default()
     }
 
+    /// The length of [`Self::encoded`].
+    pub fn encoded_len(&self, index: usize, form: EventOptions) -> usize {
+        if self.is_shared {
+            return self.encoded(index, form).len();
+        }
+        self.event(index, form).map_or(0, |event| event.len())
+    }
+
+    /// Appends [`Self::encoded`] to a buffer.
+    pub fn write(&self, index: usize, form: EventOptions, into: &mut BytesMut) {
+        if self.is_shared {
+            into.extend_from_slice(self.encoded(index, form));
+        } else if let Some(event) = self.event(index, form) {
+            event.write(into);
+        }
+    }
+
     /// The accounted size of the entry in bytes: the referenced data and an estimate for the encoded events.
     pub fn charge(&self) -> usize {
         const ENTRY: usize = 256;
@@ -98,31 +118,25 @@ impl Entry {
     }
 
     fn encode(&self, index: usize, form: EventOptions) -> Bytes {
-        let Some(change) = self.changes().get(index) else {
+        let Some(event) = self.event(index, form) else {
             return Bytes::new();
         };
-        let event = mvccpb::Event {
-            r#type: i32::from(change.is_delete()),
-            kv: Some(match &change.after {
-                Some(kv) => wire(kv, form.keys_only),
-                None => mvccpb::KeyValue {
-                    key: change.key.clone(),
-                    mod_revision: self.revision(),
-                    ..mvccpb::KeyValue::default()
-                },
-            }),
-            prev_kv: if form.prev {
-                self.before(index).map(|kv| wire(kv, form.keys_only))
-            } else {
-                None
-            },
-        };
-        let len = event.encoded_len();
-        let mut bytes = BytesMut::with_capacity(len + 6);
-        encode_key(EVENTS_FIELD, WireType::LengthDelimited, &mut bytes);
-        encode_varint(len as u64, &mut bytes);
-        event.encode_raw(&mut bytes);
+        let mut bytes = BytesMut::with_capacity(event.len());
+        event.write(&mut bytes);
         bytes.freeze()
+    }
+
+    fn event(&self, index: usize, form: EventOptions) -> Option<wire::Event<'_>> {
+        let change = self.changes().get(index)?;
+        let before = if form.prev { self.before(index) } else { None };
+        Some(wire::Event {
+            is_delete: change.after.is_none(),
+            kv: match &change.after {
+                Some(kv) => wire::Version::of(kv, form.keys_only),
+                None => wire::Version::deleted(&change.key, self.revision()),
+            },
+            prev_kv: before.map(|kv| wire::Version::of(kv, form.keys_only)),
+        })
     }
 
     /// The version of the key before the transaction, as in etcd: the version at `revision - 1`, and `None` for an
@@ -133,18 +147,12 @@ impl Entry {
         if change.after.as_ref().is_some_and(|kv| kv.create_revision == kv.mod_revision) {
             return None;
         }
+        let before = change.before.as_ref()?;
+        if before.mod_revision < self.revision() {
+            return Some(before);
+        }
+        // The transaction has put this key before. The number of such keys is limited, unlike that of deleted ones.
         rows.iter().find(|c| c.space == change.space && c.key == change.key)?.before.as_ref()
-    }
-}
-
-fn wire(kv: &KeyValue, keys_only: bool) -> mvccpb::KeyValue {
-    mvccpb::KeyValue {
-        key: kv.key.clone(),
-        create_revision: kv.create_revision,
-        mod_revision: kv.mod_revision,
-        version: kv.version,
-        value: if keys_only { Bytes::new() } else { kv.value.clone() },
-        lease: kv.lease,
     }
 }
 
@@ -158,6 +166,8 @@ mod tests {
     use meridian_core::name::TenantId;
     use meridian_core::revision::LogId;
     use meridian_core::stamp::Stamp;
+    use meridian_record::mvccpb;
+    use prost::Message;
 
     use super::*;
 
@@ -196,6 +206,11 @@ mod tests {
     fn decode(entry: &Entry, index: usize, form: EventOptions) -> mvccpb::Event {
         let mut response = WatchResponse::decode(entry.encoded(index, form)).unwrap();
         assert_eq!(response.events.len(), 1);
+        let (unshared, mut written) =
+            (Entry::unshared(Commit::clone(&entry.commit)), BytesMut::new());
+        unshared.write(index, form, &mut written);
+        assert_eq!(written, response.encode_to_vec());
+        assert_eq!(unshared.encoded_len(index, form), written.len());
         response.events.remove(0)
     }
 

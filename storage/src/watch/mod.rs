@@ -34,6 +34,7 @@
 pub mod event;
 pub mod hub;
 pub mod session;
+mod wire;
 
 mod cursor;
 mod interest;

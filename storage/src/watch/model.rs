@@ -249,8 +249,10 @@ impl World {
                     assert_eq!(batch.id, watcher.watch.id);
                     let mut body = vec![];
                     for event in batch.events() {
-                        assert_eq!(event.bytes(), event.shared());
-                        body.extend_from_slice(event.bytes());
+                        let mut written = bytes::BytesMut::new();
+                        event.write(&mut written);
+                        assert_eq!(written, event.shared());
+                        body.extend_from_slice(&written);
                     }
                     assert_eq!(body.len(), batch.bytes);
                     let response = WatchResponse::decode(body.as_slice()).unwrap();

@@ -42,7 +42,7 @@ fn previous_values_are_included_until_their_revision_is_compacted() {
         session.collect(Waker::noop(), compacted);
         let Step::Batch(batch) = session.next(1 << 20) else { panic!("a batch") };
         let mut body = vec![];
-        batch.events().for_each(|event| body.extend_from_slice(event.bytes()));
+        batch.events().for_each(|event| body.extend_from_slice(&event.shared()));
         let response = WatchResponse::decode(body.as_slice()).unwrap();
         assert_eq!(response.events[0].prev_kv, None);
         assert_eq!(response.events[1].prev_kv.is_some(), shown, "compacted {compacted}");
@@ -74,7 +74,7 @@ fn history_without_previous_values_is_read_again_for_a_new_watch_that_needs_them
     let mut shown = vec![];
     while let Step::Batch(batch) = session.next(1 << 20) {
         for event in batch.events() {
-            let response = WatchResponse::decode(event.bytes()).unwrap();
+            let response = WatchResponse::decode(event.shared()).unwrap();
             let prev = response.events[0].prev_kv.is_some();
             shown.push((batch.id, event.revision(), prev));
         }

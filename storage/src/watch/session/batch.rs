@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use meridian_core::revision::Revision;
 
 use crate::watch::cursor::Cursor;
@@ -86,9 +86,14 @@ impl<'a> Event<'a> {
         self.entry.changes().get(self.index).map_or(&[], |change| change.key.as_ref())
     }
 
-    /// The encoded event: one field `events` of a `WatchResponse`.
-    pub fn bytes(&self) -> &'a [u8] {
-        self.entry.encoded(self.index, self.form)
+    /// The length of the encoded event.
+    pub fn encoded_len(&self) -> usize {
+        self.entry.encoded_len(self.index, self.form)
+    }
+
+    /// Appends the encoded event: one field `events` of a `WatchResponse`.
+    pub fn write(&self, into: &mut BytesMut) {
+        self.entry.write(self.index, self.form, into);
     }
 
     /// The encoded event as a shared buffer.

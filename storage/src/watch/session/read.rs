@@ -100,7 +100,7 @@ impl Session {
         if commits.is_empty() || !contiguous {
             return false;
         }
-        let entries = commits.into_iter().map(|c| Arc::new(Entry::new(Arc::new(c)))).collect();
+        let entries = commits.into_iter().map(|c| Arc::new(Entry::unshared(c))).collect();
         self.past = EntryRange { from, entries };
         true
     }

@@ -96,7 +96,7 @@ impl Outbox {
             return false;
         }
         let head = Head { header, id: batch.id };
-        let bytes: usize = events.iter().map(|event| event.bytes().len()).sum();
+        let bytes: usize = events.iter().map(Event::encoded_len).sum();
         match split {
             Some(limit) if events.len() > 1 && head.len() + bytes >= limit => {
                 self.push_pieces(&head, &events, limit);
@@ -116,7 +116,7 @@ impl Outbox {
         while !rest.is_empty() {
             let mut bytes = 0;
             let fit = rest.iter().position(|event| {
-                let more = event.bytes().len();
+                let more = event.encoded_len();
                 let full = bytes > 0 && head.len() + FRAGMENT.len() + bytes + more >= limit;
                 bytes += if full { 0 } else { more };
                 full
@@ -143,16 +143,15 @@ impl Outbox {
     }
 
     fn push_event(&mut self, event: &Event<'_>) {
-        let bytes = event.bytes();
-        self.bytes += bytes.len();
-        match bytes.split_at_checked(COPIED_BYTES) {
-            Some((beginning, _)) if bytes.len() >= SHARED_BYTES_MIN => {
-                self.open.put_slice(beginning);
-                let open = std::mem::take(&mut self.open).freeze();
-                self.chunks.extend([open, event.shared().slice(COPIED_BYTES..)]);
-            }
-            _ => self.open.put_slice(bytes),
+        let length = event.encoded_len();
+        self.bytes += length;
+        if length < SHARED_BYTES_MIN {
+            return event.write(&mut self.open);
         }
+        let mut shared = event.shared();
+        self.open.put_slice(&shared.split_to(COPIED_BYTES));
+        let open = std::mem::take(&mut self.open).freeze();
+        self.chunks.extend([open, shared]);
     }
 
     /// Starts a message of `len` bytes, of which about `near` will be copied.
