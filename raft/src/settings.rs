@@ -33,7 +33,7 @@ pub struct Settings {
     /// least five heartbeat intervals.
     pub election_timeout_ms: u64,
     /// A snapshot is created when the log has grown by this many bytes since the last one, or by half the size of the
-    /// last snapshot if that is more.
+    /// last snapshot if that is more. A large snapshot that would free no space waits for twice that size.
     pub snapshot_log_bytes: u64,
     /// This many of the newest entries stay in the log even if a snapshot covers them, so that a member that was cut off for some
     /// minutes does not need the snapshot.

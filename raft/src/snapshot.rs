@@ -34,6 +34,8 @@ const RETRY: Duration = Duration::from_secs(30);
 
 /// On a full disk, a snapshot must free at least this many bytes.
 const FREED_BYTES_MIN: u64 = 1 << 20;
+/// A snapshot of this size is not replaced early by one that frees little space, in bytes.
+const LARGE_BYTES: u64 = 32 << 20;
 
 /// The machine, shared by applying, reclaiming and snapshots. The lock is held for one batch at most.
 pub type SharedMachine = Arc<Mutex<Machine>>;
@@ -89,7 +91,7 @@ impl StoredSnapshot {
 
 /// When a snapshot is created.
 pub struct Due {
-    /// After the log has grown by this many bytes, or by half the size of the last snapshot if that is more.
+    /// After the log has grown by this many bytes, or later if the last snapshot is large.
     pub log_bytes: u64,
     /// The free disk space, in bytes, if the disk is full.
     pub free_bytes_if_full: Box<dyn Fn() -> Option<u64> + Send + Sync>,
@@ -327,7 +329,8 @@ impl Snapshots {
             return true;
         }
         let Some(free_bytes) = (due.free_bytes_if_full)() else {
-            return growth >= due.log_bytes.max(last_bytes / 2);
+            return growth >= due.log_bytes
+                && is_worthwhile(growth, last_bytes, store.history().size_of_versions());
         };
         // It must fit, and replace more than it needs. After a compaction, that takes a moment.
         let bytes = store.history().size_of_rows();
@@ -375,6 +378,16 @@ impl Snapshots {
     }
 }
 
+/// Whether a snapshot of `next_bytes` is worth writing, after the log has grown by `growth` bytes since one of `last_bytes`.
+///
+/// Each snapshot writes all versions again. Large values without a compaction need as much space there as in the log, so such a snapshot
+/// waits four times as long. Each value is then written to snapshots 1.5 times instead of 3 times.
+fn is_worthwhile(growth: u64, last_bytes: u64, next_bytes: u64) -> bool {
+    let freed = (last_bytes + growth).saturating_sub(next_bytes);
+    let can_wait = last_bytes >= LARGE_BYTES && freed < growth / 16;
+    growth >= if can_wait { last_bytes * 2 } else { last_bytes / 2 }
+}
+
 /// A snapshot that is being received. Its file is removed if this is dropped before [`Incoming::finish`].
 pub struct Incoming {
     file: snapshot::Incoming,
@@ -417,5 +430,21 @@ pub async fn run_blocking<T: Send + 'static>(
         Err(error) => {
             Err(Fault::Poisoned { part: "the snapshot thread", cause: error.to_string() })
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_snapshot_waits_longer_if_it_frees_no_space() {
+        let is_due =
+            |growth: u64, last: u64, next: u64| is_worthwhile(growth << 20, last << 20, next << 20);
+        assert!(!is_due(49, 100, 1));
+        assert!(is_due(50, 100, 140));
+        assert!(!is_due(199, 100, 299));
+        assert!(is_due(200, 100, 300));
+        assert!(is_due(5, 10, 15));
     }
 }

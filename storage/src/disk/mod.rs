@@ -124,6 +124,12 @@ pub trait File: Send + Sync + fmt::Debug {
         Ok(())
     }
 
+    /// Extends the file to `size` bytes with zeros that have disk space, without writing them. Returns false if that was not possible;
+    /// the file may then have a part of them.
+    fn extend_allocated(&self, _size: u64) -> bool {
+        false
+    }
+
     /// Flushes the content and the metadata needed to read it (the size), including the device's cache.
     fn sync_data(&self) -> Result<(), Fault>;
 

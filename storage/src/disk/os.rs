@@ -221,6 +221,11 @@ impl File for OsFile {
         }
     }
 
+    #[cfg(target_os = "linux")]
+    fn extend_allocated(&self, size: u64) -> bool {
+        fallocate(&self.file, FallocateFlags::empty(), 0, size).is_ok()
+    }
+
     fn sync_data(&self) -> Result<(), Fault> {
         self.file.sync_data().map_err(|e| Fault::io("flush", &self.path, e))?;
         self.counters.file_syncs.fetch_add(1, Ordering::Relaxed);

@@ -9,13 +9,13 @@
 //! allocations for keys, values and structs would need a third more memory for a million keys. It is the same on every
 //! machine, so members can compare checksums.
 
+use std::iter::repeat_n;
 use std::sync::Arc;
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, BufMut, Bytes};
 use meridian_core::kv::{KeyValue, LeaseId};
 use meridian_core::limits::PUT_OVERHEAD_BYTES;
 use meridian_core::revision::Revision;
-use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::row::RowPosition;
@@ -56,16 +56,17 @@ impl Cell {
     }
 
     fn pack(numbers: [i64; 4], sub: u32, key: &[u8], value: &[u8]) -> Self {
-        // Most cells are short: on the stack first, they need one allocation instead of two.
-        let mut packed = SmallVec::<[u8; 512]>::with_capacity(HEADER + key.len() + value.len());
+        // Filled in place: converting a vector would allocate and copy the value again.
+        let mut packed: Arc<[u8]> = repeat_n(0, HEADER + key.len() + value.len()).collect();
+        let mut rest = Arc::make_mut(&mut packed);
         for number in numbers {
-            packed.extend_from_slice(&number.to_le_bytes());
+            rest.put_i64_le(number);
         }
-        packed.extend_from_slice(&sub.to_le_bytes());
-        packed.extend_from_slice(&(key.len() as u32).to_le_bytes());
-        packed.extend_from_slice(key);
-        packed.extend_from_slice(value);
-        Self(Arc::from(packed.as_slice()))
+        rest.put_u32_le(sub);
+        rest.put_u32_le(key.len() as u32);
+        rest.put_slice(key);
+        rest.put_slice(value);
+        Self(packed)
     }
 
     fn number(&self, index: usize) -> i64 {

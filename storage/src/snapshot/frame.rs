@@ -161,12 +161,11 @@ impl FrameWriter {
         let header = frame_header(self.position, kind, content.len());
         self.hasher.update(header);
         self.hasher.update(content);
-        let mut frame = Vec::with_capacity(FRAME_HEADER_BYTES + content.len());
-        frame.extend_from_slice(&header);
-        frame.extend_from_slice(&checksum(&header, content).to_le_bytes());
-        frame.extend_from_slice(content);
-        self.file.write_at(&frame, self.offset)?;
-        self.offset += frame.len() as u64;
+        let header = [&header[..], &checksum(&header, content).to_le_bytes()].concat();
+        for part in [&header[..], content] {
+            self.file.write_at(part, self.offset)?;
+            self.offset += part.len() as u64;
+        }
         self.position += 1;
         Ok(())
     }

@@ -221,7 +221,7 @@ impl<'a> Writer<'a> {
             dir: dir.to_path_buf(),
             partial,
             frames: None,
-            chunk: new_chunk(),
+            chunk: Packer::new(Vec::with_capacity(CHUNK_BYTES + 4096)),
             chunk_tenant: None,
             last: None,
             last_fact: None,
@@ -270,11 +270,13 @@ impl<'a> Writer<'a> {
 
     fn close(&mut self) -> Result<(), Fault> {
         self.chunk_tenant = None;
-        let full = std::mem::replace(&mut self.chunk, new_chunk());
-        match &mut self.frames {
-            Some(frames) if !full.bytes().is_empty() => frames.frame(Kind::Chunk, &full.finish()),
-            _ => Ok(()),
+        if let Some(frames) = &mut self.frames
+            && !self.chunk.bytes().is_empty()
+        {
+            frames.frame(Kind::Chunk, self.chunk.bytes())?;
         }
+        self.chunk.raw().clear();
+        Ok(())
     }
 
     fn finish(mut self, applied: LogId) -> Result<SnapshotFile, Fault> {
@@ -297,10 +299,6 @@ impl Drop for Writer<'_> {
             let _ = self.disk.remove(&self.partial);
         }
     }
-}
-
-fn new_chunk() -> Packer {
-    Packer::new(Vec::with_capacity(CHUNK_BYTES + 4096))
 }
 
 /// Creates an empty file; replaces an existing one.

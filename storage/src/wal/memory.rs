@@ -24,6 +24,10 @@ use crate::seal::Progress;
 
 /// The memory that an entry needs in addition to its payload, in bytes.
 pub const ENTRY_OVERHEAD_BYTES: usize = 96;
+/// The size from which a payload is not copied, in bytes.
+const LARGE_PAYLOAD_BYTES: usize = 64 << 10;
+/// The maximum number of written entries in the tail. A member that is further behind gets many with each read of a file.
+const TAIL_ENTRIES_MAX: usize = 3_000;
 
 /// The location of an entry in the segment files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,15 +73,17 @@ impl Cached {
     }
 }
 
-/// Copies the payloads of entries into one buffer, so that they do not keep larger buffers alive. Entries that are appended together
-/// also leave the memory at about the same time.
+/// Copies small payloads into one buffer, so that they do not keep larger buffers alive. Entries that are appended together also leave
+/// the memory at about the same time. The buffer of a large payload has little else than its neighbours in the log.
 pub fn copy_payloads(entries: &mut [Entry]) {
-    let mut buffer = Vec::with_capacity(entries.iter().map(|entry| entry.payload.len()).sum());
-    for entry in &*entries {
+    let is_small = |entry: &Entry| entry.payload.len() < LARGE_PAYLOAD_BYTES;
+    let small = entries.iter().filter(|entry| is_small(entry));
+    let mut buffer = Vec::with_capacity(small.clone().map(|entry| entry.payload.len()).sum());
+    for entry in small {
         buffer.extend_from_slice(&entry.payload);
     }
     let mut buffer = Bytes::from(buffer);
-    for entry in entries {
+    for entry in entries.iter_mut().filter(|entry| is_small(entry)) {
         entry.payload = buffer.split_to(entry.payload.len());
     }
 }
@@ -125,7 +131,7 @@ impl Memory {
         self.first
     }
 
-    /// Appends an entry and returns its serial number. Its payload must not be a part of a larger buffer: see [`copy_payloads`].
+    /// Appends an entry and returns its serial number. Its payload must not be a small part of a larger buffer: see [`copy_payloads`].
     /// `place` is set if the entry is already on disk.
     pub fn append(&mut self, entry: Entry, place: Option<Location>) -> Result<u64, String> {
         self.log_state.apply(&StateChange::Entry(entry.log_id))?;
@@ -194,6 +200,9 @@ impl Memory {
                     }
                     self.locations.pop_front();
                     self.first = self.first.saturating_add(1);
+                }
+                if self.locations.len() < self.locations.capacity() / 4 {
+                    self.locations.shrink_to_fit();
                 }
             }
             _ => {}
@@ -322,7 +331,7 @@ impl Memory {
     }
 
     fn shrink(&mut self) {
-        while self.tail_bytes > self.tail_bytes_max
+        while (self.tail_bytes > self.tail_bytes_max || self.tail.len() > TAIL_ENTRIES_MAX)
             && self.tail.front().is_some_and(|cached| cached.written)
         {
             if let Some(cached) = self.tail.pop_front() {

@@ -7,7 +7,8 @@
 //! ```
 //!
 //! A separate thread creates the spares and measures the free disk space. A write to zeroed blocks changes no file
-//! system metadata, which saves a journal block per flush, and cannot run out of space.
+//! system metadata, which saves a journal block per flush, and cannot run out of space. If the log grows faster than zeros are
+//! written, the rest of a spare is only allocated: all writes wait for it, and they are so large that the journal does not matter.
 //!
 //! A full disk, on which no spare can be created, is not a fault: it is reported before an append could fail, the
 //! thread retries, and a writer that needs a segment waits for it.
@@ -90,6 +91,8 @@ struct State {
     fail_when_full: bool,
     /// The number of threads that wait for a spare.
     waiting: usize,
+    /// Whether the writer has filled its segment and waits for a spare.
+    is_writer_stalled: bool,
     fault: Option<Fault>,
 }
 
@@ -182,12 +185,14 @@ impl Spares {
                 return Err(Fault::DiskFull { path: self.dir.clone(), available, reserve });
             }
             state.waiting += 1;
+            state.is_writer_stalled = patient;
             if !std::mem::replace(&mut notified, true) {
                 // Ends the pause of the thread that creates the spare.
                 self.changed.notify_all();
             }
             self.changed.wait(&mut state);
             state.waiting -= 1;
+            state.is_writer_stalled = false;
         }
     }
 
@@ -325,6 +330,11 @@ impl Spares {
     ) -> Result<(), Fault> {
         let mut at = 0;
         while at < bytes {
+            // The rest of a recycled file has records, which must be overwritten.
+            let is_stalled = self.state.lock().is_writer_stalled;
+            if is_stalled && file.size()? == at && file.extend_allocated(bytes) {
+                break;
+            }
             let len = (bytes - at).min(ZERO_BYTES as u64);
             let begun = Instant::now();
             zero(&*file, at, len)?;
@@ -380,4 +390,31 @@ fn zero(file: &dyn File, from: u64, len: u64) -> Result<(), Fault> {
         done += slice;
     }
     Ok(())
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+    use crate::disk::OsDisk;
+
+    #[test]
+    fn a_stalled_writer_gets_zeros_that_are_only_written_over_records() {
+        const BYTES: usize = 3 * ZERO_BYTES;
+        let (dir, disk) = (tempfile::tempdir().unwrap(), OsDisk::new());
+        let spares = Spares::open(Arc::new(disk.clone()), dir.path(), BYTES as u64, 0).unwrap();
+        spares.state.lock().is_writer_stalled = true;
+        for is_recycled in [false, true] {
+            let writes = disk.writes();
+            spares.run_task().unwrap();
+            assert_eq!(disk.writes() > writes, is_recycled);
+            let Spare { path, file } = spares.take(true).unwrap().unwrap();
+            let mut content = vec![1; BYTES];
+            file.read_exact_at(&mut content, 0).unwrap();
+            assert!(content.iter().all(|byte| *byte == 0));
+            file.write_at(&vec![7; BYTES], 0).unwrap();
+            spares.retire(path, file);
+        }
+    }
 }

@@ -207,7 +207,7 @@ impl RowLog {
             Fault::Inconsistent { what: "a batch for the version store is too large".into() }
         })?;
         let batch = segment::stored_batch(edits, &encoded, writer.end, writer.flushed);
-        writer.file.write_at(&encoded, writer.end)?;
+        segment::write(&*writer.file, writer.end, &encoded, edits)?;
         writer.end += length;
         writer.batch += 1;
         let mut index = self.index.write();

@@ -15,6 +15,7 @@
 //!
 //! All numbers are little-endian. If a batch has several rows with one key, the last one counts.
 
+use std::iter::once;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -36,6 +37,8 @@ const FORMAT: u32 = 1;
 const SUFFIX: &str = ".rows";
 const BATCH_HEADER_BYTES: usize = 36;
 const REMOVED: u32 = u32::MAX;
+/// Values are joined to writes of up to this size, in bytes. Larger ones are not copied.
+const WRITE_BYTES: usize = 64 << 10;
 /// The number of bytes that are read at a time.
 const READ_BYTES: usize = 256 << 10;
 /// The number of bytes that are read first: many tables are smaller.
@@ -140,15 +143,15 @@ pub fn size(edits: &[Edit]) -> u64 {
     (BATCH_HEADER_BYTES + edits.iter().map(row).sum::<usize>()) as u64
 }
 
-/// Encodes a batch. `None` if its keys have more than 4 GiB.
+/// Encodes the header and the table of a batch. `None` if its keys have more than 4 GiB.
 pub fn encode(number: u64, flushed: u64, edits: &[Edit]) -> Option<Vec<u8>> {
     let keys: usize = edits.iter().map(|(key, _)| 8 + key.len()).sum();
     let values = edits.iter().filter_map(|(_, value)| value.as_ref());
     let value_bytes: usize = values.clone().map(Bytes::len).sum();
     let mut sum = Hasher::new();
-    values.clone().for_each(|value| sum.update(value));
+    values.for_each(|value| sum.update(value));
 
-    let mut batch = Vec::with_capacity(BATCH_HEADER_BYTES + keys + value_bytes);
+    let mut batch = Vec::with_capacity(BATCH_HEADER_BYTES + keys);
     batch.put_u32_le(0);
     batch.put_u64_le(number);
     batch.put_u32_le(u32::try_from(keys).ok()?);
@@ -162,8 +165,34 @@ pub fn encode(number: u64, flushed: u64, edits: &[Edit]) -> Option<Vec<u8>> {
     }
     let sum = crc32fast::hash(batch.get(4..)?);
     batch.get_mut(..4)?.copy_from_slice(&sum.to_le_bytes());
-    values.for_each(|value| batch.put_slice(value));
     Some(batch)
+}
+
+/// Writes a batch at `offset`: the result of [`encode`], and then the values.
+pub fn write(
+    file: &dyn File,
+    mut offset: u64,
+    encoded: &[u8],
+    edits: &[Edit],
+) -> Result<(), Fault> {
+    let mut write = |bytes: &[u8]| {
+        let at = offset;
+        offset += bytes.len() as u64;
+        if bytes.is_empty() { Ok(()) } else { file.write_at(bytes, at) }
+    };
+    let mut joined = Vec::with_capacity(WRITE_BYTES);
+    for part in once(encoded).chain(edits.iter().filter_map(|(_, value)| value.as_deref())) {
+        if joined.len() + part.len() > WRITE_BYTES {
+            write(&joined)?;
+            joined.clear();
+        }
+        if part.len() > WRITE_BYTES {
+            write(part)?;
+        } else {
+            joined.extend_from_slice(part);
+        }
+    }
+    write(&joined)
 }
 
 /// The batch of these edits, which [`encode`] has encoded, if it is written at `offset`.
