@@ -14,7 +14,7 @@ use crate::hash::ObjectHash;
 use crate::signature::Keys;
 
 /// The level of zstd. Higher levels save some percent and take several times as long.
-const COMPRESSION_LEVEL: i32 = 3;
+const COMPRESSION_LEVEL: i32 = 1;
 
 /// The maximum size of the content, in bytes: the largest entry of the write-ahead log and some smaller ones.
 pub const CONTENT_BYTES_MAX: u64 = 288 << 20;
