@@ -12,6 +12,7 @@ mod identity;
 mod incident;
 mod instances;
 mod memory;
+mod objects;
 mod overload;
 mod recovery;
 mod restart;
@@ -43,6 +44,7 @@ pub struct Row {
 #[derive(Clone, Copy)]
 enum Kind {
     Load(throughput::Load),
+    Objects(objects::Load),
     Starts,
     Overload(overload::Requests),
     WatchLatency,
@@ -130,6 +132,36 @@ pub const ALL: &[Row] = &[
         description: "10,000 keys in pages of 500, 8 clients",
         targets: &[("server CPU us/op", "<= 0.33")],
         kind: Kind::Load(throughput::Load::LISTS),
+    },
+    Row {
+        name: "objects-fill",
+        description: "creating 20,000 objects of 2 KB, 64 clients",
+        targets: &[("server CPU us/op", "<= 0.5")],
+        kind: Kind::Objects(objects::Load::Fill),
+    },
+    Row {
+        name: "objects-list",
+        description: "list of 500 of them, 8 clients",
+        targets: &[("server CPU us/op", "<= 0.3")],
+        kind: Kind::Objects(objects::Load::List),
+    },
+    Row {
+        name: "objects-pages",
+        description: "all of them in pages of 500 at an old revision, per page",
+        targets: &[("server CPU us/op", "<= 0.13")],
+        kind: Kind::Objects(objects::Load::Pages),
+    },
+    Row {
+        name: "objects-replay",
+        description: "replay of their history to a watcher on each member, per event",
+        targets: &[("server CPU us/op", "<= 0.5")],
+        kind: Kind::Objects(objects::Load::Replay),
+    },
+    Row {
+        name: "objects-revoke",
+        description: "revoking a lease with 20,000 keys until a watcher has their previous values, per key",
+        targets: &[("server CPU us/op", "<= 0.5")],
+        kind: Kind::Objects(objects::Load::Revoke),
     },
     Row {
         name: "old-revisions",
@@ -415,6 +447,7 @@ pub async fn run(
 ) -> Result<Figures, BenchError> {
     match row.kind {
         Kind::Load(load) => throughput::run(load, product, arguments).await,
+        Kind::Objects(load) => objects::run(load, product, arguments).await,
         Kind::Starts => starts::run(product, arguments).await,
         Kind::Overload(requests) => overload::run(requests, product, arguments).await,
         Kind::WatchLatency => watching::latency(product, arguments).await,

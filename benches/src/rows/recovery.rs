@@ -37,8 +37,13 @@ const TENANT_KEYS: u64 = 100_000;
 const ARCHIVE_DELAY: Duration = Duration::from_secs(3);
 /// The time in which the entries of a pause must be archived.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_mins(2);
-/// How often backups are paused and resumed.
-const ROUNDS: usize = 2;
+
+/// The state of backups during a load.
+enum BackupState {
+    Paused,
+    Writing,
+    StorageAway,
+}
 
 /// An archive in a folder.
 struct Archive {
@@ -83,38 +88,37 @@ fn text(path: &Path) -> String {
     path.display().to_string()
 }
 
-/// Puts by 64 clients with and without backups, alternating; then while the storage of the backups does not answer.
+/// Puts by 64 clients with and without backups, and while their storage does not answer.
 pub async fn backups(product: Product, arguments: &Arguments) -> Result<Figures, BenchError> {
+    use BackupState::{Paused, StorageAway, Writing};
     if product == Product::Etcd {
         return Ok(vec![]);
     }
     let cluster = Cluster::start(product, arguments).await?;
     let archive = Archive::begin(&cluster).await?;
-    let (mut with, mut without) = (0.0, 0.0);
-    for round in 0..2 * ROUNDS {
-        // without, with, with, without: a trend affects both sides equally.
-        let is_writing = round % 4 == 1 || round % 4 == 2;
-        let verb = if is_writing { "resume" } else { "pause" };
-        cluster.command(0, &["backup", verb]).await?;
-        if is_writing {
-            until_archived(&cluster).await?;
-            with += puts_per_second(&cluster, arguments).await?;
-        } else {
-            without += puts_per_second(&cluster, arguments).await?;
-        }
-    }
-    cluster.command(0, &["backup", "resume"]).await?;
-    until_archived(&cluster).await?;
     let away = cluster.dir().join("away");
-    std::fs::rename(&archive.folder, &away)?;
-    let alone = puts_per_second(&cluster, arguments).await?;
-    std::fs::rename(&away, &archive.folder)?;
-    until_archived(&cluster).await?;
-    let without = without / ROUNDS as f64;
+    let (mut with, mut without, mut alone) = (0.0, 0.0, 0.0);
+    // Puts become slower as the history grows. In this order, that affects all states equally.
+    for state in [Paused, Writing, StorageAway, StorageAway, Writing, Paused] {
+        match state {
+            Paused => {
+                cluster.command(0, &["backup", "pause"]).await?;
+                without += puts_per_second(&cluster, arguments).await?;
+                cluster.command(0, &["backup", "resume"]).await?;
+            }
+            Writing => with += puts_per_second(&cluster, arguments).await?,
+            StorageAway => {
+                std::fs::rename(&archive.folder, &away)?;
+                alone += puts_per_second(&cluster, arguments).await?;
+                std::fs::rename(&away, &archive.folder)?;
+            }
+        }
+        until_archived(&cluster).await?;
+    }
     Ok(vec![
-        ("op/s with / without", with / ROUNDS as f64 / without),
+        ("op/s with / without", with / without),
         ("op/s while the storage is away / without", alone / without),
-        ("op/s without", without),
+        ("op/s without", without / 2.0),
     ])
 }
 

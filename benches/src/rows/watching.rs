@@ -33,8 +33,11 @@ impl Stream {
         let (requests, receiver) = mpsc::channel(64);
         let request = pb::WatchRequest { request_union: Some(RequestUnion::CreateRequest(first)) };
         requests.send(request).await.map_err(|_| BenchError::new("the stream is closed"))?;
-        let answers =
-            WatchClient::new(channel).watch(ReceiverStream::new(receiver)).await?.into_inner();
+        let answers = WatchClient::new(channel)
+            .max_decoding_message_size(usize::MAX)
+            .watch(ReceiverStream::new(receiver))
+            .await?
+            .into_inner();
         Ok(Self { requests, answers })
     }
 
@@ -55,7 +58,8 @@ pub fn watch_of(key: Bytes) -> pb::WatchCreateRequest {
     pb::WatchCreateRequest { key, ..Default::default() }
 }
 
-fn watch_prefix(start_revision: i64) -> pb::WatchCreateRequest {
+/// A request to watch all keys of the loads.
+pub fn watch_prefix(start_revision: i64) -> pb::WatchCreateRequest {
     pb::WatchCreateRequest {
         key: "compare/".into(),
         range_end: "compare0".into(),

@@ -1,0 +1,163 @@
+//! The loads of a Kubernetes API server: many objects that are created, listed, replayed and deleted.
+//!
+//! Each load is a fixed amount of work, so that both products store the same data.
+
+use std::time::{Duration, Instant};
+
+use meridian_proto::etcdserverpb as pb;
+use meridian_proto::etcdserverpb::kv_client::KvClient;
+use meridian_proto::etcdserverpb::lease_client::LeaseClient;
+use tonic::transport::Channel;
+
+use super::watching::{Stream, watch_prefix};
+use crate::Arguments;
+use crate::cluster::{Cluster, Product, usage};
+use crate::error::BenchError;
+use crate::figures::Figures;
+use crate::load;
+
+const OBJECTS: u64 = 20_000;
+const OBJECT_BYTES: usize = 2_000;
+/// The size of objects with a lease. All their events are one message.
+const LEASED_BYTES: usize = 200;
+const PAGE_OBJECTS: u64 = 500;
+/// The number of pages that are read.
+const PAGES: u64 = 1_000;
+/// The number of watchers that replay the history, three at a time.
+const REPLAYS: u64 = 9;
+
+#[derive(Clone, Copy)]
+pub enum Load {
+    Fill,
+    List,
+    Pages,
+    Replay,
+    Revoke,
+}
+
+pub async fn run(
+    load: Load,
+    product: Product,
+    arguments: &Arguments,
+) -> Result<Figures, BenchError> {
+    let cluster = Cluster::start(product, arguments).await?;
+    let members = Members(cluster.connections(cluster.size()).await?);
+    match load {
+        Load::Fill => measure(&cluster, OBJECTS, members.fill(OBJECT_BYTES, 0)).await,
+        Load::List => {
+            members.fill(OBJECT_BYTES, 0).await?;
+            measure(&cluster, PAGES, members.list(None)).await
+        }
+        Load::Pages => {
+            members.fill(OBJECT_BYTES, 0).await?;
+            let other = pb::PutRequest { key: "other".into(), ..Default::default() };
+            let header = KvClient::new(members.of(0)?).put(other).await?.into_inner().header;
+            measure(&cluster, PAGES, members.list(header.map(|now| now.revision - 1))).await
+        }
+        Load::Replay => {
+            members.fill(OBJECT_BYTES, 0).await?;
+            measure(&cluster, REPLAYS * OBJECTS, members.replay()).await
+        }
+        Load::Revoke => revoke(&cluster, &members).await,
+    }
+}
+
+async fn revoke(cluster: &Cluster, members: &Members) -> Result<Figures, BenchError> {
+    let leader = members.of(cluster.leader().await?)?;
+    let mut leases = LeaseClient::new(leader.clone());
+    let id = leases.lease_grant(pb::LeaseGrantRequest { ttl: 3_600, id: 0 }).await?.into_inner().id;
+    members.fill(LEASED_BYTES, id).await?;
+    let watch = pb::WatchCreateRequest { prev_kv: true, ..watch_prefix(0) };
+    let mut stream = Stream::open(leader, watch).await?;
+    stream.next().await?;
+    let revocation = async {
+        leases.lease_revoke(pb::LeaseRevokeRequest { id }).await?;
+        receive(stream, true).await
+    };
+    measure(cluster, OBJECTS, revocation).await
+}
+
+async fn measure(
+    cluster: &Cluster,
+    operations: u64,
+    work: impl Future<Output = Result<(), BenchError>>,
+) -> Result<Figures, BenchError> {
+    // The members write their stores in the background.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let cpu_us = cluster.cpu_clock();
+    let (before_us, begun) = (cpu_us()?, Instant::now());
+    work.await?;
+    Ok(vec![
+        ("op/s", operations as f64 / begun.elapsed().as_secs_f64()),
+        (usage::CPU, cpu_us()?.saturating_sub(before_us) as f64 / operations as f64),
+    ])
+}
+
+/// Waits until a watcher has the new or the previous value of every object.
+async fn receive(mut stream: Stream, is_previous: bool) -> Result<(), BenchError> {
+    let mut received = 0;
+    while received < OBJECTS {
+        let answer = tokio::time::timeout(Duration::from_secs(60), stream.next()).await;
+        let answer = answer.map_err(|_| BenchError::new("events are missing after a minute"))??;
+        let events = answer.events.into_iter();
+        let versions =
+            events.filter_map(|event| if is_previous { event.prev_kv } else { event.kv });
+        received += versions.filter(|kv| !kv.value.is_empty()).count() as u64;
+    }
+    Ok(())
+}
+
+/// A connection to each member.
+#[derive(Clone)]
+struct Members(Vec<Channel>);
+
+impl Members {
+    fn of(&self, client: usize) -> Result<Channel, BenchError> {
+        self.0.iter().cycle().nth(client).cloned().ok_or_else(|| BenchError::new("no connection"))
+    }
+
+    async fn fill(&self, bytes: usize, lease: i64) -> Result<(), BenchError> {
+        let members = self.clone();
+        load::fill(64, OBJECTS, move |client, n| {
+            let (member, key, value) = (members.of(client), load::key(n), load::value_of(bytes));
+            async move {
+                let put = pb::PutRequest { key, value, lease, ..Default::default() };
+                KvClient::new(member?).put(put).await?;
+                Ok(())
+            }
+        })
+        .await
+    }
+
+    /// Reads ranges of one page. With a revision, each range has all later objects, and a limit ends the page.
+    async fn list(&self, revision: Option<i64>) -> Result<(), BenchError> {
+        let members = self.clone();
+        load::fill(8, PAGES, move |client, page| {
+            let (member, first) = (members.of(client), page * PAGE_OBJECTS % OBJECTS);
+            let request = pb::RangeRequest {
+                key: load::key(first),
+                range_end: load::key(revision.map_or(first + PAGE_OBJECTS, |_| OBJECTS)),
+                limit: PAGE_OBJECTS as i64,
+                revision: revision.unwrap_or_default(),
+                ..Default::default()
+            };
+            async move {
+                let page = KvClient::new(member?).range(request).await?.into_inner();
+                if page.kvs.len() as u64 != PAGE_OBJECTS {
+                    return Err(BenchError::new("a page is incomplete"));
+                }
+                Ok(())
+            }
+        })
+        .await
+    }
+
+    async fn replay(&self) -> Result<(), BenchError> {
+        let members = self.clone();
+        load::fill(self.0.len(), REPLAYS, move |client, _| {
+            let member = members.of(client);
+            async move { receive(Stream::open(member?, watch_prefix(1)).await?, false).await }
+        })
+        .await
+    }
+}
