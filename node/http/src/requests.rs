@@ -17,10 +17,11 @@ use std::cell::Cell;
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Wake, Waker};
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 
 type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -64,28 +65,40 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Request
 /// The open requests of a connection. They are dropped with it, because their responses cannot be sent any more.
 #[derive(Default)]
 pub struct Requests {
-    new_requests: Arc<Mutex<Vec<Work>>>,
+    arrived: Arc<Mutex<Vec<Work>>>,
     open: FuturesUnordered<OpenRequest>,
+    task: Arc<TaskWaker>,
 }
 
 impl Requests {
     /// The executor for hyper.
     pub fn executor(&self) -> RequestExecutor {
-        RequestExecutor(Arc::downgrade(&self.new_requests))
+        RequestExecutor(Arc::downgrade(&self.arrived))
     }
 
     /// Polls a connection that uses [`Requests::executor`], and its requests, until the connection ends.
     pub async fn drive<C: Future>(&mut self, mut connection: Pin<&mut C>) -> C::Output {
+        let task = Arc::clone(&self.task);
+        let waker = Waker::from(Arc::clone(&task));
+        let mut had_budget = true;
         poll_fn(|cx| {
+            task.waker.register(cx.waker());
+            let cx = &mut Context::from_waker(&waker);
+            // An event of a stream is then written in this turn of the task instead of another one. Busy requests do not go first,
+            // because they would leave the connection no budget.
+            if had_budget && !self.open.is_empty() {
+                task.muted(|| self.poll_requests(cx));
+            }
             loop {
                 if let Poll::Ready(output) = connection.as_mut().poll(cx) {
                     return Poll::Ready(output);
                 }
-                let arrived = std::mem::take(&mut *self.new_requests.lock());
+                let arrived = std::mem::take(&mut *self.arrived.lock());
                 self.open.extend(arrived.into_iter().map(|work| OpenRequest(Some(work))));
                 // Responses are written immediately. The loop ends because every poll uses up tokio's budget of the
                 // task.
                 if !self.poll_requests(cx) {
+                    had_budget = tokio::task::coop::has_budget_remaining();
                     return Poll::Pending;
                 }
             }
@@ -104,6 +117,34 @@ impl Requests {
             finished = true;
         }
         finished
+    }
+}
+
+/// The waker of a connection and its requests.
+#[derive(Default)]
+struct TaskWaker {
+    waker: AtomicWaker,
+    is_muted: Mutex<bool>,
+}
+
+impl TaskWaker {
+    /// Ignores wake-ups during `work`. The caller must poll the connection and the requests afterwards.
+    fn muted<T>(&self, work: impl FnOnce() -> T) {
+        *self.is_muted.lock() = true;
+        work();
+        *self.is_muted.lock() = false;
+    }
+}
+
+impl Wake for TaskWaker {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        if !*self.is_muted.lock() {
+            self.waker.wake();
+        }
     }
 }
 
@@ -162,6 +203,26 @@ mod tests {
         ask.send(()).unwrap();
         let connection = std::pin::pin!(ended);
         assert_eq!(requests.drive(connection).await, Ok(7));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_event_of_a_stream_reaches_the_connection_in_one_turn() {
+        let mut requests = Requests::default();
+        let (send, mut sent) = tokio::sync::mpsc::channel(1);
+        requests.executor().execute(async move {
+            for _ in 0..100 {
+                tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+                send.try_send(()).unwrap();
+            }
+        });
+        let connection = std::pin::pin!(async { while sent.recv().await.is_some() {} });
+        let (mut driven, mut turns) = (std::pin::pin!(requests.drive(connection)), 0);
+        poll_fn(|cx| {
+            turns += 1;
+            driven.as_mut().poll(cx)
+        })
+        .await;
+        assert!((100..110).contains(&turns), "{turns}");
     }
 
     /// A client that sends these bytes, and closes the connection at the second read after them.
@@ -233,7 +294,7 @@ mod tests {
     #[test]
     fn a_request_with_a_task_of_its_own_does_not_wait() {
         let moved = std::pin::pin!(move_to_own_task());
-        let mut cx = Context::from_waker(std::task::Waker::noop());
+        let mut cx = Context::from_waker(Waker::noop());
         assert!(moved.poll(&mut cx).is_ready());
     }
 }

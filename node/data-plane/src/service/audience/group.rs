@@ -162,7 +162,10 @@ impl GroupObservation {
                 }
                 continue;
             };
-            if round.position.is_multiple_of(DOCUMENTS_PER_TURN) {
+            if round.position == 0 {
+                // Yielding would put this stream behind all others that the change has woken.
+                tokio::task::coop::consume_budget().await;
+            } else if round.position.is_multiple_of(DOCUMENTS_PER_TURN) {
                 tokio::task::yield_now().await;
             }
             // Boxed, because the state of a check is several times larger than that of a waiting stream.

@@ -14,7 +14,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::RwLock;
 
 use super::events::Form;
 
@@ -23,8 +23,8 @@ const EVENTS_MAX: usize = 32;
 /// Larger messages are converted for each stream, in bytes.
 const MESSAGE_BYTES_MAX: usize = 256 << 10;
 
-/// The last events. Cheap to share between threads: no work is done while it is locked.
-pub struct SharedEvents(Mutex<VecDeque<SharedEvent>>);
+/// The last events, the oldest first.
+pub struct SharedEvents(RwLock<VecDeque<SharedEvent>>);
 
 struct SharedEvent {
     form: Form,
@@ -34,19 +34,14 @@ struct SharedEvent {
 
 impl SharedEvents {
     pub const fn new() -> Self {
-        Self(Mutex::new(VecDeque::new()))
+        Self(RwLock::new(VecDeque::new()))
     }
 
     /// The text of a message, if it is known.
     pub fn find(&self, form: &Form, message: &Bytes) -> Option<Bytes> {
-        let similar: Vec<(Bytes, Bytes)> = {
-            let events = self.0.lock();
-            let similar = events
-                .iter()
-                .filter(|known| known.message.len() == message.len() && known.form == *form);
-            similar.map(|known| (known.message.clone(), known.text.clone())).collect()
-        };
-        similar.into_iter().find(|(known, _)| known == message).map(|(_, text)| text)
+        let events = self.0.read();
+        let found = events.iter().rfind(|known| known.message == *message && known.form == *form);
+        found.map(|known| known.text.clone())
     }
 
     /// Keeps the text of a message instead of the oldest one.
@@ -57,7 +52,7 @@ impl SharedEvents {
         // The message shares its buffer with others of its stream, which can contain secrets.
         let message = Bytes::copy_from_slice(message);
         let event = SharedEvent { form: form.clone(), message, text };
-        let mut events = self.0.lock();
+        let mut events = self.0.write();
         let oldest = if events.len() < EVENTS_MAX { None } else { events.pop_front() };
         events.push_back(event);
         drop(events);
