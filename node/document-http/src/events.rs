@@ -25,7 +25,7 @@ use crate::event_id::EventId;
 
 /// Proxies commonly close connections that are idle for a minute, some after 30 seconds.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
-/// Sent after each [`HEARTBEAT_INTERVAL`] without an event.
+/// An empty comment, which clients ignore.
 pub const HEARTBEAT: Bytes = Bytes::from_static(b":\n\n");
 
 /// Asks for a shorter interval of heartbeats, in milliseconds. The response has the interval in use.

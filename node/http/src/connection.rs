@@ -18,6 +18,7 @@ use std::time::Duration;
 use axum::body::Body;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
+use http::header::CONTENT_TYPE;
 use http::{Request, Response, StatusCode, Version};
 use hyper::body::Incoming;
 use hyper::rt::Timer;
@@ -29,6 +30,7 @@ use tokio_util::sync::CancellationToken;
 use crate::byte_stream::ByteStream;
 use crate::caller::WatchedRequest;
 use crate::header::{HeaderWatch, ObservedBody, ObservedStream};
+use crate::heartbeat::{self, HeartbeatTimer, SharedStream};
 use crate::joined::JoinedWrites;
 use crate::requests::{RequestExecutor, Requests};
 
@@ -58,7 +60,10 @@ const LOCAL_RESETS_MAX: usize = 1_024;
 const SEND_BUFFER: usize = 256 << 10;
 
 /// Responds to the requests of a connection.
-pub struct Respond(Box<dyn Fn(Request<Incoming>) -> ResponseFuture + Send + Sync>);
+pub struct Respond {
+    respond: Box<dyn Fn(Request<Incoming>) -> ResponseFuture + Send + Sync>,
+    heartbeats: HeartbeatTimer,
+}
 
 type ResponseFuture = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 
@@ -68,26 +73,41 @@ impl Respond {
         respond: impl Fn(Request<Incoming>) -> F + Send + Sync + 'static,
     ) -> Self {
         // An async block would copy the future, which has several kilobytes, again when it is polled first.
-        Self(Box::new(move |request| respond(request).map(Ok).boxed()))
+        let respond = Box::new(move |request| respond(request).map(Ok).boxed());
+        Self { respond, heartbeats: HeartbeatTimer::default() }
     }
 
-    /// Tells `headers` when requests begin and end.
-    fn observed(self, headers: HeaderWatch) -> Self {
-        Self(Box::new(move |request| {
+    /// Shares the timer of heartbeats with other connections.
+    #[must_use]
+    pub fn with_timer(self, heartbeats: HeartbeatTimer) -> Self {
+        Self { heartbeats, ..self }
+    }
+
+    /// Tells `headers` when requests begin and end, and adds heartbeats to responses.
+    fn on_connection(self, stream: SharedStream, headers: HeaderWatch) -> Self {
+        let heartbeats = self.heartbeats.clone();
+        let respond = Box::new(move |request: Request<Incoming>| {
             if request.version() > Version::HTTP_11 {
                 headers.end();
-                return (self.0)(request);
+                // Saves an allocation for each call. gRPC has pings instead of heartbeats.
+                let kind = request.headers().get(CONTENT_TYPE);
+                if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
+                    return (self.respond)(request);
+                }
             }
+            let chunked = (request.version() == Version::HTTP_11).then(|| stream.clone());
             let (open, headers) = (headers.begin_request(), headers.clone());
-            let response = (self.0)(request);
-            let observed = response.map_ok(move |response| {
+            let timer = self.heartbeats.clone();
+            let observed = (self.respond)(request).map_ok(move |response| {
                 if response.status() == StatusCode::SWITCHING_PROTOCOLS {
                     headers.end();
                 }
+                let response = heartbeat::add(response, &timer, chunked.as_ref());
                 response.map(|body| Body::new(ObservedBody { body, _open: open }))
             });
             observed.boxed()
-        }))
+        });
+        Self { respond, heartbeats }
     }
 }
 
@@ -97,7 +117,7 @@ impl Service<Request<Incoming>> for Respond {
     type Future = WatchedRequest<Result<Response<Body>, Infallible>>;
 
     fn call(&self, request: Request<Incoming>) -> Self::Future {
-        WatchedRequest::new((self.0)(request))
+        WatchedRequest::new((self.respond)(request))
     }
 }
 
@@ -112,9 +132,9 @@ pub fn serve(
     Box::pin(async move {
         let mut requests = Requests::default();
         let http = builder(streams, requests.executor(), TokioTimer::new());
-        let headers = HeaderWatch::default();
-        let stream = JoinedWrites::new(ObservedStream::new(stream, headers.clone()));
-        let respond = respond.observed(headers);
+        let (stream, headers) = (SharedStream::new(stream), HeaderWatch::default());
+        let respond = respond.on_connection(stream.clone(), headers.clone());
+        let stream = JoinedWrites::new(ObservedStream::new(stream, headers));
         let connection = http.serve_connection_with_upgrades(TokioIo::new(stream.clone()), respond);
         let mut connection = pin!(connection);
         let mut serving = poll_fn(|cx| stream.send_after(connection.as_mut(), cx));

@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
-use crate::byte_stream::ByteStream;
+use crate::heartbeat::SharedStream;
 
 /// How long a client may take to send the header of a request, as in etcd.
 pub const HEADER_TIMEOUT: Duration = Duration::from_secs(300);
@@ -113,14 +113,14 @@ impl hyper::body::Body for ObservedBody {
 
 /// A connection that fails when a header takes too long.
 pub struct ObservedStream {
-    stream: ByteStream,
+    stream: SharedStream,
     headers: HeaderWatch,
     /// Wakes the connection at the deadline of the current header.
     timer: Option<Pin<Box<Sleep>>>,
 }
 
 impl ObservedStream {
-    pub fn new(stream: ByteStream, headers: HeaderWatch) -> Self {
+    pub fn new(stream: SharedStream, headers: HeaderWatch) -> Self {
         Self { stream, headers, timer: None }
     }
 
@@ -198,6 +198,7 @@ mod tests {
     use tokio_util::sync::CancellationToken;
 
     use super::*;
+    use crate::byte_stream::ByteStream;
     use crate::connection::{Respond, serve};
 
     const REQUEST: &[u8] = b"GET / HTTP/1.1\r\nhost: member\r\n\r\n";

@@ -20,7 +20,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use meridian_http::{ByteStream, FIRST_BYTE_TIMEOUT};
+use meridian_http::{ByteStream, FIRST_BYTE_TIMEOUT, HeartbeatTimer};
 use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
@@ -205,6 +205,7 @@ impl Listener {
     }
 
     async fn accept(self, stop: CancellationToken, end: CancellationToken, open: TaskTracker) {
+        let heartbeats = HeartbeatTimer::default();
         loop {
             let accepted = tokio::select! {
                 () = stop.cancelled() => return,
@@ -228,6 +229,7 @@ impl Listener {
                 encryption: self.encryption,
                 tls: self.tls.clone(),
                 dispatcher: self.dispatcher.clone(),
+                heartbeats: heartbeats.clone(),
                 slot: ConnectionSlot::take(room),
                 stop: stop.clone(),
                 naming: self.naming,
@@ -259,6 +261,7 @@ struct Connection {
     encryption: Encryption,
     tls: Option<PortCertificates>,
     dispatcher: Dispatcher,
+    heartbeats: HeartbeatTimer,
     slot: ConnectionSlot,
     stop: CancellationToken,
     naming: NameSource,
@@ -408,7 +411,7 @@ impl Connection {
             }
         }
         let stream = ByteStream::new(stream);
-        let respond = dispatcher.into_respond();
+        let respond = dispatcher.into_respond().with_timer(self.heartbeats);
         let requests = meridian_http::serve(stream, self.streams, respond, self.stop);
         Some(OpenConnection { requests, over: can_expire.then_some(over) })
     }

@@ -12,6 +12,7 @@ pub mod dispatch;
 pub mod gate;
 pub mod gateway;
 pub mod gzip;
+mod heartbeat;
 pub mod leader;
 pub mod logins;
 pub mod pages;

@@ -30,7 +30,7 @@ use axum::routing::any_service;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
-use meridian_document_http::events::{confirm_heartbeat, requested_heartbeat};
+use meridian_document_http::events::requested_heartbeat;
 pub use meridian_proto::json;
 use prost_reflect::{MessageDescriptor, MethodDescriptor};
 use tokio::sync::oneshot;
@@ -42,6 +42,7 @@ use self::response::Messages;
 use self::socket::Sockets;
 use crate::authn::credentials::Peer;
 use crate::service::dispatch::Grpc;
+use crate::service::heartbeat;
 use crate::status::{EtcdError, RequestError};
 
 /// The timeout of calls without a timeout of the caller.
@@ -182,7 +183,7 @@ struct Lines {
     messages: Messages,
     of: MessageDescriptor,
     deadline: Instant,
-    /// An empty line follows each such time without a message. Only on request, because etcd has none.
+    /// The interval of empty lines. Only on request, because etcd has none.
     heartbeat: Option<Duration>,
     request_error: Option<oneshot::Receiver<Status>>,
     has_ended: bool,
@@ -197,7 +198,9 @@ impl Lines {
                 let lines = futures::stream::iter(first).chain(self.rest());
                 let body = Body::from_stream(lines.map(Ok::<_, Infallible>));
                 let mut response = response::answer(StatusCode::OK, body);
-                confirm_heartbeat(response.headers_mut(), heartbeat);
+                if heartbeat.is_some() {
+                    heartbeat::add(&mut response, Bytes::from_static(b"\n"), heartbeat);
+                }
                 // Disables buffering in nginx.
                 response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
                 response
@@ -233,8 +236,7 @@ impl Lines {
             if lines.has_ended {
                 return None;
             }
-            let next = tokio::time::timeout(lines.heartbeat.unwrap_or(NO_TIMEOUT), lines.next());
-            match next.await.unwrap_or(Ok(Some(Bytes::from_static(b"\n")))) {
+            match lines.next().await {
                 Ok(line) => line.map(|line| (line, lines)),
                 Err(status) => {
                     lines.has_ended = true;

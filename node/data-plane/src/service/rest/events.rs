@@ -11,13 +11,12 @@
 //! states and gets the newest one.
 
 use std::convert::Infallible;
-use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
 use meridian_document_http::event_id::EventId;
-use meridian_document_http::events::{self, HEARTBEAT, HEARTBEAT_INTERVAL};
+use meridian_document_http::events::{self, HEARTBEAT};
 use meridian_proto::api::v1::{WatchConfigResponse, WatchDocumentsResponse};
 use prost::Message as _;
 use prost_reflect::MessageDescriptor;
@@ -26,6 +25,7 @@ use serde_json::{Value, json};
 use super::answer;
 use super::shared_events::SharedEvents;
 use crate::service::gateway::response::Messages;
+use crate::service::heartbeat;
 use crate::status::problem::{HttpError, Problem};
 
 /// The header with the id of the last received event.
@@ -59,7 +59,6 @@ struct Events {
     messages: Messages,
     descriptor: MessageDescriptor,
     form: Form,
-    heartbeat: Duration,
     has_ended: bool,
 }
 
@@ -70,9 +69,7 @@ pub fn stream(
     form: Form,
     request: &HeaderMap,
 ) -> Response<Body> {
-    let requested = events::requested_heartbeat(request);
-    let heartbeat = requested.unwrap_or(HEARTBEAT_INTERVAL);
-    let events = Events { messages, descriptor, form, heartbeat, has_ended: false };
+    let events = Events { messages, descriptor, form, has_ended: false };
     let lines = futures::stream::unfold(events, |mut events| async {
         let text = events.next().await?;
         Some((Ok::<_, Infallible>(text), events))
@@ -82,7 +79,7 @@ pub fn stream(
     // Disables buffering in nginx.
     let headers = response.headers_mut();
     headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
-    events::confirm_heartbeat(headers, requested);
+    heartbeat::add(&mut response, HEARTBEAT, events::requested_heartbeat(request));
     response
 }
 
@@ -91,12 +88,7 @@ impl Events {
         if self.has_ended {
             return None;
         }
-        let received = tokio::select! {
-            biased;
-            received = self.messages.next() => received,
-            () = tokio::time::sleep(self.heartbeat) => return Some(HEARTBEAT),
-        };
-        let event = match received {
+        let event = match self.messages.next().await {
             Ok(None) => return None,
             Ok(Some(message)) => self.event(message),
             Err(status) => Err(Problem::from(&status)),
