@@ -22,6 +22,7 @@ use openraft::raft::{
     TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkV2};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::encoding::{self, Malformed};
@@ -70,6 +71,8 @@ pub struct Sender {
     shared: Senders,
     link: Arc<Link>,
     lane: Lane,
+    /// When the last heartbeat to a learner was sent.
+    paced_at: Mutex<Option<Instant>>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Senders {
@@ -90,7 +93,8 @@ impl RaftNetworkFactory<TypeConfig> for Senders {
 
 impl Senders {
     fn sender(&self, target: u64, node: &Address, lane: Lane) -> Sender {
-        Sender { shared: self.clone(), link: self.peers.link(target, &node.peer_urls), lane }
+        let link = self.peers.link(target, &node.peer_urls);
+        Sender { shared: self.clone(), link, lane, paced_at: Mutex::default() }
     }
 }
 
@@ -290,6 +294,20 @@ impl Sender {
         Ok(())
     }
 
+    /// Delays a heartbeat to a learner; openraft skips those that are due meanwhile. It sends one to all members for each round of
+    /// linearizable reads, but a learner confirms no reads and begins no elections. It learns of commits on the lane of entries.
+    async fn pace_learner(&self, timeout: Duration) {
+        if self.shared.peers.roster().membership().voter_ids().any(|id| id == self.link.id) {
+            return;
+        }
+        let last = *self.paced_at.lock();
+        if let Some(last) = last {
+            // A fifth of the election timeout. The last round trip is a part of it, so a distant learner still answers in time.
+            tokio::time::sleep_until(last + timeout * 2 / 5).await;
+        }
+        *self.paced_at.lock() = Some(Instant::now());
+    }
+
     async fn append(
         &self,
         request: AppendEntriesRequest<TypeConfig>,
@@ -297,6 +315,9 @@ impl Sender {
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
         let heartbeat = self.lane == Lane::Heartbeat;
         let time = if heartbeat { option.hard_ttl() } else { self.shared.append_time };
+        if heartbeat {
+            self.pace_learner(time).await;
+        }
         self.check(&request)?;
         let last = type_config::to_domain_or_zero(request.prev_log_id.as_ref());
         let has_entries = !heartbeat && !request.entries.is_empty();
