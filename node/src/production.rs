@@ -1,5 +1,7 @@
 //! What a cluster still needs for production, as far as one member can tell. `meridian status` and the metrics show the same list.
 
+use std::time::Duration;
+
 use meridian_domain::access::document::{self, Location};
 use meridian_domain::access::grant::Window;
 use meridian_domain::access::policy::ChildEnvironments;
@@ -15,13 +17,13 @@ use meridian_domain::time::rfc3339;
 use meridian_domain::view::View;
 use meridian_proto::api::v1::MissingForProduction;
 
-use crate::audit::trees;
 use crate::authn::unix_ms;
 use crate::background::growth;
 use crate::keyring::Locked;
 use crate::pipeline::Pipeline;
 use crate::settings::check::parse_address;
 use crate::settings::naming::NameSource;
+use crate::survey::Administrators;
 use crate::tls::expiry;
 
 /// How long before its end a certificate is listed.
@@ -30,6 +32,8 @@ const EXPIRES_SOON_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 const ADMINISTRATORS: [&str; 2] = [ROOT, "meridian:cluster-admin"];
 /// With more users and bindings than this, a check would be slow, and somebody manages them.
 const SUBJECTS_READ_MAX: i64 = 10_000;
+/// Administrators change with the access rules, and when the time of a role begins.
+const ADMINISTRATORS_AGE_MAX: Duration = Duration::from_mins(1);
 
 /// One thing that production needs.
 pub struct Check {
@@ -136,11 +140,23 @@ fn authentication(pipeline: &Pipeline) -> Option<String> {
     (!is_closed(pipeline)).then(|| "everybody who reaches a member has all permissions".into())
 }
 
+fn survey_administrators(pipeline: &Pipeline) -> Option<Administrators> {
+    let tenant = pipeline.store.tenant(TenantId::DEFAULT)?;
+    let rules = tenant.root().rules_revision();
+    Some(pipeline.survey.administrators.get(rules, ADMINISTRATORS_AGE_MAX, || {
+        let view = tenant.view();
+        let certificates_name_users =
+            pipeline.settings.certificate_naming() == NameSource::CommonName;
+        // Unreadable rules lead to no advice.
+        Administrators {
+            has_lasting: has_lasting_administrator(&view, certificates_name_users).unwrap_or(true),
+            are_several: administrators::are_several(&view, SUBJECTS_READ_MAX).unwrap_or(false),
+        }
+    }))
+}
+
 fn administrator(pipeline: &Pipeline) -> Option<String> {
-    let view = pipeline.store.tenant(TenantId::DEFAULT)?.view();
-    let certificates_name_users = pipeline.settings.certificate_naming() == NameSource::CommonName;
-    let is_missing =
-        is_closed(pipeline) && !has_lasting_administrator(&view, certificates_name_users).ok()?;
+    let is_missing = is_closed(pipeline) && !survey_administrators(pipeline)?.has_lasting;
     is_missing.then(|| {
         "no user, certificate or group is an administrator without an end; tokens expire".into()
     })
@@ -178,7 +194,7 @@ fn second_person(pipeline: &Pipeline) -> Option<String> {
     let view = pipeline.store.tenant(TenantId::DEFAULT)?.view();
     let is_missing = is_closed(pipeline)
         && !document::requires_second_person(&view).ok()?
-        && administrators::are_several(&view, SUBJECTS_READ_MAX).ok()?;
+        && survey_administrators(pipeline)?.are_several;
     is_missing.then(|| "there are several administrators, and each can act as other people".into())
 }
 
@@ -282,13 +298,11 @@ fn join(pipeline: &Pipeline) -> Option<String> {
 }
 
 fn history_retention(pipeline: &Pipeline) -> Option<String> {
-    let tenants = pipeline.store.tenants();
-    let is_missing = tenants.iter().any(|tenant| !growth::is_compacted(pipeline, tenant));
+    let is_missing = !growth::tenants(pipeline).are_compacted;
     is_missing.then(|| "old versions of keys are never removed, and count for the quota".into())
 }
 
 fn audit_retention(pipeline: &Pipeline) -> Option<String> {
-    let has_records = || trees::all(&pipeline.store).iter().any(|tree| tree.trail.size() > 0);
-    (pipeline.settings.audit.keep_bodies().is_none() && has_records())
+    (pipeline.settings.audit.keep_bodies().is_none() && growth::tenants(pipeline).audit_bytes > 0)
         .then(|| "audit records are never removed".into())
 }

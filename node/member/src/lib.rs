@@ -30,6 +30,7 @@ pub mod growth;
 pub mod instances;
 pub mod metering;
 pub mod request_counts;
+pub mod survey;
 
 pub mod directory;
 pub mod host;

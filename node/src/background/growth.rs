@@ -18,6 +18,7 @@ use crate::audit::trees;
 use crate::growth::{Full, Sample, Series, Space, hash_bytes};
 use crate::pipeline::Pipeline;
 use crate::settings::AutoCompaction;
+use crate::survey::Tenants;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 /// How long before the day a member warns.
@@ -87,14 +88,24 @@ pub fn next_step(space: Space) -> &'static str {
 }
 
 /// Whether old versions of a tenant are compacted automatically.
-pub fn is_compacted(pipeline: &Pipeline, tenant: &Tenant) -> bool {
+fn is_compacted(pipeline: &Pipeline, tenant: &Tenant) -> bool {
     pipeline.settings.auto_compaction().is_some()
         || tenant.record().retention != Retention::default()
 }
 
-/// An estimate of the size of all audit trails.
-pub fn audit_bytes(pipeline: &Pipeline) -> u64 {
-    trees::all(&pipeline.store).iter().map(|tree| pipeline.growth.trail_bytes(&tree.trail)).sum()
+/// What the last measurement has found in all tenants.
+pub fn tenants(pipeline: &Pipeline) -> Tenants {
+    survey_tenants(pipeline, INTERVAL * 2)
+}
+
+fn survey_tenants(pipeline: &Pipeline, age_max: Duration) -> Tenants {
+    let Pipeline { store, growth, survey, .. } = pipeline;
+    // The setup of a cluster asks for the status just after its first audit records.
+    let is_audited = store.tenant(TenantId::DEFAULT).is_some_and(|it| it.audit().size() > 0);
+    survey.tenants.get(is_audited.into(), age_max, || Tenants {
+        are_compacted: store.tenants().iter().all(|tenant| is_compacted(pipeline, tenant)),
+        audit_bytes: trees::all(store).iter().map(|tree| growth.trail_bytes(&tree.trail)).sum(),
+    })
 }
 
 impl Measurements {
@@ -102,6 +113,7 @@ impl Measurements {
     fn update(&mut self, pipeline: &Pipeline, at: Duration) {
         let found = [self.update_quota(pipeline, at), self.update_disk(pipeline, at)];
         pipeline.growth.set_full(found.into_iter().flatten().min_by_key(|full| full.after));
+        survey_tenants(pipeline, Duration::ZERO);
     }
 
     fn update_quota(&mut self, pipeline: &Pipeline, at: Duration) -> Option<Full> {

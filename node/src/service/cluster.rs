@@ -144,7 +144,7 @@ fn status_from_files(pipeline: &Pipeline) -> ClusterStatusResponse {
         certificate_expires_unix_ms: expiry::first_ms(&pipeline.settings),
         missing: production::missing(pipeline),
         upgrade: Some(upgrade::status(pipeline)),
-        audit_trail_bytes: growth::audit_bytes(pipeline),
+        audit_trail_bytes: growth::tenants(pipeline).audit_bytes,
         full,
         ..ClusterStatusResponse::default()
     }

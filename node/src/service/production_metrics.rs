@@ -7,7 +7,7 @@ use meridian_domain::view::ClusterView as _;
 use parking_lot::Mutex;
 use prometheus::{IntGauge, IntGaugeVec, register_int_gauge, register_int_gauge_vec};
 
-use crate::background::growth::audit_bytes;
+use crate::background::growth;
 use crate::growth::Space;
 use crate::metrics::metric;
 use crate::pipeline::Pipeline;
@@ -53,7 +53,7 @@ pub(super) fn update<T>(pipeline: &Pipeline, gather: impl FnOnce() -> T) -> T {
     let current = pipeline.store.cluster().level();
     LEVEL.set(current.into());
     UNFINISHED.set((current < level::NEWEST).into());
-    AUDIT.set(audit_bytes(pipeline) as i64);
+    AUDIT.set(growth::tenants(pipeline).audit_bytes as i64);
     FULL_IN.reset();
     if let Some(full) = pipeline.growth.full() {
         let space = if full.space == Space::Quota { "quota" } else { "disk" };

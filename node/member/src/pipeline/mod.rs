@@ -70,6 +70,7 @@ use crate::request_counts::RequestCounts;
 use crate::sealing::TenantCiphers;
 use crate::settings::Settings;
 use crate::status::{EtcdError, RequestError};
+use crate::survey::Survey;
 
 /// Interval at which a compaction with `--physical` checks whether space was freed.
 const RECLAIM_POLL: Duration = Duration::from_millis(10);
@@ -99,6 +100,8 @@ pub struct Pipeline {
     pub metering: Arc<Metering>,
     /// How fast data and audit trails grow.
     pub growth: Growth,
+    /// What the status says about all users and tenants.
+    pub survey: Survey,
     /// Requests for the service levels of the store.
     pub request_counts: Arc<RequestCounts>,
     /// Audit records of events without a log entry, such as denials.
@@ -138,6 +141,7 @@ impl Pipeline {
             flag_usage: Arc::default(),
             metering: Arc::default(),
             growth: Growth::default(),
+            survey: Survey::default(),
             request_counts: Arc::default(),
             journal: Arc::default(),
             policies: Policies::default(),
