@@ -9,9 +9,10 @@ use crate::connect::{Call, Client};
 use crate::error::Result;
 use crate::time::time;
 
-/// Deriving a key from a passphrase takes a second or more, and a key service may be slow. Such calls count as planned, so that
-/// their attempts become longer.
+/// A key service may be slow.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Deriving a key from a passphrase needs a second of processor time for each slot, and a busy host has little of it.
+const DERIVATION_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A way to open the keys of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -189,7 +190,7 @@ impl Client {
             NewKeySlot::Service => Secret::Service(api::KeyServiceSlot {}),
         };
         let request = api::AddKeySlotRequest { secret: Some(secret) };
-        let call = Call::planned_write("keys slot add").within(CHANGE_TIMEOUT);
+        let call = Call::patient_write("keys slot add").within(DERIVATION_TIMEOUT);
         let answer = self.change(call, request, encryption_methods::ADD_SLOT).await?;
         Ok((slot(answer.slot.unwrap_or_default()), answer.shares))
     }
@@ -212,7 +213,7 @@ impl Client {
     pub async fn rotate_root_key(&self, secrets: Vec<KeySecret>) -> Result<()> {
         let secrets = secrets.into_iter().map(unseal_request).collect();
         let request = api::RotateRootKeyRequest { secrets };
-        let call = Call::planned_write("keys rotate --root").within(CHANGE_TIMEOUT);
+        let call = Call::patient_write("keys rotate --root").within(DERIVATION_TIMEOUT);
         self.change(call, request, encryption_methods::ROTATE_ROOT).await.map(drop)
     }
 
@@ -224,7 +225,7 @@ impl Client {
     /// As [`Client::unseal`]. Returns whether the member has got a slot for its key file, so that its next start needs no people.
     pub async fn unseal_member(&self, secret: KeySecret) -> Result<Unsealed> {
         let request = unseal_request(secret);
-        let call = Call::write("keys unseal").within(CHANGE_TIMEOUT);
+        let call = Call::patient_write("keys unseal").within(DERIVATION_TIMEOUT);
         let answer = self.change(call, request, encryption_methods::UNSEAL).await?;
         let problem = Some(answer.problem).filter(|problem| !problem.is_empty());
         Ok(Unsealed { problem, is_pending: answer.pending })

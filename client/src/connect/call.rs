@@ -48,6 +48,8 @@ pub(crate) struct Call {
     pub(crate) staleness_max: Option<Duration>,
     /// Whether a member computes the effects of a change, which can take long on a busy machine.
     is_planned: bool,
+    /// Whether an attempt may take the time of the whole call.
+    is_patient: bool,
     /// Whether a client that prefers near members sends the call to a second member if the first is slow.
     is_hedged: bool,
     /// Whether this is the login itself, which is sent without a session.
@@ -108,6 +110,7 @@ impl Call {
             timeout: None,
             staleness_max: None,
             is_planned: false,
+            is_patient: false,
             is_hedged: false,
             is_login: false,
             is_stream: false,
@@ -143,6 +146,12 @@ impl Call {
     /// A write for which a member computes the effects of a change.
     pub(crate) fn planned_write(operation: &'static str) -> Self {
         Self { is_planned: true, ..Self::write(operation) }
+    }
+
+    /// A write whose computation cannot be cancelled, so that a second attempt would wait behind the first one. Pings still find a
+    /// member that is frozen.
+    pub(crate) fn patient_write(operation: &'static str) -> Self {
+        Self { is_patient: true, ..Self::write(operation) }
     }
 
     /// A read for which a member computes the effects of a change.
@@ -352,7 +361,7 @@ impl Client {
     ) -> Duration {
         let is_repeatable = !call.effect.is_write()
             || (has_request_id && self.pool().server_kind() == Some(ServerKind::Meridian));
-        if is_repeatable && !self.has_one_member(call) {
+        if is_repeatable && !call.is_patient && !self.has_one_member(call) {
             let first = self.inner().options.attempt_timeout;
             // A member does not continue where the previous one stopped: a longer computation needs a longer attempt.
             let times = if call.is_planned || call.is_login { 1 << failures.min(10) } else { 1 };

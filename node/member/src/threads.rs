@@ -1,11 +1,39 @@
 //! Runs long computations without blocking the threads of the runtime.
 //!
+//! A nice value is a share of the processor. One computation has two thirds of the share of an ordinary thread, so it also finishes on a
+//! host with other work. Each further one has less, down to a tenth, so that many of them do not crowd out requests.
+//!
 //! The work is passed on as a trait object, so that the code for threads is compiled once.
+
+use std::sync::atomic::{AtomicI32, Ordering};
 
 use parking_lot::Mutex;
 
-/// Added to the nice value of a thread that plans.
-const NICE: i32 = 10;
+/// Added to the nice value of a computation for each one that runs, including itself.
+const NICE_STEP: i32 = 2;
+const NICE_MAX: i32 = 10;
+
+/// The number of computations that run.
+static RUNNING: AtomicI32 = AtomicI32::new(0);
+
+/// The share of a computation, which counts as running until this is dropped.
+struct Share<'a> {
+    running: &'a AtomicI32,
+    nice: i32,
+}
+
+impl<'a> Share<'a> {
+    fn take(running: &'a AtomicI32) -> Self {
+        let count = running.fetch_add(1, Ordering::Relaxed) + 1;
+        Self { running, nice: (count * NICE_STEP).min(NICE_MAX) }
+    }
+}
+
+impl Drop for Share<'_> {
+    fn drop(&mut self) {
+        self.running.fetch_sub(1, Ordering::Relaxed);
+    }
+}
 
 /// Runs a long computation on a thread of its own with a low priority, so that it does not slow down other requests. Blocks
 /// until it has ended.
@@ -17,12 +45,13 @@ pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
 
 fn on_low_priority_thread(work: &mut (dyn FnMut() + Send)) {
     let span = tracing::Span::current();
+    let share = Share::take(&RUNNING);
     let work = Mutex::new(work);
     let run = || span.in_scope(&mut *work.lock());
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().name("plan".into());
         let started = thread.spawn_scoped(scope, || {
-            lower_priority(NICE);
+            lower_priority(share.nice);
             run();
         });
         match started.map(std::thread::ScopedJoinHandle::join) {
@@ -79,5 +108,18 @@ fn lower_priority(steps: i32) {
         && let Err(error) = rustix::process::nice(steps)
     {
         tracing::debug!(%error, "cannot lower the priority of a thread");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_many_computations_have_small_shares() {
+        let running = AtomicI32::new(0);
+        let shares = [(); 6].map(|()| Share::take(&running));
+        assert_eq!(shares.map(|share| share.nice), [2, 4, 6, 8, 10, 10]);
+        assert_eq!(Share::take(&running).nice, 2);
     }
 }

@@ -10,8 +10,9 @@
 //! and it must not affect authenticated ones. A login is rejected only if its queue is full. The threads are started
 //! with the first login.
 //!
-//! A thread pauses after a wrong password, so guesses get about half of its time. It has the usual
-//! priority, because logins would otherwise time out on a busy host.
+//! The threads have the usual priority, because logins would otherwise time out on a busy host. Guesses are limited by their share
+//! instead. A thread pauses after a wrong password, so they get about half of its time. A queue that is flooded with them is served
+//! only once in [`FLOOD_PAUSE`]: its logins are late anyway, and more work for them would only slow down other tenants.
 //!
 //! Services often log in with one account from many processes at once, after a restart or when their sessions expire
 //! together. Such logins share one verification, whether it is waiting or running. They are recognised by a keyed hash,
@@ -50,6 +51,10 @@ const MEMORY_KIB: u32 = 19 * 1024;
 const PASSES: u32 = 2;
 /// The longest pause after a wrong password. A slower verification has already shared its core.
 const PAUSE_MAX: Duration = Duration::from_millis(50);
+/// A queue of this length is flooded: if its passwords are wrong, the last one waits longer than a request may.
+const FLOODED: usize = QUEUE_PER_TENANT * 3 / 4;
+/// How long flooded queues wait after a wrong password in one of them.
+const FLOOD_PAUSE: Duration = Duration::from_millis(500);
 /// The hash that is verified for unknown users. No known password matches it.
 const DUMMY_HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$bWVyaWRpYW4tbm9ib2R5cw$\
                        0Q5dE0q1Yk1V3nq0yq4t8m9b2c7l6k5j4h3g2f1e0dA";
@@ -120,6 +125,8 @@ struct Waiting {
     count: usize,
     /// The logins of each waiting or running verification.
     logins: HashMap<Sum, Vec<Login>>,
+    /// Until when flooded queues are not served.
+    floods_wait_until: Option<Instant>,
     closed: bool,
 }
 
@@ -149,9 +156,18 @@ impl Waiting {
         Ok(())
     }
 
+    fn record_wrong_password(&mut self, tenant: TenantId, now: Instant) {
+        if self.queues.iter().any(|(of, line)| *of == tenant && line.len() >= FLOODED) {
+            self.floods_wait_until = Some(now + FLOOD_PAUSE);
+        }
+    }
+
     /// Removes the next job. Its tenant then waits for the others.
-    fn pop(&mut self) -> Option<Job> {
-        let (tenant, mut line) = self.queues.pop_front()?;
+    fn pop(&mut self, now: Instant) -> Option<Job> {
+        self.floods_wait_until.take_if(|until| *until <= now);
+        let floods_wait = self.floods_wait_until.is_some();
+        let next = self.queues.iter().position(|(_, line)| !floods_wait || line.len() < FLOODED)?;
+        let (tenant, mut line) = self.queues.remove(next)?;
         let (_, job) = line.pop_front()?;
         if !line.is_empty() {
             self.queues.push_back((tenant, line));
@@ -220,8 +236,9 @@ impl Passwords {
                 }
                 Some(others) => others.push(login),
                 None => {
+                    let tenant = owner.tenant;
                     let job = Box::new(move |lines: &Queues| {
-                        lines.verify_for(&sum, &password, stored_hash.as_deref());
+                        lines.verify_for(tenant, &sum, &password, stored_hash.as_deref());
                     });
                     waiting.push(owner.tenant, user, job)?;
                     waiting.logins.insert(sum, vec![login]);
@@ -267,7 +284,7 @@ impl Passwords {
 
 impl Queues {
     /// Verifies a password for all logins that wait for it, including those that arrive during the verification.
-    fn verify_for(&self, sum: &Sum, password: &str, stored_hash: Option<&str>) {
+    fn verify_for(&self, tenant: TenantId, sum: &Sum, password: &str, stored_hash: Option<&str>) {
         {
             let mut waiting = self.waiting.lock();
             let logins = waiting.logins.remove(sum).unwrap_or_default();
@@ -292,6 +309,7 @@ impl Queues {
             let _ = login.result.send(verified);
         }
         if fits != Ok(true) {
+            self.waiting.lock().record_wrong_password(tenant, Instant::now());
             std::thread::sleep(began.elapsed().min(PAUSE_MAX));
         }
     }
@@ -325,9 +343,10 @@ fn serve(lines: &Queues) {
             if waiting.closed {
                 return;
             }
-            match waiting.pop() {
-                Some(job) => break job,
-                None => lines.job_added.wait(&mut waiting),
+            match (waiting.pop(Instant::now()), waiting.floods_wait_until) {
+                (Some(job), _) => break job,
+                (None, Some(until)) => _ = lines.job_added.wait_until(&mut waiting, until),
+                (None, None) => lines.job_added.wait(&mut waiting),
             }
         };
         drop(waiting);
@@ -403,7 +422,7 @@ mod tests {
             }
         }
         assert_eq!(waiting.count, QUEUE_MAX);
-        while let Some(job) = waiting.pop() {
+        while let Some(job) = waiting.pop(Instant::now()) {
             job(&Queues::default());
         }
         assert_eq!(waiting.count, 0);
@@ -412,6 +431,20 @@ mod tests {
         // The tenants behind the flood did not wait for it.
         let first: Vec<u32> = order.iter().copied().take(3).collect();
         assert_eq!(first, [1, 2, 3]);
+    }
+
+    #[test]
+    fn only_a_flood_of_wrong_passwords_waits() {
+        let (mut waiting, now) = (Waiting::default(), Instant::now());
+        let (flooded, quiet) = (TenantId(1), TenantId(2));
+        while waiting.push(flooded, None, Box::new(|_| {})).is_ok() {}
+        waiting.record_wrong_password(quiet, now);
+        assert!(waiting.pop(now).is_some());
+        waiting.record_wrong_password(flooded, now);
+        assert!(waiting.pop(now).is_none());
+        waiting.push(quiet, None, Box::new(|_| {})).unwrap();
+        assert!(waiting.pop(now).is_some() && waiting.pop(now).is_none());
+        assert!(waiting.pop(now + FLOOD_PAUSE).is_some());
     }
 
     #[tokio::test]
