@@ -22,6 +22,7 @@ mod figures;
 mod frames;
 mod http_load;
 mod load;
+mod loss;
 mod process;
 mod report;
 mod rows;
@@ -31,9 +32,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Parser;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::cluster::Product;
-use crate::report::Report;
+use crate::report::{Report, Side};
 
 /// Runs the same load on Meridian and etcd and prints both results and their ratio.
 #[derive(Parser, Clone, Debug)]
@@ -60,6 +62,9 @@ pub struct Arguments {
     /// Path of the etcd binary.
     #[arg(long, default_value = "etcd")]
     etcd: PathBuf,
+    /// Compare with this earlier Meridian binary instead of etcd, and fail if a figure has lost a fifth.
+    #[arg(long, conflicts_with_all = ["etcd", "only"])]
+    earlier: Option<PathBuf>,
     /// Also write the table to this file.
     #[arg(long)]
     out: Option<PathBuf>,
@@ -129,28 +134,29 @@ async fn interrupted() {
 }
 
 async fn run(arguments: &Arguments) -> Result<(), error::BenchError> {
+    let is_unknown = |name: &&String| rows::ALL.iter().all(|row| row.name != **name);
+    if let Some(name) = arguments.rows.iter().find(is_unknown) {
+        return Err(error::BenchError::new(format!("there is no row {name}; see --list")));
+    }
+    // Some rows have thousands of connections. Members and other children inherit the limit.
+    let files = getrlimit(Resource::Nofile);
+    setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files })
+        .map_err(std::io::Error::from)?;
     std::fs::create_dir_all(&arguments.dir)?;
-    let etcd = match arguments.only {
+    let other = match arguments.only {
         Some(Product::Meridian) => None,
-        _ => Some(cluster::version(&arguments.etcd)?),
+        _ => Some(cluster::version(arguments.earlier.as_ref().unwrap_or(&arguments.etcd))?),
     };
-    let mut report = Report::new(etcd);
+    let (mut report, mut losses) = (Report::new(other), vec![]);
     for row in rows::ALL {
         if !arguments.rows.is_empty() && !arguments.rows.iter().any(|r| r == row.name) {
             continue;
         }
-        for run in 0..arguments.runs {
-            // The order alternates, so that changes in the speed of the machine affect both sides equally.
-            let mut order = vec![Product::Meridian, Product::Etcd];
-            if run % 2 == 1 {
-                order.reverse();
-            }
-            order.retain(|product| arguments.only.is_none_or(|only| only == *product));
-            for product in order {
-                let figures = rows::run(row, product, arguments).await?;
-                report.add(row, product, figures);
-            }
-            println!("{} run {}/{}: {}", row.name, run + 1, arguments.runs, report.latest(row));
+        measure(row, arguments, &mut report).await?;
+        if arguments.earlier.is_some() && !report.losses(row).is_empty() {
+            println!("{} seems to be worse, and runs again", row.name);
+            measure(row, arguments, &mut report).await?;
+            losses.extend(report.losses(row));
         }
         println!("{}", report.table_of(row));
     }
@@ -158,6 +164,35 @@ async fn run(arguments: &Arguments) -> Result<(), error::BenchError> {
     println!("\n{table}");
     if let Some(out) = &arguments.out {
         std::fs::write(out, table)?;
+    }
+    if !losses.is_empty() {
+        let losses = losses.join("\n");
+        return Err(error::BenchError::new(format!("worse than the earlier version:\n{losses}")));
+    }
+    Ok(())
+}
+
+/// Adds the runs of a row on both sides.
+async fn measure(
+    row: &'static rows::Row,
+    arguments: &Arguments,
+    report: &mut Report,
+) -> Result<(), error::BenchError> {
+    let other = match arguments.earlier.clone() {
+        Some(meridian) => {
+            (Side::Other, Product::Meridian, Arguments { meridian, ..arguments.clone() })
+        }
+        None => (Side::Other, Product::Etcd, arguments.clone()),
+    };
+    let mut sides = vec![(Side::Meridian, Product::Meridian, arguments.clone()), other];
+    sides.retain(|(_, product, _)| arguments.only.is_none_or(|only| only == *product));
+    for run in 0..arguments.runs {
+        for (side, product, arguments) in &sides {
+            report.add(row, *side, rows::run(row, *product, arguments).await?);
+        }
+        println!("{} run {}/{}: {}", row.name, run + 1, arguments.runs, report.latest(row));
+        // The order alternates, so that changes in the speed of the machine affect both sides equally.
+        sides.reverse();
     }
     Ok(())
 }

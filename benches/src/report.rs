@@ -5,25 +5,34 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use crate::cluster::{Product, usage};
+use crate::cluster::usage;
 use crate::figures::{Figures, figure, median};
+use crate::loss::Better;
 use crate::rows::Row;
+
+/// A side of the comparison.
+#[derive(Clone, Copy)]
+pub enum Side {
+    Meridian,
+    /// etcd, or an earlier version.
+    Other,
+}
 
 /// The figures of all runs.
 pub struct Report {
     /// None if only Meridian is measured.
-    etcd_version: Option<String>,
+    other_version: Option<String>,
     runs: BTreeMap<(usize, &'static str), [Vec<f64>; 2]>,
     order: Vec<&'static Row>,
 }
 
 impl Report {
-    pub fn new(etcd_version: Option<String>) -> Self {
-        Self { etcd_version, runs: BTreeMap::new(), order: vec![] }
+    pub fn new(other_version: Option<String>) -> Self {
+        Self { other_version, runs: BTreeMap::new(), order: vec![] }
     }
 
     /// Adds the figures of one run, and what its members used.
-    pub fn add(&mut self, row: &'static Row, product: Product, mut figures: Figures) {
+    pub fn add(&mut self, row: &'static Row, side: Side, mut figures: Figures) {
         usage::complete(&mut figures);
         if !self.order.iter().any(|known| known.name == row.name) {
             self.order.push(row);
@@ -31,15 +40,27 @@ impl Report {
         let index = self.index_of(row);
         for (name, value) in figures {
             let [ours, theirs] = self.runs.entry((index, name)).or_default();
-            match product {
-                Product::Meridian => ours.push(value),
-                Product::Etcd => theirs.push(value),
+            match side {
+                Side::Meridian => ours.push(value),
+                Side::Other => theirs.push(value),
             }
         }
     }
 
     fn index_of(&self, row: &Row) -> usize {
         self.order.iter().position(|known| known.name == row.name).unwrap_or(self.order.len())
+    }
+
+    /// Describes the figures of a row that are clearly worse than on the other side.
+    pub fn losses(&self, row: &Row) -> Vec<String> {
+        let of_row = self.runs.iter().filter(|((at, _), _)| *at == self.index_of(row));
+        let losses = of_row.filter_map(|((_, name), [ours, theirs])| {
+            let target = row.targets.iter().find(|(of, _)| of == name).map_or("", |(_, it)| *it);
+            let is_loss = Better::of(name, target)?.is_loss(ours, theirs);
+            let (now, earlier) = (figure(median(ours)?), figure(median(theirs)?));
+            is_loss.then(|| format!("{}, {name}: {now} instead of {earlier}", row.name))
+        });
+        losses.collect()
     }
 
     /// The last figures of a row, on one line.
@@ -114,12 +135,12 @@ impl Report {
 
     /// The whole table.
     pub fn table(&self) -> String {
-        let mut table = match &self.etcd_version {
+        let mut table = match &self.other_version {
             Some(version) => format!("Against {version}.\n\n"),
             None => String::new(),
         };
         table.push_str(
-            "| load | figure | Meridian, median (min-max) | etcd, median (min-max) | ratio | target | runs |",
+            "| load | figure | Meridian, median (min-max) | other, median (min-max) | ratio | target | runs |",
         );
         for column in usage::COLUMNS {
             table.push_str(&format!(" {column} |"));

@@ -39,8 +39,9 @@ const KEYS: u64 = 10_000;
 const GRANTS: usize = 100;
 /// The measured duration of each slice.
 const SLICE: Duration = Duration::from_secs(1);
-/// The warm-up before each slice, which is not measured.
-const SETTLE: Duration = Duration::from_millis(200);
+/// The warm-up before each slice, which is not measured. Admission counts the other tenant as writing for more than a second, and gives
+/// this one only a small share meanwhile.
+const SETTLE: Duration = Duration::from_millis(1_600);
 
 /// One of the two compared tenants.
 struct Side {

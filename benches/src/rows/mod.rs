@@ -76,6 +76,8 @@ enum Kind {
     Restart,
     /// Whether a learner is killed.
     Streams(bool),
+    /// Their number, and their protocol with Meridian.
+    Programs(usize, &'static str),
     Backups,
     MajorityLost,
     AllLost,
@@ -192,8 +194,8 @@ pub const ALL: &[Row] = &[
         description: "puts at multiples of the capacity, with a deadline of 1 s; members on one processor",
         targets: &[
             ("0.7: answered", "0.7 (own)"),
-            ("1.5: answered", ">= 0.85 (own)"),
-            ("3: answered", ">= 0.7 (own)"),
+            ("1.5: answered", ">= 0.9 (own)"),
+            ("3: answered", ">= 0.75 (own)"),
         ],
         kind: Kind::Overload(overload::Requests::Puts),
     },
@@ -224,6 +226,24 @@ pub const ALL: &[Row] = &[
         description: "10,000 watchers on one key over 100 connections, until the last event",
         targets: &[("p99 ms", "<= 0.33")],
         kind: Kind::FanOut,
+    },
+    Row {
+        name: "watchers",
+        description: "2,000 watchers of one key with a connection each, per event",
+        targets: &[("server CPU us/op", "<= 0.33")],
+        kind: Kind::Programs(2_000, "watch"),
+    },
+    Row {
+        name: "programs",
+        description: "10,000 programs beside 10,000 of etcd's clients: idle, and per delivered change",
+        targets: &[(streams::programs::IDLE, "<= 0.8"), ("server CPU us/op", "<= 0.25")],
+        kind: Kind::Programs(10_000, "events"),
+    },
+    Row {
+        name: "programs-grpc",
+        description: "the same with the streams of agents and Rust programs, which ping each second",
+        targets: &[],
+        kind: Kind::Programs(10_000, "grpc"),
     },
     Row {
         name: "lagging",
@@ -478,6 +498,9 @@ pub async fn run(
         Kind::Failover => failover::run(product, arguments).await,
         Kind::Restart => restart::run(product, arguments).await,
         Kind::Streams(loses_learner) => streams::run(product, arguments, loses_learner).await,
+        Kind::Programs(count, protocol) => {
+            streams::programs::run(count, protocol, product, arguments).await
+        }
         Kind::Backups => recovery::backups(product, arguments).await,
         Kind::MajorityLost => recovery::majority_lost(product, arguments).await,
         Kind::AllLost => recovery::all_lost(product, arguments).await,

@@ -36,7 +36,6 @@ const OPENING: usize = 64;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const START_TIMEOUT: Duration = Duration::from_millis(2_500);
 const FIRST_START_TIMEOUT: Duration = Duration::from_secs(60);
-const PING_INTERVAL: Duration = Duration::from_secs(6);
 const PAUSE_FIRST: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The documents of the row contain the time of the change in microseconds, as `@1766000000000000@`.
@@ -164,10 +163,12 @@ impl Streams {
         let mut stream = timeout(CONNECT_TIMEOUT, socket.connect(address)).await??;
         stream.set_nodelay(true)?;
         stream.write_all(&self.protocol.request(&address.to_string())).await?;
+        // Real programs do not start together, and pings that arrive together are cheaper.
+        let mut silence = self.protocol.ping_interval().map(|time| time.mul_f64(rand::random()));
         loop {
             let is_open = connection.is_open;
             let limit = match slot {
-                _ if is_open => PING_INTERVAL,
+                _ if is_open => silence.unwrap_or(Duration::MAX),
                 // At first, a busy machine is not what is measured.
                 Some(_) => FIRST_START_TIMEOUT,
                 None => START_TIMEOUT,
@@ -176,9 +177,8 @@ impl Streams {
                 Ok(readable) => readable?,
                 Err(_) if !is_open => return Err(io::ErrorKind::TimedOut.into()),
                 Err(_) => {
-                    if self.protocol == Protocol::Grpc {
-                        stream.try_write(&PING)?;
-                    }
+                    stream.try_write(&PING)?;
+                    silence = self.protocol.ping_interval();
                     continue;
                 }
             }
@@ -202,10 +202,10 @@ impl Streams {
         };
         let received = buffer.get(..length).unwrap_or_default();
         let has_ended = match self.protocol {
-            Protocol::Grpc => connection.frames.end_with(received),
+            Protocol::Grpc | Protocol::Watch => connection.frames.end_with(received),
             Protocol::Events => received.ends_with(b"\r\n0\r\n\r\n"),
         };
-        if self.protocol == Protocol::Grpc && !connection.is_acknowledged {
+        if self.protocol != Protocol::Events && !connection.is_acknowledged {
             connection.is_acknowledged = true;
             stream.try_write(&SETTINGS_ACK)?;
         }
@@ -214,6 +214,10 @@ impl Streams {
             let mut tally = self.tally.borrow_mut();
             if connection.latest.replace(time).is_some_and(|before| before < time) {
                 tally.changed(time);
+                if self.protocol == Protocol::Watch {
+                    // grpc-go estimates the bandwidth with it.
+                    stream.try_write(&PING)?;
+                }
             }
             if !std::mem::replace(&mut connection.is_open, true) {
                 tally.opened();

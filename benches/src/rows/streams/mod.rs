@@ -7,12 +7,14 @@
 //!
 //! - `streams`: memory and processor time per stream, and the time until all have a change. `--learners` and `--streams` set the size.
 //! - `streams-lost`: the same, then one learner is killed, and its streams connect to the others.
+//! - [`programs`] has the rows without learners, which also run on etcd.
 //!
 //! `docs/scale.md` calculates larger deployments from these figures; `benches/examples/scale.rs` contains them.
 
 mod client;
 mod holder;
 mod learner;
+pub mod programs;
 mod protocol;
 
 use std::time::{Duration, Instant};
@@ -48,9 +50,12 @@ pub async fn hold_if_asked() -> Option<Result<(), BenchError>> {
 }
 
 /// A document of about 400 bytes.
-fn initial_edits() -> Vec<api::Edit> {
+fn content(time_us: u64) -> String {
     let fields: Vec<String> = (0..20).map(|n| format!(r#""field-{n}":{n}"#)).collect();
-    let body = format!(r#"{{"at":"{}",{}}}"#, mark(0), fields.join(","));
+    format!(r#"{{"at":"{}",{}}}"#, mark(time_us), fields.join(","))
+}
+
+fn initial_edits() -> Vec<api::Edit> {
     vec![
         api::Edit::SetApplication(api::SetApplication {
             name: APPLICATION.into(),
@@ -64,7 +69,7 @@ fn initial_edits() -> Vec<api::Edit> {
         }),
         api::Edit::SetContent(api::SetContent {
             layer: layer(),
-            body: body.into(),
+            body: content(0).into(),
             format: "json".into(),
             ..api::SetContent::default()
         }),
@@ -74,6 +79,13 @@ fn initial_edits() -> Vec<api::Edit> {
 fn layer() -> Option<api::ConfigLayer> {
     let (application, document) = (APPLICATION.into(), DOCUMENT.into());
     Some(api::ConfigLayer { application, document, ..api::ConfigLayer::default() })
+}
+
+/// Writes a time into the document.
+async fn change(writer: &Client, time_us: u64) -> Result<(), BenchError> {
+    let value = format!("\"{}\"", mark(time_us));
+    let edit = api::SetPath { layer: layer(), path: "/at".into(), value };
+    commit(writer, vec![api::Edit::SetPath(edit)]).await.map(drop)
 }
 
 fn total(
@@ -161,9 +173,7 @@ impl Changes {
         for round in 0..CHANGES + 2 {
             let (before, voters_before) = (total(learners, Learner::cpu_us)?, voters()?);
             let time = now_us();
-            let value = format!("\"{}\"", mark(time));
-            let edit = api::SetPath { layer: layer(), path: "/at".into(), value };
-            commit(writer, vec![api::Edit::SetPath(edit)]).await?;
+            change(writer, time).await?;
             let arrived = holders.wait_change(time).await?;
             if round >= 2 {
                 all.cpu_us += total(learners, Learner::cpu_us)? - before;

@@ -3,15 +3,22 @@
 //! ```text
 //!   gRPC, as `meridian agent`     preface SETTINGS WINDOW_UPDATE HEADERS DATA   <-- SETTINGS HEADERS DATA DATA ..
 //!   events, as other programs     POST /v1/config/watch                        <-- 200, chunks
+//!   watch, as etcd's Go client    as gRPC, and a PING after each event
 //! ```
 
+use std::time::Duration;
+
 use meridian_proto::api::v1::{ConfigTarget, FollowedDocument, WatchDocumentsRequest};
+use meridian_proto::etcdserverpb::watch_request::RequestUnion;
+use meridian_proto::etcdserverpb::{WatchCreateRequest, WatchRequest};
 use prost::Message as _;
 
 /// The document that all streams follow.
 pub const APPLICATION: &str = "shop";
 pub const DOCUMENT: &str = "limits";
 pub const ENVIRONMENT: &str = "prod";
+/// The key that watches follow instead.
+pub const KEY: &str = "shop/limits";
 
 /// The protocol of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -20,6 +27,8 @@ pub enum Protocol {
     Grpc,
     /// Server-sent events over HTTP/1.1.
     Events,
+    /// A watch of etcd's API.
+    Watch,
 }
 
 const DATA: u8 = 0;
@@ -40,10 +49,27 @@ pub const SETTINGS_ACK: [u8; FRAME_HEAD] = [0, 0, 0, SETTINGS, ACK, 0, 0, 0, 0];
 pub const PING: [u8; FRAME_HEAD + 8] = [0, 0, 8, PING_TYPE, 0, 0, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8];
 
 impl Protocol {
+    /// The silence after which a client sends a ping. Ten seconds are the minimum of etcd's client.
+    pub fn ping_interval(self) -> Option<Duration> {
+        match self {
+            Self::Grpc => Some(Duration::from_secs(1)),
+            Self::Watch => Some(Duration::from_secs(10)),
+            Self::Events => None,
+        }
+    }
+
     /// Everything that a client sends to follow the document.
     pub fn request(self, authority: &str) -> Vec<u8> {
         match self {
-            Self::Grpc => grpc_request(authority),
+            Self::Grpc => grpc_request(
+                authority,
+                "/meridian.v1.ConfigService/WatchDocuments",
+                &documents_request(),
+                END_STREAM,
+            ),
+            Self::Watch => {
+                grpc_request(authority, "/etcdserverpb.Watch/Watch", &watch_request(), 0)
+            }
             Self::Events => {
                 let body = format!(
                     r#"{{"target":{{"environment":"{ENVIRONMENT}"}},"documents":[{{"application":"{APPLICATION}","document":"{DOCUMENT}"}}]}}"#
@@ -51,6 +77,7 @@ impl Protocol {
                 let length = body.len();
                 format!(
                     "POST /v1/config/watch HTTP/1.1\r\nHost: {authority}\r\nAccept: text/event-stream\r\n\
+                     Meridian-Heartbeat-Ms: 1000\r\nGrpc-Metadata-Hasleader: true\r\n\
                      Content-Type: application/json\r\nContent-Length: {length}\r\n\r\n{body}"
                 )
                 .into()
@@ -59,15 +86,23 @@ impl Protocol {
     }
 }
 
-fn grpc_request(authority: &str) -> Vec<u8> {
+/// Begins in the past, because a stream counts as open when it has a value.
+fn watch_request() -> Vec<u8> {
+    let create = WatchCreateRequest { key: KEY.into(), start_revision: 1, ..Default::default() };
+    WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }.encode_to_vec()
+}
+
+fn documents_request() -> Vec<u8> {
     let target = ConfigTarget { environment: ENVIRONMENT.into(), ..ConfigTarget::default() };
     let followed = FollowedDocument {
         application: APPLICATION.into(),
         document: DOCUMENT.into(),
         ..FollowedDocument::default()
     };
-    let request = WatchDocumentsRequest { target: Some(target), documents: vec![followed] };
-    let request = request.encode_to_vec();
+    WatchDocumentsRequest { target: Some(target), documents: vec![followed] }.encode_to_vec()
+}
+
+fn grpc_request(authority: &str, path: &str, request: &[u8], data_flags: u8) -> Vec<u8> {
     let mut message = vec![0];
     message.extend((request.len() as u32).to_be_bytes());
     message.extend(request);
@@ -76,7 +111,7 @@ fn grpc_request(authority: &str) -> Vec<u8> {
     for (name, value) in [
         (":method", "POST"),
         (":scheme", "http"),
-        (":path", "/meridian.v1.ConfigService/WatchDocuments"),
+        (":path", path),
         (":authority", authority),
         ("content-type", "application/grpc"),
         ("te", "trailers"),
@@ -96,7 +131,7 @@ fn grpc_request(authority: &str) -> Vec<u8> {
     add_frame(&mut sent, SETTINGS, 0, 0, &[&[0, 4], &stream_window[..]].concat());
     add_frame(&mut sent, WINDOW_UPDATE, 0, 0, &((8_u32 << 20) - 65_535).to_be_bytes());
     add_frame(&mut sent, HEADERS, END_HEADERS, 1, &block);
-    add_frame(&mut sent, DATA, END_STREAM, 1, &message);
+    add_frame(&mut sent, DATA, data_flags, 1, &message);
     sent
 }
 
