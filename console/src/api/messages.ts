@@ -742,7 +742,7 @@ export interface components {
              * @enum {string}
              */
             role_name?: "leader" | "follower" | "candidate" | "learner";
-            /** @description Its version of Meridian, such as 0.1.1; empty until the member starts for the first time. The responding member adds the commit from which it was built, as in 0.1.1+4f2a90c31b7e. */
+            /** @description Its version of Meridian, such as 0.2.0; empty until the member starts for the first time. The responding member adds the commit from which it was built, as in 0.2.0+4f2a90c31b7e. */
             version: string;
             /** @description The zone; empty if not set. */
             zone: string;

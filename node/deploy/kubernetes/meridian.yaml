@@ -186,7 +186,7 @@ spec:
           value: /etc/meridian/tls/ca.crt
         - name: MERIDIAN_TRUSTED_CA_FILE
           value: /etc/meridian/tls/ca.crt
-        image: meridian:0.1.1
+        image: meridian:0.2.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

@@ -19,7 +19,7 @@ pub fn commit() -> &'static str {
     COMMIT.get().copied().unwrap_or_default()
 }
 
-/// The version with the commit, as in `0.1.1+4f2a90c31b7e`. For people: members publish only [`MERIDIAN`] to each other.
+/// The version with the commit, as in `0.2.0+4f2a90c31b7e`. For people: members publish only [`MERIDIAN`] to each other.
 pub fn with_commit() -> String {
     match commit() {
         "" => MERIDIAN.to_owned(),
