@@ -5,7 +5,10 @@ use meridian_domain::change::review::AddRemark;
 use meridian_domain::config::name::FreezeName;
 use meridian_domain::intent::Intent;
 
-use crate::{ConfigFixture, Edit, Environment, FreezeState, change_id, code, environment, path};
+use crate::{
+    ChangeOperation, ConfigFixture, Edit, Environment, FreezeState, change_id, code, environment,
+    path,
+};
 
 const PROD: &str = "shop/limits@environment/prod";
 
@@ -75,5 +78,7 @@ fn an_approval_is_for_the_effect_at_its_own_time() {
     let earlier = fixture.plan(&change_id("tidy")).effect_hash;
     fixture.tenant.now_ms = from_ms + 2;
     assert_ne!(fixture.plan(&change_id("tidy")).effect_hash, earlier);
+    let outdated = ChangeOperation::Approve { change: change_id("tidy"), hash: earlier.into() };
+    assert_eq!(code(fixture.operation("bob", outdated)), "CHANGE_MOVED");
     fixture.approve_plan("bob", "tidy");
 }

@@ -91,3 +91,25 @@ fn adds_protection(row: &ChangedRow, at_ms: u64) -> Result<bool, ConfigRejection
         _ => false,
     })
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+    use crate::name::Environment;
+
+    #[test]
+    fn weakening_moving_or_removing_an_environment_changes_the_rules() {
+        let state = |parent: &str, approvals| {
+            let parent = Environment::new(parent).ok();
+            Some(EnvironmentState { parent, approvals, ..EnvironmentState::default() }.encode())
+        };
+        let key = Key::Environment(Environment::new("prod").unwrap()).encode();
+        let class = |after| {
+            class_of(&ChangedRow { key: key.clone(), before: state("base", 2), after }).unwrap()
+        };
+        assert_eq!([state("base", 2), state("base", 3)].map(class), [RowClass::Structure; 2]);
+        assert_eq!([state("base", 1), state("dev", 2), None].map(class), [RowClass::Rules; 3]);
+    }
+}
