@@ -1,4 +1,4 @@
-//! Checks the rules for the code that a test can check: dependencies, names, module headers and links.
+//! Checks the rules for the code that a test can check: dependencies, names, module headers, links and versions.
 
 #![allow(
     clippy::unwrap_used,
@@ -6,6 +6,9 @@
     clippy::indexing_slicing,
     reason = "a test fails by panicking"
 )]
+
+#[path = "tidy/versions.rs"]
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
