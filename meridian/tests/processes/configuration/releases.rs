@@ -9,7 +9,8 @@
 //! approved, and files with the password of all users, three tokens and a signed tree head. The tokens were issued with a clock that was 50 years
 //! ahead, so that they do not expire.
 //!
-//! `0.2.0` is commit fd9253b3, at level 4. It has the content of 0.1.0, a secret, a layer with a comment, and a waiting write of a secret.
+//! `0.2.0-preview` is commit fd9253b3, at level 4. It has the content of 0.1.0, a secret, a layer with a comment, and a
+//! waiting write of a secret.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -215,10 +216,10 @@ fn the_backup_of_0_1_1_is_restored() {
 }
 
 #[test]
-fn the_data_directory_of_0_2_0_opens() {
+fn the_data_directory_of_the_preview_of_0_2_0_opens() {
     let mut member = member();
     member.flags = &["--encryption"];
-    let archive = sample("0.2.0.tar.gz");
+    let archive = sample("0.2.0-preview.tar.gz");
     let tar = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(member.dir.path()).status();
     assert!(tar.unwrap().success());
     member.spawn();
@@ -237,7 +238,7 @@ fn the_data_directory_of_0_2_0_opens() {
 
 #[test]
 fn backups_of_all_releases_are_restored() {
-    for release in ["0.1.0.snapshot", "0.1.0-second.snapshot", "0.2.0.snapshot"] {
+    for release in ["0.1.0.snapshot", "0.1.0-second.snapshot", "0.2.0-preview.snapshot"] {
         has_everything(&restore(member(), release));
     }
 }
