@@ -67,11 +67,11 @@ class Member:
             return HTTPSConnection("127.0.0.1", self.port, timeout=seconds, context=self.tls)
         return HTTPConnection("127.0.0.1", self.port, timeout=seconds)
 
-    def is_ready(self) -> bool:
+    def is_ready(self, query: str = "") -> bool:
         """Whether the member serves requests, secrets included."""
         connection = self.connection(2.0)
         try:
-            connection.request("GET", "/readyz")
+            connection.request("GET", f"/readyz{query}")
             return connection.getresponse().status == 200
         except (OSError, HTTPException):
             return False
@@ -210,23 +210,26 @@ class Store:
 class Cluster:
     """Members that form a cluster. With several, relays connect them, so that one can be cut off."""
 
-    def __init__(self, program: Path, folder: Path, size: int, ports: Ports, flags: tuple[str, ...] = ()) -> None:
+    def __init__(
+        self, program: Path, folder: Path, size: int, ports: Ports, flags: tuple[str, ...] = (), has_relays: bool = True
+    ) -> None:
         self.program = program
         self.folder = folder
         self.members = [Member(program, folder, f"m{number + 1}", ports) for number in range(size)]
         self.store = Store(self.members, program)
         self._relays: dict[str, Relay] = {}
-        if size > 1:
+        if size > 1 and has_relays:
             for member in self.members:
                 self._relays[member.name] = Relay(ports.take(), member.peer_port)
         key = folder / "key"
         key.write_text("ab" * 32)
         key.chmod(0o600)
         flags = (*flags, f"--encryption-key-file={key}")
-        peers = {name: f"http://127.0.0.1:{relay.port}" for name, relay in self._relays.items()}
+        peers = {member.name: f"http://127.0.0.1:{member.peer_port}" for member in self.members}
+        peers |= {name: f"http://127.0.0.1:{relay.port}" for name, relay in self._relays.items()}
+        initial = ",".join(f"{name}={url}" for name, url in peers.items())
         for member in self.members:
-            own = peers.get(member.name, f"http://127.0.0.1:{member.peer_port}")
-            initial = ",".join(f"{name}={url}" for name, url in peers.items()) or f"{member.name}={own}"
+            own = peers[member.name]
             member.flags = [f"--initial-advertise-peer-urls={own}", f"--initial-cluster={initial}", *flags]
 
     @property
