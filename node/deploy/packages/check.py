@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Checks what build.py has written: node/deploy/packages/check.py [FOLDER], by default target/packages.
 
-Compares the checksums, unpacks each package in a temporary folder, starts a member from it, and writes and reads a key. It changes nothing
-else on this host, so the scripts of the Debian package do not run. For root, the program of the image runs as its user and sees only its files.
+Compares the checksums, unpacks each package in a temporary folder, starts a member from it, and writes and reads a key. With the tarball
+and the Debian package, it also follows the tutorial. It changes nothing else on this host, so the scripts of the Debian package do not run.
+For root, the program of the image runs as its user and sees only its files.
 """
 
 import argparse
@@ -18,8 +19,11 @@ import sys
 import tarfile
 import tempfile
 import time
+import tomllib
 from pathlib import Path
 from typing import Any
+
+import tutorial
 
 START_SECONDS = 60
 REPOSITORY = Path(__file__).resolve().parents[3]
@@ -75,6 +79,17 @@ def check_license(folder: Path) -> None:
         sys.exit(f"{file} is missing, or differs from the LICENSE of the repository")
 
 
+def check_program(program: Path) -> None:
+    """Checks that a program has no symbols, and the version by which the packages are named."""
+    sections = subprocess.check_output(["readelf", "--sections", "--wide", program], text=True)
+    if re.search(r" \.(symtab|debug_info|debug_line) ", sections):
+        sys.exit(f"{program} is not stripped")
+    version = tomllib.loads((REPOSITORY / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    printed = subprocess.check_output([program, "--version"], text=True).strip()
+    if printed.partition("+")[0] != f"meridian {version}":
+        sys.exit(f"a package of version {version} contains {printed}")
+
+
 def check_installation(usr: Path, scratch: Path) -> None:
     """Checks files that belong below `/usr`."""
     for name in ("meridian", "meridian-agent"):
@@ -82,7 +97,9 @@ def check_installation(usr: Path, scratch: Path) -> None:
         if not re.search(r"^ExecStart=/usr/bin/meridian ", unit, re.MULTILINE):
             sys.exit(f"{name}.service does not start the program of the package")
     check_license(usr / "share/doc/meridian")
+    check_program(usr / "bin/meridian")
     serve([str(usr / "bin/meridian")], str(scratch / "data"))
+    tutorial.follow(usr / "bin", scratch / "tutorial")
 
 
 def check_tarball(file: Path, scratch: Path) -> None:
@@ -136,6 +153,7 @@ def check_image(file: Path, scratch: Path) -> None:
     if programs != [program]:
         sys.exit(f"the image has the programs {programs}")
     check_license(root / "usr/share/doc/meridian")
+    check_program(Path(f"{root}{program}"))
     if os.geteuid() == 0:
         (volume,) = settings["Volumes"]
         serve(["chroot", f"--userspec={settings['User']}", str(root), program], volume)
