@@ -17,7 +17,7 @@ pub const FIRST: u32 = 0;
 /// Everything that version 0.1.1 writes and earlier versions cannot read. A constant for each format names its reason.
 pub const VERSION_0_1_1: u32 = 3;
 
-/// Everything that the first release of version 0.2.0 writes and earlier versions cannot read. A constant for each format names its reason.
+/// Everything that the preview of version 0.2.0 writes and earlier versions cannot read. A constant for each format names its reason.
 pub const VERSION_0_2_0: u32 = 4;
 
 /// Something that the cluster can do from a level on.
@@ -182,9 +182,6 @@ features! {
 
     /// Further built-in roles. Older members would allow their holders nothing.
     NARROW_ROLES = 5, "the roles meridian:flag-stopper and meridian:attester";
-
-    /// Further settings of environments can wait for approvals. Older members cannot read such changes.
-    GUARDED_SETTINGS = 5, "waiting changes of the metadata of secrets";
 
     /// The range of a forecast is approved once. Older members cannot read the exception that its changes use.
     APPROVED_FORECASTS = 5, "forecasts that scale a protected environment unattended";
