@@ -1,13 +1,19 @@
 //! Starts a member in this process, on ports chosen by the operating system.
 
 use std::path::Path;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use meridian_node::pipeline::Pipeline;
 use meridian_node::run::member::Member;
 use meridian_node::run::{Failure, on_fault};
 use meridian_node::settings::Settings;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
+use meridian_raft::{Delegate, Unavailable};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::Instant;
 use tonic::transport::{Channel, Endpoint};
 
 /// A running member with its own data directory.
@@ -15,6 +21,27 @@ pub struct TestMember {
     member: Member,
     dir: tempfile::TempDir,
     flags: Vec<(&'static str, String)>,
+    _cleanup: Cleanup,
+}
+
+/// Frees a member that its test does not stop. The replica and its delegate refer to each other, so the threads and the memory of
+/// all such members would stay until the last test has ended.
+struct Cleanup(Weak<Pipeline>);
+
+impl Drop for Cleanup {
+    fn drop(&mut self) {
+        if let Some(pipeline) = self.0.upgrade() {
+            pipeline.replica.set_delegate(NoDelegate);
+        }
+    }
+}
+
+struct NoDelegate;
+
+impl Delegate for NoDelegate {
+    fn answer(&self, _: u16, _: Bytes, _: Instant) -> BoxFuture<'_, Result<Bytes, Unavailable>> {
+        Box::pin(async { Err(Unavailable::NotCapable) })
+    }
 }
 
 impl TestMember {
@@ -30,12 +57,12 @@ impl TestMember {
         let flags: Vec<_> =
             flags.iter().map(|(flag, value)| (*flag, (*value).to_owned())).collect();
         let member = start(dir.path(), &flags).await.unwrap();
-        Self { member, dir, flags }
+        Self { _cleanup: Cleanup(Arc::downgrade(&member.pipeline)), member, dir, flags }
     }
 
     /// Restarts the member with the same directory. Its ports change.
     pub async fn restart(self) -> Self {
-        let Self { member, dir, flags } = self;
+        let Self { member, dir, flags, .. } = self;
         let mut patience = 20;
         member.stop().await;
         // Closed connections release the data directory a moment later.
@@ -47,7 +74,7 @@ impl TestMember {
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         };
-        Self { member, dir, flags }
+        Self { _cleanup: Cleanup(Arc::downgrade(&member.pipeline)), member, dir, flags }
     }
 
     pub async fn stop(self) {
