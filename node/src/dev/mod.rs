@@ -240,7 +240,10 @@ impl Directory {
             let name = format!("meridian-dev-{}-{:08x}", std::process::id(), rand::random::<u32>());
             std::env::temp_dir().join(name)
         });
-        std::fs::create_dir_all(&path)?;
+        std::fs::create_dir_all(&path).map_err(|error| {
+            let advice = "name another directory with --data-dir";
+            std::io::Error::other(format!("cannot create {}: {error}; {advice}", path.display()))
+        })?;
         Ok(Self { path, temporary })
     }
 
