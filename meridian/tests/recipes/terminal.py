@@ -25,6 +25,7 @@ class Terminal:
         """Runs further commands as an ordinary user."""
         if os.geteuid() == 0:
             self._user = NOBODY
+            self.variables["TMPDIR"] = str(self.folder)
             os.chown(self.folder, NOBODY, NOBODY)
 
     def _bash(self, script: str, output: int) -> subprocess.CompletedProcess[str]:
