@@ -15,8 +15,11 @@ use meridian_core::changes::Change;
 use meridian_core::command::Commit;
 use meridian_core::kv::KeyValue;
 use meridian_core::revision::Revision;
+use meridian_record::mvccpb;
+use prost::encoding::message;
 
-use super::wire;
+/// The number of the field `events` in etcd's `WatchResponse`.
+const EVENTS_FIELD: u32 = 11;
 
 /// The optional content of an event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -93,7 +96,7 @@ impl Entry {
         if self.is_shared {
             return self.encoded(index, form).len();
         }
-        self.event(index, form).map_or(0, |event| event.len())
+        self.event(index, form).map_or(0, |event| message::encoded_len(EVENTS_FIELD, &event))
     }
 
     /// Appends [`Self::encoded`] to a buffer.
@@ -101,7 +104,7 @@ impl Entry {
         if self.is_shared {
             into.extend_from_slice(self.encoded(index, form));
         } else if let Some(event) = self.event(index, form) {
-            event.write(into);
+            message::encode(EVENTS_FIELD, &event, into);
         }
     }
 
@@ -121,21 +124,25 @@ impl Entry {
         let Some(event) = self.event(index, form) else {
             return Bytes::new();
         };
-        let mut bytes = BytesMut::with_capacity(event.len());
-        event.write(&mut bytes);
+        let mut bytes = BytesMut::with_capacity(message::encoded_len(EVENTS_FIELD, &event));
+        message::encode(EVENTS_FIELD, &event, &mut bytes);
         bytes.freeze()
     }
 
-    fn event(&self, index: usize, form: EventOptions) -> Option<wire::Event<'_>> {
+    fn event(&self, index: usize, form: EventOptions) -> Option<mvccpb::Event> {
         let change = self.changes().get(index)?;
         let before = if form.prev { self.before(index) } else { None };
-        Some(wire::Event {
-            is_delete: change.after.is_none(),
-            kv: match &change.after {
-                Some(kv) => wire::Version::of(kv, form.keys_only),
-                None => wire::Version::deleted(&change.key, self.revision()),
-            },
-            prev_kv: before.map(|kv| wire::Version::of(kv, form.keys_only)),
+        Some(mvccpb::Event {
+            r#type: i32::from(change.is_delete()),
+            kv: Some(match &change.after {
+                Some(kv) => wire(kv, form.keys_only),
+                None => mvccpb::KeyValue {
+                    key: change.key.clone(),
+                    mod_revision: self.revision(),
+                    ..mvccpb::KeyValue::default()
+                },
+            }),
+            prev_kv: before.map(|kv| wire(kv, form.keys_only)),
         })
     }
 
@@ -156,6 +163,17 @@ impl Entry {
     }
 }
 
+fn wire(kv: &KeyValue, keys_only: bool) -> mvccpb::KeyValue {
+    mvccpb::KeyValue {
+        key: kv.key.clone(),
+        create_revision: kv.create_revision,
+        mod_revision: kv.mod_revision,
+        version: kv.version,
+        value: if keys_only { Bytes::new() } else { kv.value.clone() },
+        lease: kv.lease,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -166,7 +184,6 @@ mod tests {
     use meridian_core::name::TenantId;
     use meridian_core::revision::LogId;
     use meridian_core::stamp::Stamp;
-    use meridian_record::mvccpb;
     use prost::Message;
 
     use super::*;

@@ -34,7 +34,6 @@
 pub mod event;
 pub mod hub;
 pub mod session;
-mod wire;
 
 mod cursor;
 mod interest;
