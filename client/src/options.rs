@@ -45,9 +45,10 @@ pub struct Options {
     pub prefer: Prefer,
     /// Interval of the probes that determine the health, latency and leader of the members. `None` disables probes;
     /// then [`Prefer::Leader`] does not know the leader, and [`Prefer::Nearest`] only knows the latency of calls.
+    /// A client that has hardly made calls for a minute probes healthy members only about every 20 s.
     pub probe_interval: Option<Duration>,
     /// Ping interval of connections with open requests. At least 5 s for etcd, which otherwise closes the connection.
-    /// Watches and live values at members of Meridian have their own connections, which are pinged every second and closed after 3 s of
+    /// Watches and live values at members of Meridian have their own connections, which are pinged every 3 s and closed after 4.5 s of
     /// silence, unless this is longer than the default.
     pub keepalive_interval: Duration,
     /// Time limit for the answer to a ping. After it, the connection is closed.

@@ -241,7 +241,7 @@ pub const ALL: &[Row] = &[
     },
     Row {
         name: "programs-grpc",
-        description: "the same with the streams of agents and Rust programs, which ping each second",
+        description: "the same with the streams of agents and Rust programs, which ping every 3 s",
         targets: &[],
         kind: Kind::Programs(10_000, "grpc"),
     },

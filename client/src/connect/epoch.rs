@@ -27,7 +27,7 @@ const CLUSTER: &str = "meridian-cluster";
 
 /// How long the known cluster must be silent before the client uses another cluster of the same epoch: that one was
 /// restored again from the same backup.
-const SILENCE: Duration = Duration::from_secs(30);
+pub(super) const SILENCE: Duration = Duration::from_secs(30);
 
 /// A cluster, as it names itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

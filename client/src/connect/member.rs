@@ -56,7 +56,12 @@ pub(crate) struct Channels {
 pub(crate) struct Member {
     url: Arc<str>,
     channels: ArcSwap<Channels>,
-    next: AtomicUsize,
+    call_turn: AtomicUsize,
+    stream_turn: AtomicUsize,
+    /// Whether an answer has arrived since a channel was last selected.
+    is_answered: AtomicBool,
+    /// The number of requests since [`Member::take_requests`], without probes.
+    requests: AtomicU32,
     in_flight: AtomicU32,
     /// Moving average in microseconds. Zero until the first answer.
     latency_us: AtomicU64,
@@ -80,7 +85,10 @@ impl Member {
         Self {
             url,
             channels: ArcSwap::from_pointee(channels),
-            next: AtomicUsize::new(0),
+            call_turn: AtomicUsize::new(0),
+            stream_turn: AtomicUsize::new(0),
+            is_answered: AtomicBool::new(false),
+            requests: AtomicU32::new(0),
             in_flight: AtomicU32::new(0),
             latency_us: AtomicU64::new(0),
             failures: AtomicU32::new(0),
@@ -100,7 +108,8 @@ impl Member {
         &self.url
     }
 
-    /// Returns one of the channels, in turn.
+    /// Returns one of the channels, in turn. A channel that has answered is used again unless calls overlap: probes and reports alone
+    /// would otherwise open all connections to all members.
     pub(crate) fn channel(&self) -> Channel {
         self.link(false).channel
     }
@@ -108,8 +117,14 @@ impl Member {
     /// Like [`Member::channel`]. `is_stream` selects the channels for streams, whose frequent pings etcd does not accept.
     pub(crate) fn link(&self, is_stream: bool) -> Link {
         let channels = self.channels.load();
-        let channels = if is_stream { &channels.streams } else { &channels.calls };
-        let turn = self.next.fetch_add(1, Ordering::Relaxed);
+        let is_free = self.is_answered.swap(false, Ordering::Relaxed)
+            && self.in_flight.load(Ordering::Relaxed) == 0;
+        let (channels, turn, step) = if is_stream {
+            (&channels.streams, &self.stream_turn, 1)
+        } else {
+            (&channels.calls, &self.call_turn, usize::from(!is_free))
+        };
+        let turn = turn.fetch_add(step, Ordering::Relaxed).wrapping_add(step);
         #[expect(clippy::indexing_slicing, reason = "a member has at least one channel")]
         channels[turn % channels.len()].clone()
     }
@@ -129,7 +144,13 @@ impl Member {
     /// Counts a request as in flight until the guard is dropped.
     pub(crate) fn count_request(self: &Arc<Self>) -> InFlight {
         self.in_flight.fetch_add(1, Ordering::Relaxed);
+        self.requests.fetch_add(1, Ordering::Relaxed);
         InFlight { member: self.clone() }
+    }
+
+    /// The number of requests since the last call of this function.
+    pub(super) fn take_requests(&self) -> u32 {
+        self.requests.swap(0, Ordering::Relaxed)
     }
 
     /// Records an answer that took `elapsed`.
@@ -156,7 +177,13 @@ impl Member {
     /// Marks the member as healthy.
     pub(crate) fn mark_healthy(&self) {
         self.failures.store(0, Ordering::Relaxed);
+        self.is_answered.store(true, Ordering::Relaxed);
         self.avoided_until_ms.store(0, Ordering::Relaxed);
+    }
+
+    /// Whether the last request or probe has failed.
+    pub(super) fn has_failed(&self) -> bool {
+        self.failures.load(Ordering::Relaxed) > 0
     }
 
     /// Records a failure: the member is avoided for some time.

@@ -19,9 +19,9 @@ use crate::error::{Error, Result, innermost};
 use crate::options::{Options, Prefer, Tls};
 
 /// The ping interval of connections with streams of Meridian, and the time limit for the answer. Their sum is the silence after which
-/// a stream moves to another member.
-const STREAM_PING_INTERVAL: Duration = Duration::from_secs(1);
-const STREAM_PING_TIMEOUT: Duration = Duration::from_secs(2);
+/// a stream moves to another member, and must stay below five seconds. Pings are most of what idle programs cost the members.
+const STREAM_PING_INTERVAL: Duration = Duration::from_secs(3);
+const STREAM_PING_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The server software at the endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -399,5 +399,20 @@ mod tests {
         assert!(!picked_urls(&pool, &[]).contains("http://c:3"));
         pool.set_server_kind(ServerKind::Meridian);
         assert!(picked_urls(&pool, &[]).contains("http://c:3"));
+    }
+
+    #[tokio::test]
+    async fn only_overlapping_or_unanswered_calls_use_another_connection() {
+        let pool = pool(Prefer::Balanced);
+        let member = &pool.members()[0];
+        let connection = || Arc::as_ptr(&member.link(false).traffic);
+        let first = connection();
+        member.record_answer(Duration::from_millis(1));
+        assert_eq!(connection(), first);
+        let second = connection();
+        assert_ne!(second, first, "the previous call was not answered");
+        member.record_answer(Duration::from_millis(1));
+        let _open = member.count_request();
+        assert_ne!(connection(), second);
     }
 }

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status};
 
 use crate::connect::pool::ServerKind;
-use crate::connect::{Member, Pool};
+use crate::connect::{Member, Pool, epoch};
 use crate::error::{Error, Result};
 use crate::retry::{Delivery, Effect, is_joining, not_sent, timeout_status, trailer};
 
@@ -21,17 +21,50 @@ use crate::retry::{Delivery, Effect, is_joining, not_sent, timeout_status, trail
 const ROUND_MIN: Duration = Duration::from_millis(200);
 /// Time limit for the answer to a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// A client is idle after this time without failures, and with at most [`IDLE_REQUESTS_MAX`] requests in each interval.
+const IDLE_AFTER: Duration = Duration::from_mins(1);
+/// Even an idle client sends some reports.
+const IDLE_REQUESTS_MAX: u64 = 3;
+/// The longest time for which an idle client omits rounds. Its cluster must not seem silent.
+const IDLE_INTERVAL: Duration = epoch::SILENCE.saturating_sub(Duration::from_secs(10));
 
-/// Probes all members every `interval`, and earlier after a failed call, until `stop` is cancelled.
+/// Decides which rounds take place. Probes serve to select members for calls, but most programs only follow streams.
+#[derive(Default)]
+struct Schedule {
+    quiet_for: Duration,
+    since_round: Duration,
+}
+
+impl Schedule {
+    /// Whether a round is due now that another `interval` has passed.
+    fn is_due(&mut self, pool: &Pool, interval: Duration) -> bool {
+        let members = pool.members();
+        let requests: u64 = members.iter().map(|m| u64::from(m.take_requests())).sum();
+        let is_quiet = requests <= IDLE_REQUESTS_MAX && !members.iter().any(|m| m.has_failed());
+        self.quiet_for =
+            if is_quiet { self.quiet_for.saturating_add(interval) } else { Duration::ZERO };
+        let since_round = self.since_round.saturating_add(interval);
+        let is_due =
+            self.quiet_for <= IDLE_AFTER || since_round.saturating_add(interval) > IDLE_INTERVAL;
+        self.since_round = if is_due { Duration::ZERO } else { since_round };
+        is_due
+    }
+}
+
+/// Probes all members every `interval`, earlier after a failed call and less often while the client is idle, until `stop` is cancelled.
 pub(crate) async fn run(pool: Arc<Pool>, interval: Duration, stop: CancellationToken) {
     let rounds = async {
+        let (mut schedule, mut is_due) = (Schedule::default(), true);
         loop {
-            let mut round: FuturesUnordered<_> =
-                pool.members().iter().map(|m| probe(&pool, m)).collect();
-            while round.next().await.is_some() {}
+            if is_due {
+                let mut round: FuturesUnordered<_> =
+                    pool.members().iter().map(|m| probe(&pool, m)).collect();
+                while round.next().await.is_some() {}
+            }
             tokio::time::sleep(ROUND_MIN.min(interval)).await;
             let wait = interval.saturating_sub(ROUND_MIN);
-            let _ = tokio::time::timeout(wait, pool.probe_now.notified()).await;
+            let is_requested = tokio::time::timeout(wait, pool.probe_now.notified()).await.is_ok();
+            is_due = schedule.is_due(&pool, interval) || is_requested;
         }
     };
     stop.run_until_cancelled(rounds).await;
@@ -159,4 +192,27 @@ async fn detect_server_kind(pool: &Pool, member: &Arc<Member>) -> Option<ServerK
     };
     pool.set_server_kind(flavour);
     Some(flavour)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
+    use super::*;
+    use crate::options::Options;
+
+    #[tokio::test]
+    async fn only_an_idle_client_with_healthy_members_omits_rounds() {
+        let pool = Pool::new(["a:1", "b:2"], &Options::default()).unwrap();
+        let (member, mut schedule) = (&pool.members()[0], Schedule::default());
+        let mut rounds_in_a_minute = |requests: u64| {
+            let is_due = |_: &u32| {
+                (0..requests).for_each(|_| drop(member.count_request()));
+                schedule.is_due(&pool, Duration::from_secs(5))
+            };
+            (0..12).filter(is_due).count()
+        };
+        assert_eq!([0, 1, 10, 0, 0].map(&mut rounds_in_a_minute), [12, 3, 12, 12, 3]);
+        member.mark_failed();
+        assert_eq!([0, 0].map(rounds_in_a_minute), [12, 12]);
+    }
 }

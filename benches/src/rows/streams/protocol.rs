@@ -52,7 +52,7 @@ impl Protocol {
     /// The silence after which a client sends a ping. Ten seconds are the minimum of etcd's client.
     pub fn ping_interval(self) -> Option<Duration> {
         match self {
-            Self::Grpc => Some(Duration::from_secs(1)),
+            Self::Grpc => Some(Duration::from_secs(3)),
             Self::Watch => Some(Duration::from_secs(10)),
             Self::Events => None,
         }
