@@ -54,6 +54,9 @@ pub const END_WITH_PARENT: &str = "end-with-parent";
 
 /// After a member has stopped, its threads that still wait for a file system get this time to end.
 const THREADS_TIMEOUT: Duration = Duration::from_secs(2);
+/// Threads for blocking work end after this time without any. The allocator keeps free memory for each of them, and periodic tasks use
+/// them in turn, so with tokio's ten seconds they would stay long after a load.
+const IDLE_THREAD_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Why the process ends without a request to stop.
 #[derive(Debug, thiserror::Error)]
@@ -154,6 +157,7 @@ pub fn until_stopped(loaded: Loaded, ready: impl FnOnce(&Member)) -> Result<(), 
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .thread_name("meridian")
+        .thread_keep_alive(IDLE_THREAD_TIMEOUT)
         .build()
         .map_err(|error| Failure::Start(format!("cannot start the async runtime: {error}")))?;
     run_to_end(runtime, async {
