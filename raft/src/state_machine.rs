@@ -38,6 +38,9 @@ const BATCH_ENTRIES: usize = 512;
 const BATCH_BYTES: usize = 1024 * 1024;
 /// Batches larger than this run where blocking is allowed.
 const LIGHT_ENTRIES: usize = 64;
+/// The same for batches of at most [`SMALL_BATCH_BYTES`]. Moving all other tasks to another thread costs more than their short wait.
+const LIGHT_SMALL_ENTRIES: usize = 256;
+const SMALL_BATCH_BYTES: usize = 128 * 1024;
 /// The number of keys that one slice of reclaiming examines.
 const RECLAIM_KEYS: usize = 512;
 /// The pause between slices while the member is idle.
@@ -128,11 +131,12 @@ impl StateMachine {
         Ok(())
     }
 
-    async fn flush(&self, batch: &mut Vec<BatchItem>) -> io::Result<()> {
+    async fn flush(&self, batch: &mut Vec<BatchItem>, bytes: usize) -> io::Result<()> {
         if batch.is_empty() {
             return Ok(());
         }
-        if batch.len() > LIGHT_ENTRIES && may_block() {
+        let light = if bytes <= SMALL_BATCH_BYTES { LIGHT_SMALL_ENTRIES } else { LIGHT_ENTRIES };
+        if batch.len() > light && may_block() {
             tokio::task::block_in_place(|| self.apply_batch(batch))?;
         } else {
             self.apply_batch(batch)?;
@@ -232,11 +236,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             bytes += size;
             batch.push(item);
             if batch.len() >= BATCH_ENTRIES || bytes >= BATCH_BYTES {
-                self.flush(&mut batch).await?;
+                self.flush(&mut batch, bytes).await?;
                 bytes = 0;
             }
         }
-        self.flush(&mut batch).await
+        self.flush(&mut batch, bytes).await
     }
 
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Builder> {
