@@ -26,6 +26,8 @@ pub const CHUNK_BYTES: usize = 1 << 20;
 /// length is damaged. This limits the memory that a reader allocates.
 pub const CONTENT_BYTES_MAX: usize = 8 << 20;
 
+/// A file is flushed after so many chunks. The flushes of the log would wait behind a single large one at the end.
+const UNFLUSHED_CHUNKS_MAX: u32 = 4;
 const FILE_HEADER_BYTES: usize = 12;
 
 /// The size of snapshots that are copied over etcd's API is a multiple of this.
@@ -167,6 +169,9 @@ impl FrameWriter {
             self.offset += part.len() as u64;
         }
         self.position += 1;
+        if kind == Kind::Chunk && self.position.is_multiple_of(UNFLUSHED_CHUNKS_MAX) {
+            self.file.sync_data()?;
+        }
         Ok(())
     }
 
@@ -327,4 +332,25 @@ fn checksum(header: &[u8; 9], content: &[u8]) -> u32 {
 
 fn damaged(path: &Path, offset: u64, what: &str) -> Fault {
     Fault::Damaged { path: path.to_path_buf(), offset, what: what.into() }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+    use crate::disk::Disk as _;
+    use crate::disk::faulty::{Call, FaultyDisk};
+
+    #[test]
+    fn a_large_file_is_flushed_while_it_is_written() {
+        let disk = FaultyDisk::new();
+        disk.create_dir_all(Path::new("/snapshots")).unwrap();
+        let file = disk.create(Path::new("/snapshots/new")).unwrap();
+        let mut writer = FrameWriter::begin(file, &Head::default(), FORMAT).unwrap();
+        let before = disk.count(Call::Sync);
+        for _ in 0..3 * UNFLUSHED_CHUNKS_MAX {
+            writer.frame(Kind::Chunk, b"rows").unwrap();
+        }
+        assert_eq!(disk.count(Call::Sync) - before, 3);
+    }
 }
