@@ -6,6 +6,7 @@ import itertools
 import json
 import platform
 import shutil
+import statistics
 from collections import Counter
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -79,6 +80,8 @@ def measure(program: Path, profiles: Path | None) -> Table:
                 member.wait_until_idle()
                 rounds.append(member.take_counts())
             table[name] = {count: min(counts[count] for counts in rounds) for count in COUNTS}
+            # A lucky round has one call less, which is more than the tolerance of a put.
+            table[name]["system calls"] = statistics.median_low(counts["system calls"] for counts in rounds)
             if profiles:
                 shutil.copy(member.folder / "profile", profiles / f"{name.split()[0]}.callgrind")
     return table
