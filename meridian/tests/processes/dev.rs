@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 /// The output of the suggested commands and of further ones. `None` if the ports were taken in between.
 fn try_suggestions(options: &[&str], further: &[&str]) -> Option<String> {
     let program = env!("CARGO_BIN_EXE_meridian");
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = crate::ports::consecutive(2);
     let mut member = Command::new(program)
         .args(["dev", "--port", &port.to_string()])
         .args(options)

@@ -113,7 +113,7 @@ fn start(nodes: usize) -> Cluster {
 
 fn try_start(nodes: usize) -> Option<Cluster> {
     let dir = tempfile::tempdir().unwrap();
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = crate::ports::consecutive(10 * nodes as u16);
     let mut child = Command::new(env!("CARGO_BIN_EXE_meridian"))
         .args(["dev", "--nodes", &nodes.to_string(), "--port", &port.to_string(), "--data-dir"])
         .arg(dir.path())
