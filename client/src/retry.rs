@@ -331,6 +331,11 @@ impl EndedStreams {
         self.count
     }
 
+    /// How many streams have ended after the last one that has lasted.
+    pub(crate) fn early_ends(&self) -> u32 {
+        self.count.saturating_sub(1)
+    }
+
     /// The pause before the next stream. `is_permanent`: the last one has ended for a reason that does not pass by itself, such as a
     /// missing permission.
     pub(crate) fn pause(&self, policy: &Policy, is_permanent: bool) -> Duration {

@@ -322,6 +322,7 @@ impl Shared {
     async fn open(
         &self,
         wanted: &BTreeSet<Arc<str>>,
+        ended: &EndedStreams,
     ) -> Result<Answered<Streaming<api::WatchDocumentsResponse>>> {
         let state = Arc::clone(&self.state.borrow());
         let documents = wanted.iter().map(|name| {
@@ -367,7 +368,8 @@ impl Shared {
                 service.max_decoding_message_size(usize::MAX).watch_documents(request).await
             }
         };
-        let opened = self.client.call_with(Call::stream(OPERATION), request, send).await;
+        let opened =
+            self.client.call_with(Call::stream(OPERATION).after(ended), request, send).await;
         opened.map_err(explain_old_version)
     }
 
@@ -632,7 +634,7 @@ async fn follow_stream(
     generation: &mut Option<u64>,
     ended_streams: &mut EndedStreams,
 ) -> Error {
-    let (mut stream, opened, member, guard) = match shared.open(names).await {
+    let (mut stream, opened, member, guard) = match shared.open(names, ended_streams).await {
         Ok(opened) => (opened.message, opened.generation, opened.member, opened.heartbeat),
         Err(error) => {
             // Not the end of a stream: there, the next one may have a new token. Live values keep what their program has.

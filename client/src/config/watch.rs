@@ -299,7 +299,7 @@ impl ConfigWatch {
             // sends the complete document, which is compared in `step`.
             request.known_revision = 0;
         }
-        self.client.call_with(Call::stream(OPERATION), request, send).await
+        self.client.call_with(Call::stream(OPERATION).after(&self.ended), request, send).await
     }
 }
 

@@ -50,6 +50,8 @@ pub(crate) struct Call {
     is_planned: bool,
     /// Whether an attempt may take the time of the whole call.
     is_patient: bool,
+    /// The number of streams that have ended early before this one.
+    earlier_failures: u32,
     /// Whether a client that prefers near members sends the call to a second member if the first is slow.
     is_hedged: bool,
     /// Whether this is the login itself, which is sent without a session.
@@ -111,6 +113,7 @@ impl Call {
             staleness_max: None,
             is_planned: false,
             is_patient: false,
+            earlier_failures: 0,
             is_hedged: false,
             is_login: false,
             is_stream: false,
@@ -175,6 +178,23 @@ impl Call {
     pub(crate) fn within(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);
         self
+    }
+
+    /// Continues the pauses of earlier streams, which would otherwise become short again whenever one cannot be opened.
+    pub(crate) fn after(self, ended: &retry::EndedStreams) -> Self {
+        Self { earlier_failures: ended.early_ends(), ..self }
+    }
+
+    /// The pause before the next attempt. `is_untried`: it goes to a member that this call has not tried.
+    fn pause(
+        &self,
+        policy: &retry::Policy,
+        failures: u32,
+        is_untried: bool,
+        last: &Status,
+    ) -> Duration {
+        let earlier = if is_untried { 0 } else { self.earlier_failures };
+        policy.pause(failures.saturating_add(earlier)) + requested_pause(Some(last))
     }
 
     /// Sends the call also while the member has asked for a pause.
@@ -316,7 +336,7 @@ impl Client {
             // If the member was not reached, an untried member is tried without a pause.
             let is_untried = !tried_members.contains(next.url());
             if !(is_untried && Delivery::of(&status) == Delivery::NotSent) {
-                let pause = inner.options.retry.pause(failures) + requested_pause(Some(&status));
+                let pause = call.pause(&inner.options.retry, failures, is_untried, &status);
                 if Instant::now() + pause + needed >= deadline {
                     return Err(call.error(status, &member, maybe_applied));
                 }

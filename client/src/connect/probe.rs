@@ -19,6 +19,8 @@ use crate::retry::{Delivery, Effect, is_joining, not_sent, timeout_status, trail
 
 /// Minimum time between two rounds, even if many calls fail.
 const ROUND_MIN: Duration = Duration::from_millis(200);
+/// That time doubles up to this while calls keep failing, because each probe can open a connection.
+const ROUND_MIN_WHILE_FAILING: Duration = Duration::from_millis(800);
 /// Time limit for the answer to a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A client is idle after this time without failures, and with at most [`IDLE_REQUESTS_MAX`] requests in each interval.
@@ -54,17 +56,18 @@ impl Schedule {
 /// Probes all members every `interval`, earlier after a failed call and less often while the client is idle, until `stop` is cancelled.
 pub(crate) async fn run(pool: Arc<Pool>, interval: Duration, stop: CancellationToken) {
     let rounds = async {
-        let (mut schedule, mut is_due) = (Schedule::default(), true);
+        let (mut schedule, mut is_due, mut pause) = (Schedule::default(), true, ROUND_MIN);
         loop {
             if is_due {
                 let mut round: FuturesUnordered<_> =
                     pool.members().iter().map(|m| probe(&pool, m)).collect();
                 while round.next().await.is_some() {}
             }
-            tokio::time::sleep(ROUND_MIN.min(interval)).await;
-            let wait = interval.saturating_sub(ROUND_MIN);
+            tokio::time::sleep(pause.min(interval)).await;
+            let wait = interval.saturating_sub(pause);
             let is_requested = tokio::time::timeout(wait, pool.probe_now.notified()).await.is_ok();
             is_due = schedule.is_due(&pool, interval) || is_requested;
+            pause = if is_requested { (pause * 2).min(ROUND_MIN_WHILE_FAILING) } else { ROUND_MIN };
         }
     };
     stop.run_until_cancelled(rounds).await;
