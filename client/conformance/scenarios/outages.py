@@ -200,7 +200,7 @@ def ending_streams(run: Run) -> None:
     before = relay.accepted
     time.sleep(3.0)
     attempts = relay.accepted - before
-    # About 7, in Rust 15, because it probes, too. With pauses that stay the same: 40 to 65.
+    # About 7, in Rust 20, because it probes, too. With pauses that stay the same: 40 to 65.
     ensure(attempts < 32, f"the pauses between streams grow: {attempts} connections in 3 s")
     relay.limit_seconds = None
     store.put(run.limits, {"max_items": 2})
