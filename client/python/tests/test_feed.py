@@ -3,6 +3,8 @@
 import ctypes
 import os
 import signal
+import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -93,13 +95,24 @@ class Streams(WithMember):
             self.assertEqual(len(list(folder.glob("*.last"))), 1)
 
     def test_a_fork_without_hooks_follows_changes(self) -> None:
+        # The interpreter of the child hangs if another thread asks for its lock during such a fork. The servers of
+        # earlier tests still send heartbeats, so this needs a process of its own.
+        command = [sys.executable, "-m", "unittest", f"{__name__}.Streams.fork_without_hooks"]
+        variables = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
+        done = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=120, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def fork_without_hooks(self) -> None:
         def stream(number: int, _: str, write: Write) -> None:
             write(document(number + 1) + revision(number + 1))
             time.sleep(60)
 
-        _, client = self.client(stream)
+        member, client = self.client(stream)
         live = client.config("checkout").document("limits").live()
         eventually(lambda: live.get() == 2)
+        # The server polls its socket every 10 ms, so it pauses until after the fork.
+        member.shutdown()
+        sys.setswitchinterval(60)
         # All threads wait now, as those of a server's main process do.
         time.sleep(0.2)
         if (child := ctypes.PyDLL(None).fork()) == 0:
@@ -109,6 +122,7 @@ class Streams(WithMember):
                 os._exit(0)
             finally:
                 os._exit(1)
+        threading.Thread(target=member.serve_forever, daemon=True).start()
         self.assertEqual(os.waitpid(child, 0)[1], 0)
 
     def test_a_forked_process_switches_with_all_instances(self) -> None:
