@@ -74,7 +74,9 @@ fn an_approval_is_for_the_effect_at_its_own_time() {
     let environment = Environment::new("prod").ok();
     let state = FreezeState { environment, from_ms, until_ms: from_ms + 1, reason: "rest".into() };
     fixture.commit("ann", vec![Edit::SetFreeze { name: name.clone(), state }]).unwrap();
-    fixture.propose_as_ann("tidy", vec![Edit::RemoveFreeze { name }]);
+    // Alone, the removal of a past window would pass without a look at its effect.
+    let other = path("shop/limits@environment/dev", "/max", "5");
+    fixture.propose_as_ann("tidy", vec![Edit::RemoveFreeze { name }, other]);
     let earlier = fixture.plan(&change_id("tidy")).effect_hash;
     fixture.tenant.now_ms = from_ms + 2;
     assert_ne!(fixture.plan(&change_id("tidy")).effect_hash, earlier);
