@@ -61,6 +61,8 @@ def flags_without_members(run: Run) -> None:
     expect_flags(run, adapter)
     unserved = Flags(run, adapter, application="other").evaluate("new-basket", True)
     expect((unserved["value"], unserved["error"]), (True, "GENERAL"), "a flag that the agent does not serve")
+    # Besides the prefetched flags, the agent keeps those of prod for later programs. They arrive over another stream.
+    eventually(10.0, "the agent keeps the flags", lambda: agent.metric("meridian_agent_documents") == 2)
     for member in cluster.members:
         member.kill()
     expect_flags(run, adapter)
