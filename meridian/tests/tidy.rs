@@ -245,6 +245,15 @@ fn dependencies(krate: &str) -> Vec<String> {
         .unwrap_or_default()
 }
 
+/// Cargo ignores `strip` of a profile for a package with settings of its own, and CI has no time for a `dist` build.
+#[test]
+fn dist_strips_the_program() {
+    let workspace = std::fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    let workspace: toml::Table = workspace.parse().unwrap();
+    let program = &workspace["profile"]["dist"]["package"]["meridian"];
+    assert_eq!(program.get("strip"), Some(&true.into()));
+}
+
 /// To save time, most crates are compiled without assertions and searched for no examples. Nothing would say that one is skipped.
 #[test]
 fn assertions_and_examples_run() {

@@ -7,7 +7,6 @@ Writes a tarball, a Debian package, a container image, the Helm chart, the debug
 
 import argparse
 import hashlib
-import os
 import platform
 import shutil
 import subprocess
@@ -104,8 +103,9 @@ def main() -> None:
     program = options.program
     if program is None:
         command = ["cargo", "build", "--profile", "dist", "--locked", "-p", "meridian"]
-        with_debug = {"CARGO_PROFILE_DIST_DEBUG": "line-tables-only", "CARGO_PROFILE_DIST_STRIP": "none"}
-        subprocess.run(command, cwd=REPOSITORY, env=os.environ | with_debug, check=True)
+        for setting in ('debug="line-tables-only"', "package.meridian.strip=false"):
+            command += ["--config", f"profile.dist.{setting}"]
+        subprocess.run(command, cwd=REPOSITORY, check=True)
         program = REPOSITORY / "target/dist/meridian"
     output = options.output
     output.mkdir(parents=True, exist_ok=True)
