@@ -11,7 +11,6 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use meridian_domain::command::Commit;
-use meridian_domain::limits::WATCH_BATCH_REVISIONS_MAX;
 use meridian_domain::revision::Revision;
 use meridian_runtime::task;
 use meridian_storage::fault::Fault;
@@ -27,6 +26,9 @@ const ALL_SLICES_BYTES: usize = 32 << 20;
 const SLICE_BYTES_MAX: usize = 256 << 10;
 /// Minimum size of a slice, in bytes.
 const SLICE_BYTES_MIN: usize = 16 << 10;
+/// Maximum number of revisions in a slice. Other requests may wait while one is read and encoded, and with small values that time depends
+/// on this number.
+const SLICE_REVISIONS_MAX: usize = 192;
 /// After each slice a stream pauses as long as the read took, but no longer than this. So a watch that catches up
 /// leaves at least half of a processor to writers.
 const PAUSE_MAX: Duration = Duration::from_millis(10);
@@ -97,7 +99,7 @@ impl Reading {
             let begun = Instant::now();
             let read = task::spawn_blocking(move || {
                 let _permit = permit;
-                source.commits(from, to, WATCH_BATCH_REVISIONS_MAX, bytes, before)
+                source.commits(from, to, SLICE_REVISIONS_MAX, bytes, before)
             });
             let read = read.await.unwrap_or_else(|_| Err(runtime_stopped()));
             tokio::time::sleep(begun.elapsed().min(PAUSE_MAX)).await;
