@@ -49,17 +49,17 @@ struct Measured {
 
 /// `docs/scale.md` says how each was measured.
 const MEASURED: Measured = Measured {
-    member_bytes: 39e6,
-    key_bytes: 501.0,
-    stream_bytes: 31.3e3,
+    member_bytes: 40e6,
+    key_bytes: 484.0,
+    stream_bytes: 31.9e3,
     socket_bytes: 3_900.0,
-    delivery_us: 46.0,
-    open_us: 359.0,
-    idle_us: 6.6,
-    commit_us: 6_300.0,
-    agent_delivery_us: 30.0,
-    change_bytes: 1_640.0,
-    idle_bytes: 3_210.0,
+    delivery_us: 23.0,
+    open_us: 151.0,
+    idle_us: 7.3,
+    commit_us: 2_100.0,
+    agent_delivery_us: 22.0,
+    change_bytes: 1_890.0,
+    idle_bytes: 840.0,
 };
 
 /// How long an agent waits for its stream, and its random pauses after failures: `client/src/config/group.rs`.
