@@ -8,7 +8,7 @@
 //! All keys have the versions of one revision: a change that sets several secrets is visible completely or not at all. The answer
 //! has no values. They are read afterwards by the ids of these versions, which never change.
 //!
-//! An object that a client of Vault has [written](write) also has an [`ObjectRecord`], with versions of the whole object.
+//! An object that a client of Vault has [written](mod@write) also has an [`ObjectRecord`], with versions of the whole object.
 
 pub mod inheritance;
 mod record;
