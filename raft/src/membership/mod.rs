@@ -256,6 +256,14 @@ impl Changes {
         }
     }
 
+    /// Another task updates the roster. Without this wait, the caller and the checks of the next change could see the former members.
+    async fn wait_for_roster(&self, index: u64) {
+        let deadline = Instant::now() + Duration::from_secs(1);
+        while self.roster.membership_index() < index && Instant::now() < deadline {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    }
+
     async fn submit(
         &self,
         change: ChangeMembers<u64, Address>,
@@ -264,7 +272,11 @@ impl Changes {
         let retain = leaving == Leaving::BecomeLearners;
         loop {
             let error = match self.raft.change_membership(change.clone(), retain).await {
-                Ok(done) => return Ok(type_config::to_domain(&done.log_id)),
+                Ok(done) => {
+                    let position = type_config::to_domain(&done.log_id);
+                    self.wait_for_roster(position.index).await;
+                    return Ok(position);
+                }
                 Err(RaftError::Fatal(_)) => return Err(Unavailable::Stopped.into()),
                 Err(RaftError::APIError(error)) => error,
             };
