@@ -165,6 +165,8 @@ pub struct Reading {
     rest: Events,
     /// Whether each query ever had a series.
     seen: Sums,
+    /// [`Observation::after`] of the last interval.
+    previous: Sums,
 }
 
 impl Reading {
@@ -239,11 +241,17 @@ impl Reading {
         (count > 0).then_some(Intervals { from_ms, step_ms, count })
     }
 
+    /// [`Observation::after`] of the last interval that was added.
+    pub fn previous(&self) -> Sums {
+        self.previous
+    }
+
     /// Adds the next interval.
     pub fn add(&mut self, queries: &Queries, found: &Observation) {
         let start_ms = self.end_ms;
         self.end_ms += found.length_ms;
         self.see(found.after);
+        self.previous = found.after;
         // One of the counters did not exist yet, so there is nothing to wait for.
         if self.open.is_empty() && !found.before.are_comparable(queries) {
             return;

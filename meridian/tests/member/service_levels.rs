@@ -23,10 +23,22 @@ fn during(minute: u64, from: u64, until: u64) -> u64 {
     minute.clamp(from, until) - from
 }
 
-const SERIES: [(&str, Counter); 13] = [
-    // All requests fail in eight hours that nobody scrapes.
-    ("gap{code='200'}", |m| (!(301..780).contains(&m)).then(|| 100 * (m - during(m, 300, 780)))),
-    ("gap{code='500'}", |m| (!(301..780).contains(&m)).then(|| 100 * during(m, 300, 780))),
+/// The good and the failed requests, if all fail between two minutes and nobody scrapes them.
+fn gap(minute: u64, from: u64, until: u64) -> Option<(u64, u64)> {
+    let failed = during(minute, from, until);
+    (minute <= from || minute >= until).then(|| (100 * (minute - failed), 100 * failed))
+}
+
+/// Minute zero is a full hour for series whose names begin with `gap`.
+const SERIES: [(&str, Counter); 17] = [
+    ("gap{code='200'}", |m| Some(gap(m, 330, 810)?.0)),
+    ("gap{code='500'}", |m| Some(gap(m, 330, 810)?.1)),
+    // The last hour of the gap has a single sample, which is too little for an increase.
+    ("gaplong{code='200'}", |m| Some(gap(m, 299, 779)?.0)),
+    ("gaplong{code='500'}", |m| Some(gap(m, 299, 779)?.1)),
+    // The same, but the range of that hour reaches back to the samples before the gap.
+    ("gapshort{code='200'}", |m| Some(gap(m, 389, 779)?.0)),
+    ("gapshort{code='500'}", |m| Some(gap(m, 389, 779)?.1)),
     // After a restart, there are only errors for two hours.
     ("reset{code='200'}", |m| {
         (!(600..720).contains(&m)).then(|| 100 * if m < 600 { m } else { m - 720 })
@@ -49,10 +61,12 @@ const SERIES: [(&str, Counter); 13] = [
 
 /// Starts a Prometheus with [`SERIES`], and returns its URL.
 async fn start_prometheus(dir: &std::path::Path) -> (Child, String) {
-    let first = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() - MINUTES * 60;
+    // With an odd second, no sample is at the very end of an interval.
+    let first = (SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() - MINUTES * 60 - 1) | 1;
     let mut text = String::new();
     for (series, counter) in SERIES {
-        for (minute, value) in (0..=MINUTES).filter_map(|m| Some((m, counter(m)?))) {
+        let offset = if series.starts_with("gap") { first / 60 % 60 } else { 0 };
+        for (minute, value) in (0..=MINUTES).filter_map(|m| Some((m, counter(m + offset)?))) {
             let series = series.replace("{le=''}", "").replace('\'', "\"");
             writeln!(text, "{series} {value} {}", first + minute * 60).unwrap();
         }
@@ -153,6 +167,8 @@ async fn objectives_count_the_events_of_real_counters() {
     // The failures, and the minutes that were not measured.
     let cases = [
         (("gap", "gap{code='200'}", "gap"), 48_000, 480),
+        (("gaplong", "gaplong{code='200'}", "gaplong"), 48_000, 480),
+        (("gapshort", "gapshort{code='200'}", "gapshort"), 39_000, 390),
         (("reset", "sum(reset{code='200'})", "sum(reset)"), 12_000, 0),
         (("rare", &rate("rare{code='200'}"), &rate("rare")), 14, 0),
         (("late", &without_errors, &rate("late")), 600, 0),

@@ -64,7 +64,7 @@ impl<'a> Counters<'a> {
     ) -> Result<bool, NoAnswer> {
         let (limit, mut has_progress) = (deadline.saturating_duration_since(Instant::now()), false);
         while let Some(intervals) = reading.next(announced, pieces.steps(HOUR_MS), now_ms) {
-            match timeout_at(deadline, self.observe(intervals)).await {
+            match timeout_at(deadline, self.observe(intervals, reading.previous())).await {
                 Ok(Ok(found)) => {
                     for observation in &found {
                         reading.add(self.queries, observation);
@@ -86,7 +86,11 @@ impl<'a> Counters<'a> {
         Ok(true)
     }
 
-    async fn observe(&self, intervals: Intervals) -> Result<Vec<Observation>, NoAnswer> {
+    async fn observe(
+        &self,
+        intervals: Intervals,
+        mut previous: Sums,
+    ) -> Result<Vec<Observation>, NoAnswer> {
         let Intervals { from_ms, step_ms, count } = intervals;
         let steps = (step_ms / STEP_MS) as usize;
         let short = Intervals { from_ms, step_ms: STEP_MS, count: count * steps as u64 };
@@ -100,16 +104,41 @@ impl<'a> Counters<'a> {
             let mut one = Observation { length_ms: step_ms, before, after, last, measured_ms };
             if one.ends_gap(self.queries) {
                 let own = Intervals { from_ms: from_ms + index * step_ms, step_ms, count: 1 };
-                match self.ranges(own, GAP_MS_MAX).await {
-                    Ok(long) => (one.before, one.after) = long.first().copied().unwrap_or_default(),
+                match self.ranges_across_gap(own, before, previous).await {
+                    Ok(long) => (one.before, one.after) = long,
                     // The service will never evaluate so long a range. The gap stays time that was not measured.
                     Err(NoAnswer::Refused { status: 400 | 413 | 422, .. }) => {}
                     Err(why) => return Err(why),
                 }
             }
+            previous = one.after;
             found.push(one);
         }
         Ok(found)
+    }
+
+    /// The long ranges for an interval that ends a gap. `usual` is the result for the usual range before it.
+    ///
+    /// An increase needs two samples. If the previous interval had only the first one after the gap, it had no series and counted
+    /// nothing. The first range must then end before that sample, or the difference would lack the events of the whole gap.
+    async fn ranges_across_gap(
+        &self,
+        interval: Intervals,
+        usual: Sums,
+        previous: Sums,
+    ) -> Result<(Sums, Sums), NoAnswer> {
+        let (mut before, after) =
+            self.ranges(interval, GAP_MS_MAX).await?.pop().unwrap_or_default();
+        let from_ms = interval.from_ms - interval.step_ms - LOOKBACK_MS;
+        let earlier = self.at_ends(Intervals { from_ms, ..interval }, GAP_MS_MAX - LOOKBACK_MS);
+        let earlier = earlier.await?.pop().unwrap_or_default();
+        if usual.total.or(previous.total).is_none() {
+            before.total = earlier.total;
+        }
+        if usual.part.or(previous.part).is_none() {
+            before.part = earlier.part;
+        }
+        Ok((before, after))
     }
 
     /// For each interval, the results for the time before it, without and with the interval.
