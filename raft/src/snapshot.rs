@@ -221,7 +221,9 @@ impl Snapshots {
         })
         .await?;
         timer.observe_duration();
-        self.inner.log_growth.fetch_sub(grown, Ordering::Relaxed);
+        // Another snapshot may have been built or installed meanwhile, and has then lowered the count already.
+        let rest = |growth: u64| growth.saturating_sub(grown);
+        self.inner.log_growth.update(Ordering::Relaxed, Ordering::Relaxed, rest);
         self.inner.needed.store(false, Ordering::Relaxed);
         self.set_current(&created);
         created.to_openraft()
@@ -435,7 +437,33 @@ pub async fn run_blocking<T: Send + 'static>(
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use meridian_storage::disk::OsDisk;
+    use meridian_storage::{history, machine};
+
     use super::*;
+
+    #[test]
+    fn no_snapshot_is_due_after_two_have_overlapped() {
+        let dir = tempfile::tempdir().unwrap();
+        let history = history::History::in_memory(history::Settings::default()).unwrap();
+        let mut machine = Machine::new(history, machine::Settings::default());
+        let disk = Arc::new(OsDisk::new());
+        let snapshots = Snapshots::open(disk, dir.path().into(), 1, &mut machine).unwrap();
+        let machine = Arc::new(Mutex::new(machine));
+        let due = Due { log_bytes: 10, free_bytes_if_full: Box::new(|| None) };
+        snapshots.log_grew(10);
+        assert!(snapshots.is_due(&due));
+        // Both have the same file name, so a single thread writes them.
+        let runtime = tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).build();
+        runtime.unwrap().block_on(async {
+            let view = async || snapshots.view(&machine).await.unwrap();
+            let (first, second) = (view().await, view().await);
+            tokio::try_join!(snapshots.build(first), snapshots.build(second)).unwrap();
+        });
+        assert!(!snapshots.is_due(&due));
+    }
 
     #[test]
     fn a_large_snapshot_waits_longer_if_it_frees_no_space() {
