@@ -444,8 +444,8 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn no_snapshot_is_due_after_two_have_overlapped() {
+    #[tokio::test]
+    async fn no_snapshot_is_due_after_two_have_overlapped() {
         let dir = tempfile::tempdir().unwrap();
         let history = history::History::in_memory(history::Settings::default()).unwrap();
         let mut machine = Machine::new(history, machine::Settings::default());
@@ -455,13 +455,9 @@ mod tests {
         let due = Due { log_bytes: 10, free_bytes_if_full: Box::new(|| None) };
         snapshots.log_grew(10);
         assert!(snapshots.is_due(&due));
-        // Both have the same file name, so a single thread writes them.
-        let runtime = tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).build();
-        runtime.unwrap().block_on(async {
-            let view = async || snapshots.view(&machine).await.unwrap();
-            let (first, second) = (view().await, view().await);
-            tokio::try_join!(snapshots.build(first), snapshots.build(second)).unwrap();
-        });
+        let view = async || snapshots.view(&machine).await.unwrap();
+        let (first, second) = (view().await, view().await);
+        tokio::try_join!(snapshots.build(first), snapshots.build(second)).unwrap();
         assert!(!snapshots.is_due(&due));
     }
 
