@@ -49,7 +49,8 @@ def slow_callback(run: Run) -> None:
     store.put(run.limits, {"max_items": 2})
     adapter.wait_for("changed", 1.0)
     number, ends = 2, time.monotonic() + 1.0 * PATIENCE
-    while time.monotonic() < ends:
+    # The adapters reject more than 1,000 items, and an optimised member accepts more changes than that in the time.
+    while time.monotonic() < ends and number < 1_000:
         number += 1
         store.put(run.limits, {"max_items": number})
     eventually(1.0, "`get` returns the last value at once", lambda: adapter.value()["max_items"] == number)
