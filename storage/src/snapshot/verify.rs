@@ -117,13 +117,18 @@ pub(super) fn check(
 ) -> Result<(Head, Trailer), Fault> {
     let (mut frames, head) = FrameReader::begin(file, true)?;
     let (mut facts, mut versions) = (0, 0);
-    let mut last = None;
+    let (mut last, mut last_fact) = (None, None);
     loop {
         match frames.next(Memory::Shared)? {
             Next::Chunk(mut chunk) => {
                 records(&frames, &mut chunk, &mut last, &mut |record| {
-                    match record {
-                        Record::Fact(..) => facts += 1,
+                    match &record {
+                        Record::Fact(key, _) => {
+                            if last_fact.replace(key.clone()).is_some_and(|last| last >= *key) {
+                                return Err(frames.damaged("facts are out of order"));
+                            }
+                            facts += 1;
+                        }
                         Record::Version(..) => versions += 1,
                     }
                     each(record)
