@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"time"
 )
 
@@ -34,7 +34,10 @@ type stream struct {
 	cancel  context.CancelCauseFunc
 	silence time.Duration
 	timer   *time.Timer
-	isLate  atomic.Bool
+	// mu protects deadline and isLate. The deadline is zero between two reads.
+	mu       sync.Mutex
+	deadline time.Time
+	isLate   bool
 	// hasHeartbeats says that the member sends them as often as requested.
 	hasHeartbeats bool
 	// pulse gets a beat for all data from backlogEnd on. It is nil until the values have caught up with the stream.
@@ -75,18 +78,36 @@ func (m *members) openStream(ctx context.Context, r request, failures int) (*str
 }
 
 func (s *stream) expire() {
-	if s.isLate.Swap(true) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// After a pause of the program, this can run when the read that it belongs to has already succeeded.
+	if s.deadline.IsZero() || time.Now().Before(s.deadline) {
+		return
+	}
+	if s.isLate {
 		s.cancel(errSilent)
+		return
+	}
+	s.deadline, s.isLate = time.Now().Add(lateData), true
+	s.timer.Reset(lateData)
+}
+
+// setDeadline starts the timer for a read, or stops it with the zero time.
+func (s *stream) setDeadline(deadline time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.deadline, s.isLate = deadline, false
+	if deadline.IsZero() {
+		s.timer.Stop()
 	} else {
-		s.timer.Reset(lateData)
+		s.timer.Reset(time.Until(deadline))
 	}
 }
 
 func (s *stream) Read(buffer []byte) (int, error) {
-	s.isLate.Store(false)
-	s.timer.Reset(s.silence - lateData)
+	s.setDeadline(time.Now().Add(s.silence - lateData))
 	count, err := s.Body.Read(buffer)
-	s.timer.Stop()
+	s.setDeadline(time.Time{})
 	if count > 0 {
 		s.members.answered()
 		now := time.Now()
