@@ -69,9 +69,10 @@ impl Events {
         all.fold(Self::default(), |a, b| Self { total: a.total + b.total, bad: a.bad + b.bad })
     }
 
-    /// Whether a part is larger than the whole, by more than estimates for this time can explain.
-    fn are_impossible(self, length_ms: u64) -> bool {
-        let share = (2.0 * SKEW_MS as f64 / length_ms.max(1) as f64).max(0.0001);
+    /// Whether a part is larger than the whole, by more than estimates for this time can explain. `shifted_ms` is the time whose
+    /// events one of the counters may have reported late.
+    fn are_impossible(self, length_ms: u64, shifted_ms: u64) -> bool {
+        let share = ((2 * SKEW_MS + shifted_ms) as f64 / length_ms.max(1) as f64).max(0.0001);
         let tolerance = self.total.abs() * share + 2.0;
         self.bad < -tolerance || self.bad > self.total + tolerance
     }
@@ -212,7 +213,7 @@ impl Reading {
             return ((self.after_ms == 0).then(Vec::new), Some(problem));
         }
         let each = found.iter().map(|(ms, sums)| (*ms, sums.events(queries).rounded()));
-        let is_impossible = long.events(queries).are_impossible(LOOKBACK_MS);
+        let is_impossible = long.events(queries).are_impossible(LOOKBACK_MS, 0);
         (Some(each.collect()), is_impossible.then(|| too_many(queries)))
     }
 
@@ -271,7 +272,9 @@ impl Reading {
     /// Counts the open intervals together, and gives each the same share of failures.
     fn close(&mut self, length_ms: u64) {
         let sum = Events::sum(self.open.iter().map(|interval| interval.estimate));
-        let is_possible = !sum.are_impossible(length_ms);
+        // Several intervals have waited for one counter. Its gap can have begun in the last step before them, which still had samples.
+        let shifted_ms = if self.open.len() > 1 { STEP_MS } else { 0 };
+        let is_possible = !sum.are_impossible(length_ms, shifted_ms);
         let skew = sum.total.abs() * SKEW_MS as f64 / length_ms.max(MINUTE_MS) as f64 + 1.0;
         let count = self.open.len() as f64;
         for mut interval in std::mem::take(&mut self.open) {
@@ -308,7 +311,7 @@ impl Reading {
         }
         let sum = Events::sum(self.closed.iter().map(|interval| interval.estimate));
         let first_ms = self.closed.first().map_or(self.end_ms, |interval| interval.start_ms);
-        if sum.are_impossible(self.end_ms - first_ms) {
+        if sum.are_impossible(self.end_ms - first_ms, 0) {
             return Err(too_many(queries));
         }
         Ok(&self.closed)

@@ -30,7 +30,7 @@ fn gap(minute: u64, from: u64, until: u64) -> Option<(u64, u64)> {
 }
 
 /// Minute zero is a full hour for series whose names begin with `gap`.
-const SERIES: [(&str, Counter); 17] = [
+const SERIES: [(&str, Counter); 18] = [
     ("gap{code='200'}", |m| Some(gap(m, 330, 810)?.0)),
     ("gap{code='500'}", |m| Some(gap(m, 330, 810)?.1)),
     // The last hour of the gap has a single sample, which is too little for an increase.
@@ -53,6 +53,8 @@ const SERIES: [(&str, Counter); 17] = [
     // Only the good events are not scraped for three hours.
     ("seen{code='200'}", |m| Some(100 * m)),
     ("served{code='200'}", |m| (!(500..680).contains(&m)).then_some(100 * m)),
+    // The same, beginning two minutes before the end of an interval.
+    ("gapserved{code='200'}", |m| (!(538..718).contains(&m)).then_some(100 * m)),
     // A histogram, and a bucket that has got another label.
     ("time_bucket{le='1.0'}", |m| Some(98 * m)),
     ("time_bucket{le='1'}", |m| (m < 700).then_some(98 * m)),
@@ -173,6 +175,7 @@ async fn objectives_count_the_events_of_real_counters() {
         (("rare", &rate("rare{code='200'}"), &rate("rare")), 14, 0),
         (("late", &without_errors, &rate("late")), 600, 0),
         (("served", "served", "seen"), 0, 0),
+        (("gapserved", "gapserved", "seen"), 0, 0),
         (("time", "time_bucket{le='1.0'}", "time_count"), 2_940, 0),
     ];
     test.set(&[("sla-targets", document(&cases.map(|(objective, ..)| objective)))]).await;
@@ -182,7 +185,7 @@ async fn objectives_count_the_events_of_real_counters() {
         let found: Value = serde_json::from_str(&shown).unwrap();
         let number = |field: &str| found[field].as_u64().unwrap();
         // Samples can end up to five minutes before the end of an interval.
-        let tolerance = if name == "served" { 450 } else { bad / 30 + 1 };
+        let tolerance = if name.ends_with("served") { 450 } else { bad / 30 + 1 };
         assert!(number("bad").abs_diff(bad) <= tolerance, "{shown}");
         assert!((number("unmeasured_seconds") / 60).abs_diff(minutes) <= 10, "{shown}");
     }
