@@ -54,7 +54,8 @@ pub(crate) async fn approve(
         ),
         None => format!("change {id} approved"),
     };
-    out.show(&json!({"id": id, "revision": revision, "not_counted_for": denied}), |out| {
+    // `revision` is that of the approval itself, which `Out` adds as for every write.
+    out.show(&json!({"id": id, "applied_revision": revision, "not_counted_for": denied}), |out| {
         if given.is_none() {
             out.for_people(|out| effects(out, &before))?;
         }

@@ -143,6 +143,22 @@ fn a_repeated_proposal_is_one_change_and_is_applied_when_approved() {
 }
 
 #[test]
+fn an_approval_reports_its_own_revision_and_that_of_the_applied_change() {
+    let (member, _) = exported(&["env change prod --approvals 1"]);
+    let approve = |id: &str, options: &str| {
+        let set = "config set checkout/limits /max 2 --env prod";
+        member.run_ok("ann", &format!("{set} --propose={id} {options}"));
+        let answer = member.run_ok("bob", &format!("-o json change approve {id}"));
+        let answer: serde_json::Value = serde_json::from_str(&answer).unwrap();
+        (answer["revision"].as_i64().unwrap(), answer["applied_revision"].as_i64())
+    };
+    let (first, applied) = approve("manual", "-m sale");
+    assert_eq!(applied, None);
+    let (second, applied) = approve("automatic", "--apply-when-approved");
+    assert!(first < second && Some(second) < applied, "{first}, {second}, {applied:?}");
+}
+
+#[test]
 fn a_file_switches_on_only_what_it_has_switched_off() {
     let (member, folder) = exported(&["flag create checkout pay", "flag rollout checkout pay 100"]);
     let merge = |enabled: &str| {
