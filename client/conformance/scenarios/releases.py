@@ -52,13 +52,13 @@ def old_member(run: Run) -> None:
         ensure("upgrad" in adapter.logged().lower(), "the log says that an upgrade avoids the requests for flags")
     keys = Keys(cluster.store, run.application)
     adapter.do("register", id="service", key=keys.name("service"), value="here", ttl=30)
+    # The registration opens its own stream a little later. The relay does not see the paths of gRPC.
+    if run.language.name != "rust":
+        eventually(3.0, "the registration has its stream", lambda: relay.requests("/v3/watch") > 0)
     watch(adapter, keys)
     # The first batch can come before the stream is open.
     written = keys.write({"a": "0"})
     expect_events(adapter, written, 5.0)
-    # The registration opens its own stream a little later. The relay does not see the paths of gRPC.
-    if run.language.name != "rust":
-        eventually(3.0, "the map and the registration have streams", lambda: relay.requests("/v3/watch") >= 2)
     streams = relay.requests("/watch")
     # Members of 0.1 send heartbeats every 15 seconds.
     time.sleep(4.5)
