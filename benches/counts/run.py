@@ -81,7 +81,9 @@ def measure(program: Path, profiles: Path | None) -> Table:
                 rounds.append(member.take_counts())
             table[name] = {count: min(counts[count] for counts in rounds) for count in COUNTS}
             # A lucky round has one call less, which is more than the tolerance of a put.
-            table[name]["system calls"] = statistics.median_low(counts["system calls"] for counts in rounds)
+            # The median may add only that call, because other work can fall into most of the rounds.
+            calls = [counts["system calls"] for counts in rounds]
+            table[name]["system calls"] = min(statistics.median_low(calls), min(calls) + 1)
             if profiles:
                 shutil.copy(member.folder / "profile", profiles / f"{name.split()[0]}.callgrind")
     return table
