@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::heartbeat::Heartbeats;
 use crate::leadership::Leadership;
 use crate::log_store::FlushMonitor;
 use crate::membership::Changes;
@@ -28,7 +27,6 @@ const SLOW_PAUSE: Duration = Duration::from_secs(30);
 /// Monitors the disk of the log until the member stops.
 pub async fn watch(
     raft: Raft,
-    heartbeats: Arc<Heartbeats>,
     changes: Arc<Changes>,
     flushes: Arc<FlushMonitor>,
     leadership: crate::runtime::watch::Receiver<Leadership>,
@@ -60,7 +58,7 @@ pub async fn watch(
                 silent = true;
                 metrics::STEPPED_DOWN_FOR_DISK.inc();
                 transfer_leadership(&raft, &changes).await;
-                heartbeats.enable(false);
+                raft.runtime_config().heartbeat(false);
             }
             continue;
         }
@@ -70,7 +68,7 @@ pub async fn watch(
         }
         if silent {
             silent = false;
-            heartbeats.enable(true);
+            raft.runtime_config().heartbeat(true);
         }
         raft.runtime_config().elect(may_campaign());
         let slow = leads && flushes.average() > election_timeout / 2;
@@ -92,7 +90,7 @@ pub async fn watch(
     }
 }
 
-/// Gives up leadership whether the successor takes over or not: openraft never resumes after a transfer.
+/// Gives up leadership whether the successor takes over or not: after a transfer, openraft resumes only by an election.
 async fn transfer_leadership(raft: &Raft, changes: &Changes) {
     if let Some(to) = changes.successor() {
         // This fails only if openraft has stopped.

@@ -10,7 +10,7 @@ use meridian_core::revision::LogId;
 use meridian_record::peer;
 use meridian_storage::wal;
 use openraft::entry::RaftEntry;
-use openraft::raft::{AppendEntriesRequest, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, ConflictHint, VoteRequest, VoteResponse};
 use prost::Message;
 
 use crate::location::Location;
@@ -77,17 +77,23 @@ pub fn vote_request(request: &VoteRequest<TypeConfig>) -> peer::VoteRequest {
     peer::VoteRequest {
         vote: Some(vote(&request.vote)),
         last_log_id: log_id(request.last_log_id.as_ref()),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
+/// Decodes a request to a member whose vote is `own`.
 pub fn parse_vote_request(
     request: &peer::VoteRequest,
+    own: Option<Vote>,
 ) -> Result<VoteRequest<TypeConfig>, Malformed> {
+    let vote = parse_vote(request.vote.as_ref())?;
+    // A term has one leader, and its successor campaigns in the next term. So the message need not
+    // name the leader that has allowed the election.
+    let precedes = |own: &Vote| own.leader_id().term.checked_add(1) == Some(vote.leader_id().term);
     Ok(VoteRequest {
-        vote: parse_vote(request.vote.as_ref())?,
+        vote,
         last_log_id: parse_raft_log_id(request.last_log_id.as_ref()),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer_from: own.filter(|own| request.leadership_transfer && precedes(own)),
     })
 }
 
@@ -184,11 +190,30 @@ pub fn parse_append(
         entries.push(entry_from_wal(wal::Entry { log_id, kind, payload: entry.payload })?);
     }
     let vote = parse_vote(request.vote.as_ref())?;
-    // A leader knows no entry of a later term. Released members could send one with an earlier vote: see `Sender::check`.
+    // A leader knows no entry of a later term, but released members could send such a commit. This
+    // member would then apply an entry that was overwritten.
     let commit = request.leader_commit.filter(|commit| commit.term <= vote.leader_id().term);
     let (prev_log_id, leader_commit) =
         (type_config::to_raft(prev), parse_raft_log_id(commit.as_ref()));
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
+}
+
+/// Encodes the description of a log that does not match that of the leader.
+pub fn conflict(hint: Option<&ConflictHint<TypeConfig>>) -> peer::Conflict {
+    let samples = match hint {
+        None => vec![],
+        Some(hint) if hint.log_ids.is_empty() => vec![peer::LogId::default()],
+        Some(hint) => hint.log_ids.iter().filter_map(|id| log_id(Some(id))).collect(),
+    };
+    peer::Conflict { samples }
+}
+
+/// Decodes it. Without a description, the leader finds the last common entry by bisection.
+pub fn parse_conflict(conflict: &peer::Conflict) -> Option<ConflictHint<TypeConfig>> {
+    let samples = &conflict.samples;
+    let is_ordered = samples.is_sorted_by(|a, b| a.index < b.index && a.term <= b.term);
+    let log_ids = samples.iter().filter_map(|id| parse_raft_log_id(Some(id)));
+    (is_ordered && !samples.is_empty()).then(|| ConflictHint::new(log_ids.collect()))
 }
 
 // ---- memberships ----------------------------------------------------------------------------

@@ -40,7 +40,6 @@ pub mod recency;
 pub mod replacement;
 pub mod roster;
 
-pub mod heartbeat;
 mod leader_lease;
 pub mod leadership;
 pub mod membership;

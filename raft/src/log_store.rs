@@ -158,9 +158,14 @@ impl LogStore {
         Ok(Self { wal, vote, committed, flushes, snapshots, hold: Arc::default() })
     }
 
+    /// The last vote on disk.
+    pub fn vote(&self) -> Option<Vote> {
+        *self.vote.lock()
+    }
+
     /// The term of the last vote on disk.
     pub fn term(&self) -> u64 {
-        self.vote.lock().map_or(0, |vote| vote.leader_id().term)
+        self.vote().map_or(0, |vote| vote.leader_id().term)
     }
 
     /// The measurements of the flushes.
@@ -209,12 +214,6 @@ impl LogStore {
     /// Whether the log contains the entry with this log id.
     pub fn contains(&self, at: LogId) -> bool {
         self.wal.log_id(at.index) == Some(at)
-    }
-
-    /// Whether the log has entries after this one.
-    pub fn has_later(&self, at: Option<RaftLogId>) -> bool {
-        let last = self.wal.state().1;
-        last.is_some_and(|last| last.index > type_config::to_domain_or_zero(at.as_ref()).index)
     }
 
     /// Whether an entry is so new that the WAL very likely has it in memory.
@@ -310,7 +309,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        Ok(*self.vote.lock())
+        Ok(self.vote())
     }
 
     async fn limited_get_log_entries(
@@ -319,8 +318,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
         let entries = self.read(start, end, READ_BYTES).await?;
-        // A stream that was closed can still read entries while they are purged. openraft ends it after an empty result.
-        if entries.is_empty() && start < end && start + 1 >= self.first_index() {
+        if entries.is_empty() && start < end {
             return Err(io::Error::other(format!("the log has no entry {start}")));
         }
         Ok(entries)

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use meridian_storage::mutant;
 use openraft::{Config, SnapshotPolicy};
 
 use crate::location::Location;
@@ -166,19 +165,12 @@ impl Settings {
     /// openraft waits for the leader's lease (its `election_timeout_max`) and then for a random time between its two
     /// timeouts, which are half and all of the election timeout here. So a lost leader is replaced after 1.5 to 2
     /// election timeouts, unless [`crate::leader_loss`] replaces it before.
-    ///
-    /// openraft's `heartbeat_interval` is also the timeout of every heartbeat. It is set to the longest value that
-    /// openraft accepts; [`crate::heartbeat`] sends heartbeats at the interval of these settings.
     pub(crate) fn to_openraft(&self) -> Result<Config, InvalidSettings> {
         let election_timeout_min =
             (self.election_timeout_ms / 2).max(self.heartbeat_interval_ms + 1);
-        let mut heartbeat_interval = election_timeout_min - 1;
-        if mutant::is_on("heartbeats-not-awaited") {
-            heartbeat_interval = self.heartbeat_interval_ms;
-        }
         Config {
             cluster_name: format!("{:x}", self.cluster_id),
-            heartbeat_interval,
+            heartbeat_interval: self.heartbeat_interval_ms,
             election_timeout_min,
             election_timeout_max: self.election_timeout_ms,
             enable_pre_vote: Some(true),
@@ -199,7 +191,7 @@ impl Settings {
             max_append_entries: Some(8192),
             install_snapshot_timeout: 60_000,
             replication_lag_threshold: 1_000,
-            backoff: "20ms 40ms 80ms ...500ms".into(),
+            backoff: Some("20ms 40ms 80ms ...500ms".into()),
             ..Config::default()
         }
         .validate()

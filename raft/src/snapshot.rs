@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use crate::encoding;
 use crate::metrics;
 use crate::runtime;
-use crate::type_config::{self, Address, CommittedLeaderId, SnapshotMeta};
+use crate::type_config::{self, CommittedLeaderId, Membership, SnapshotMeta};
 
 /// The interval for checking the size of the log.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -41,7 +41,7 @@ const LARGE_BYTES: u64 = 32 << 20;
 pub type SharedMachine = Arc<Mutex<Machine>>;
 
 /// openraft's snapshot: metadata and file.
-pub type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Address, SnapshotData>;
+pub type Snapshot = openraft::Snapshot<CommittedLeaderId, Membership, SnapshotData>;
 
 /// A snapshot on disk, as openraft passes it around.
 #[derive(Clone, Debug, PartialEq, Eq)]

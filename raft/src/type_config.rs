@@ -126,6 +126,8 @@ impl RaftTypeConfig for TypeConfig {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = Vote;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<u64, Address>;
     type Payload = Payload;
     type Entry = Entry;
     type Responder<T>
@@ -149,15 +151,15 @@ pub type Vote = openraft::Vote<LeaderId>;
 /// openraft's log id.
 pub type RaftLogId = openraft::LogId<CommittedLeaderId>;
 /// openraft's entry payload.
-pub type Payload = openraft::EntryPayload<Envelope, u64, Address>;
+pub type Payload = openraft::EntryPayload<Envelope, Membership>;
 /// openraft's entry.
 pub type Entry = openraft::Entry<CommittedLeaderId, Payload>;
 /// openraft's membership.
 pub type Membership = openraft::Membership<u64, Address>;
 /// openraft's membership with the log id of its entry.
-pub type StoredMembership = openraft::StoredMembership<CommittedLeaderId, u64, Address>;
+pub type StoredMembership = openraft::StoredMembership<CommittedLeaderId, Membership>;
 /// openraft's snapshot metadata.
-pub type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, u64, Address>;
+pub type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, Membership>;
 
 /// A callback for the outcome of a write on the leader that appended it. The member that proposed the write answers its
 /// caller when it applies the entry, so only rejections matter here.

@@ -81,8 +81,8 @@ fn message(body: &Bytes) {
                 assert_eq!(again.entries.len(), request.entries.len());
             }
         }
-        Some(Body::Vote(vote)) => _ = encoding::parse_vote_request(&vote),
-        Some(Body::PreVote(vote)) => _ = encoding::parse_vote_request(&vote),
+        Some(Body::Vote(vote)) => _ = encoding::parse_vote_request(&vote, None),
+        Some(Body::PreVote(vote)) => _ = encoding::parse_vote_request(&vote, None),
         Some(Body::VoteResponse(vote)) => _ = encoding::parse_vote_response(&vote),
         _ => {}
     }

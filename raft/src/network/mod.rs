@@ -24,7 +24,6 @@ pub mod renewal;
 pub mod round_trip;
 pub mod standby;
 
-pub mod matching;
 pub mod pipeline;
 pub mod relay;
 pub mod send;

@@ -8,11 +8,6 @@
 //! again after the last entry that the member has confirmed. A request that overtook the one before it finds a gap in the
 //! log. openraft would take this for lost entries, so the answer is replaced by what the member has confirmed since.
 //!
-//! A request without entries only announces what is committed. It waits until the requests before it are answered, because
-//! openraft recognises an answer by the last entry of its request. The answer to the entries would also count for the
-//! announcement, which has the same last entry and is sent later. A leader that was replaced in between would take this for a
-//! recent answer of its quorum, and return an outdated value to a linearizable read.
-//!
 //! Announcing commits only with the next entries would halve the messages of a single client, but delay watches on followers.
 
 use std::future::Future;
@@ -20,7 +15,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::stream::{self, FuturesOrdered, Stream, StreamExt};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use tokio::time::Instant;
 
 use crate::type_config::{Payload, RaftLogId, TypeConfig};
@@ -33,7 +28,7 @@ const OPEN_MAX: usize = 64;
 const OPEN_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 type Request = AppendEntriesRequest<TypeConfig>;
-type Response = AppendEntriesResponse<TypeConfig>;
+type Response = AppendResult<TypeConfig>;
 
 /// An answered request.
 struct Answered<E> {
@@ -43,33 +38,27 @@ struct Answered<E> {
     result: Result<Response, E>,
 }
 
-struct Pipeline<'s, S, D, L, F, E> {
+struct Pipeline<'s, S, D, F, E> {
     /// `None` after the last request or a failure.
     input: Option<S>,
     is_distant: D,
-    has_later: L,
     send: F,
     open: FuturesOrdered<BoxFuture<'s, Answered<E>>>,
     open_bytes: usize,
     sent_at: Instant,
-    /// The last entry that was sent.
-    sent: Option<RaftLogId>,
     /// The last entry that the member has confirmed to this pipeline.
     confirmed: Option<RaftLogId>,
 }
 
-/// Sends the requests with `send` and returns the results in the same order. `has_later` is whether the log has entries after
-/// one of them.
-pub fn results<'s, S, D, L, F, R, E>(
+/// Sends the requests with `send` and returns the results in the same order.
+pub fn results<'s, S, D, F, R, E>(
     input: S,
     is_distant: D,
-    has_later: L,
     send: F,
-) -> impl Stream<Item = Result<StreamAppendResult<TypeConfig>, E>> + Send + 's
+) -> impl Stream<Item = Result<Response, E>> + Send + 's
 where
     S: Stream<Item = Request> + Send + Unpin + 's,
     D: Fn() -> bool + Send + 's,
-    L: Fn(Option<RaftLogId>) -> bool + Send + Sync + 's,
     F: Fn(Request) -> R + Send + 's,
     R: Future<Output = Result<Response, E>> + Send + 's,
     E: Send + 's,
@@ -77,12 +66,10 @@ where
     let pipeline = Pipeline {
         input: Some(input),
         is_distant,
-        has_later,
         send,
         open: FuturesOrdered::new(),
         open_bytes: 0,
         sent_at: Instant::now(),
-        sent: None,
         confirmed: None,
     };
     stream::unfold(pipeline, |mut pipeline| async move {
@@ -92,11 +79,10 @@ where
     })
 }
 
-impl<'s, S, D, L, F, R, E> Pipeline<'s, S, D, L, F, E>
+impl<'s, S, D, F, R, E> Pipeline<'s, S, D, F, E>
 where
     S: Stream<Item = Request> + Unpin,
     D: Fn() -> bool,
-    L: Fn(Option<RaftLogId>) -> bool,
     F: Fn(Request) -> R,
     R: Future<Output = Result<Response, E>> + Send + 's,
     E: 's,
@@ -111,16 +97,12 @@ where
             let has_room = self.open.len() < open_max && self.open_bytes < OPEN_BYTES_MAX;
             let due = if self.open.is_empty() { None } else { Some(self.sent_at + PAUSE) };
             let input = self.input.as_mut().filter(|_| has_room);
-            let (has_later, sent) = (&self.has_later, self.sent);
             let request = async {
                 match (input, due) {
                     (None, _) => std::future::pending().await,
                     (Some(input), None) => input.next().await,
                     (Some(input), Some(due)) => {
                         tokio::time::sleep_until(due).await;
-                        while !has_later(sent) {
-                            tokio::time::sleep(PAUSE).await;
-                        }
                         input.next().await
                     }
                 }
@@ -148,23 +130,20 @@ where
         let last = last.or(previous);
         let sent = (self.send)(request);
         self.open_bytes += bytes;
-        (self.sent_at, self.sent) = (Instant::now(), last);
+        self.sent_at = Instant::now();
         self.open.push_back(Box::pin(async move {
             Answered { bytes, previous, last, result: sent.await }
         }));
     }
 
     /// Converts an answer. Ends the pipeline unless the member accepted the whole request.
-    fn finish(&mut self, answered: Answered<E>) -> Result<StreamAppendResult<TypeConfig>, E> {
+    fn finish(&mut self, answered: Answered<E>) -> Result<Response, E> {
         self.open_bytes -= answered.bytes;
         let previous = answered.previous;
         let has_overtaken = previous.is_some() && previous == self.confirmed;
-        let result = answered.result.map(|response| {
-            let response = match response {
-                Response::Conflict if has_overtaken => Response::PartialSuccess(previous),
-                response => response,
-            };
-            response.into_stream_result(previous, answered.last)
+        let result = answered.result.map(|response| match response {
+            Err(AppendError::Conflict { .. }) if has_overtaken => Ok(previous),
+            response => response,
         });
         let is_complete = matches!(&result, Ok(Ok(matching)) if *matching == answered.last);
         if is_complete {
@@ -205,12 +184,11 @@ mod tests {
 
     type Answers = Arc<Mutex<Vec<oneshot::Sender<Result<Response, &'static str>>>>>;
 
-    /// Sends requests whose answers the test gives. `last` is the index of the last entry in the log.
+    /// Sends requests whose answers the test gives.
     fn answered_by_test(
         requests: Vec<Request>,
-        last: u64,
         is_distant: bool,
-    ) -> (Answers, impl Stream<Item = Result<StreamAppendResult<TypeConfig>, &'static str>>) {
+    ) -> (Answers, impl Stream<Item = Result<Response, &'static str>>) {
         let answers = Answers::default();
         let open = answers.clone();
         let send = move |_| {
@@ -218,16 +196,15 @@ mod tests {
             open.lock().push(answer);
             async { answered.await.unwrap() }
         };
-        let has_later = move |sent: Option<RaftLogId>| sent < at(last);
         let requests = stream::iter(requests);
-        let results = results(requests, move || is_distant, has_later, send);
+        let results = results(requests, move || is_distant, send);
         (answers, results)
     }
 
     fn three_requests(
         is_distant: bool,
-    ) -> (Answers, impl Stream<Item = Result<StreamAppendResult<TypeConfig>, &'static str>>) {
-        answered_by_test((1..=3).map(request).collect(), 3, is_distant)
+    ) -> (Answers, impl Stream<Item = Result<Response, &'static str>>) {
+        answered_by_test((1..=3).map(request).collect(), is_distant)
     }
 
     async fn sent(answers: &Answers, expected: usize) {
@@ -241,8 +218,9 @@ mod tests {
         let results = tokio::spawn(results.collect::<Vec<_>>());
         sent(&answers, 3).await;
         // The last request is answered first.
-        while let Some(answer) = { answers.lock().pop() } {
-            answer.send(Ok(Response::Success)).unwrap();
+        for index in [3, 2, 1] {
+            let answer = answers.lock().pop().unwrap();
+            answer.send(Ok(Ok(at(index)))).unwrap();
             tokio::task::yield_now().await;
         }
         let expected: Vec<_> = (1..=3).map(|index| Ok(Ok(at(index)))).collect();
@@ -250,14 +228,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_without_entries_waits_for_the_answer_to_the_entries() {
+    async fn a_commit_is_announced_before_its_entries_are_confirmed() {
         let announcement = Request { entries: vec![], ..request(2) };
-        let (answers, results) = answered_by_test(vec![request(1), announcement], 1, true);
+        let (answers, results) = answered_by_test(vec![request(1), announcement], true);
         let results = tokio::spawn(results.collect::<Vec<_>>());
-        for _ in 0..2 {
-            sent(&answers, 1).await;
-            let answer = answers.lock().pop().unwrap();
-            answer.send(Ok(Response::Success)).unwrap();
+        sent(&answers, 2).await;
+        for answer in answers.lock().drain(..) {
+            answer.send(Ok(Ok(at(1)))).unwrap();
         }
         let expected = vec![Ok(Ok(at(1))), Ok(Ok(at(1)))];
         assert_eq!(results.await.unwrap(), expected);
@@ -267,10 +244,10 @@ mod tests {
     async fn a_near_member_gets_one_request_at_a_time() {
         let (answers, results) = three_requests(false);
         let results = tokio::spawn(results.collect::<Vec<_>>());
-        for _ in 0..3 {
+        for index in 1..=3 {
             sent(&answers, 1).await;
             let answer = answers.lock().pop().unwrap();
-            answer.send(Ok(Response::Success)).unwrap();
+            answer.send(Ok(Ok(at(index)))).unwrap();
         }
         assert_eq!(results.await.unwrap().len(), 3);
     }
@@ -282,7 +259,8 @@ mod tests {
         sent(&answers, 3).await;
         let mut answers = std::mem::take(&mut *answers.lock()).into_iter();
         // The member got the second request first.
-        for response in [Response::Success, Response::Conflict] {
+        let conflict = AppendError::Conflict { log_id: at(1).unwrap(), hint: None };
+        for response in [Ok(at(1)), Err(conflict)] {
             answers.next().unwrap().send(Ok(response)).unwrap();
         }
         let expected = vec![Ok(Ok(at(1))), Ok(Ok(at(1)))];
@@ -291,7 +269,7 @@ mod tests {
 
     #[tokio::test]
     async fn nothing_follows_a_failure() {
-        for failure in [Err("lost"), Ok(Response::PartialSuccess(at(0)))] {
+        for failure in [Err("lost"), Ok(Ok(at(0)))] {
             let (answers, results) = three_requests(true);
             let results = tokio::spawn(results.collect::<Vec<_>>());
             sent(&answers, 3).await;

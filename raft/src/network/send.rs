@@ -12,14 +12,15 @@ use std::time::Duration;
 use futures::Stream;
 use meridian_record::peer::envelope::Body;
 use meridian_record::peer::{self, Lane, append_response, transfer_leader_reply};
+use meridian_storage::mutant;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{
     NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
 };
 use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderError,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkV2};
 use parking_lot::Mutex;
@@ -28,19 +29,17 @@ use tokio::time::Instant;
 use crate::encoding::{self, Malformed};
 use crate::leadership::QuorumLoss;
 use crate::log_retention::LogRetention;
-use crate::log_store::LogStore;
 use crate::network::connection::CallError;
 use crate::network::lanes::{Link, Peers};
-use crate::network::matching::VoterLogs;
 use crate::network::relay::Relays;
 use crate::network::{pipeline, traffic};
 use crate::pressure::DiskPressure;
 use crate::runtime;
 use crate::snapshot::{self, Snapshot, SnapshotData, Snapshots};
-use crate::type_config::{self, Address, TypeConfig, Vote};
+use crate::type_config::{self, Address, RaftLogId, TypeConfig, Vote};
 
 type RpcError = RPCError<TypeConfig>;
-type AppendResult = Result<StreamAppendResult<TypeConfig>, RpcError>;
+type Appended = Result<AppendResult<TypeConfig>, RpcError>;
 
 /// The timeout for sending one chunk of a snapshot.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -57,13 +56,10 @@ pub struct Senders {
     pub peers: Arc<Peers>,
     pub snapshots: Snapshots,
     pub pressure: Arc<DiskPressure>,
-    pub log: LogStore,
     pub retention: Arc<LogRetention>,
-    pub voter_logs: VoterLogs,
     pub relays: Arc<Relays>,
     pub quorum_loss: QuorumLoss,
-    /// The timeout until entries are on the other member's disk.
-    pub append_time: Duration,
+    pub election_timeout: Duration,
 }
 
 /// Sends requests to one member on one lane.
@@ -127,18 +123,8 @@ impl Sender {
         // openraft's own timeout for this request: a shorter one would only lose the answers of distant members.
         let time = option.hard_ttl();
         match self.call(Lane::Heartbeat, body, time).await {
-            Ok(Body::PreVoteResponse(response)) => {
+            Ok(Body::PreVoteResponse(response) | Body::VoteResponse(response)) => {
                 encoding::parse_vote_response(&response).map_err(|e| malformed(&e))
-            }
-            Ok(Body::VoteResponse(response)) => {
-                let last = encoding::parse_log_id(response.last_log_id.as_ref());
-                let response = encoding::parse_vote_response(&response);
-                let response = response.map_err(|e| malformed(&e))?;
-                if response.vote_granted {
-                    let term = response.vote.leader_id().term;
-                    self.shared.voter_logs.granted(self.link.id, term, last);
-                }
-                Ok(response)
             }
             Ok(_) => Err(malformed(&Malformed("response to a vote request"))),
             Err(error) => Err(self.failed(RPCTypes::Vote, time, &error)),
@@ -166,6 +152,31 @@ fn snapshot_header(
     }
 }
 
+/// Decodes the answer to a request with the entries after `previous`, up to `end`.
+fn parse_outcome(
+    outcome: Option<append_response::Outcome>,
+    previous: Option<RaftLogId>,
+    end: Option<RaftLogId>,
+) -> Appended {
+    use append_response::Outcome;
+    let invalid = || malformed(&Malformed("response to entries"));
+    match outcome.ok_or_else(invalid)? {
+        Outcome::Success(_) => Ok(Ok(end)),
+        Outcome::Partial(partial) => Ok(Ok(encoding::parse_raft_log_id(partial.matching.as_ref()))),
+        Outcome::Conflict(conflict) => {
+            let log_id = previous.ok_or_else(invalid)?;
+            Ok(Err(AppendError::Conflict { log_id, hint: encoding::parse_conflict(&conflict) }))
+        }
+        Outcome::HigherVote(vote) => {
+            let vote = encoding::parse_vote(Some(&vote)).map_err(|error| malformed(&error))?;
+            Ok(Err(AppendError::HigherVote(vote)))
+        }
+        Outcome::DiskFull(_) => {
+            Err(RPCError::Unreachable(Unreachable::from_string("the member's disk is full")))
+        }
+    }
+}
+
 fn malformed(error: &Malformed) -> RpcError {
     RPCError::Unreachable(Unreachable::new(error))
 }
@@ -177,7 +188,7 @@ impl RaftNetworkV2<TypeConfig> for Sender {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Appended {
         self.append(request, &option).await
     }
 
@@ -185,7 +196,7 @@ impl RaftNetworkV2<TypeConfig> for Sender {
         &'s mut self,
         requests: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, AppendResult>, RpcError>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Appended>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -196,9 +207,8 @@ impl RaftNetworkV2<TypeConfig> for Sender {
         };
         Box::pin(async move {
             let is_distant = || sender.link.is_distant();
-            let has_later = |sent| sender.shared.log.has_later(sent);
-            let results = pipeline::results(requests, is_distant, has_later, send);
-            let results: BoxStream<'s, AppendResult> = Box::pin(results);
+            let results = pipeline::results(requests, is_distant, send);
+            let results: BoxStream<'s, Appended> = Box::pin(results);
             Ok(results)
         })
     }
@@ -273,14 +283,8 @@ impl RaftNetworkV2<TypeConfig> for Sender {
 }
 
 impl Sender {
-    /// Rejects requests of openraft that would damage the log or the state of the other member.
-    fn check(&self, request: &AppendEntriesRequest<TypeConfig>) -> Result<(), RpcError> {
-        // openraft checks its leadership before it reads the commit position, not after (openraft #2245). If this member has led again
-        // in between, a follower with the old vote would apply an entry that was overwritten.
-        if self.shared.log.term() > request.vote.leader_id().term {
-            let reason = "the request is of an earlier term";
-            return Err(RPCError::Unreachable(Unreachable::from_string(reason)));
-        }
+    /// Rejects requests of openraft that would damage the log of the other member.
+    fn check(request: &AppendEntriesRequest<TypeConfig>) -> Result<(), RpcError> {
         let prev_fits = match (&request.prev_log_id, request.entries.first()) {
             (_, None) => true,
             (None, Some(first)) => first.log_id.index() == 0,
@@ -312,13 +316,17 @@ impl Sender {
         &self,
         request: AppendEntriesRequest<TypeConfig>,
         option: &RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Appended {
         let heartbeat = self.lane == Lane::Heartbeat;
-        let time = if heartbeat { option.hard_ttl() } else { self.shared.append_time };
+        let election_timeout = self.shared.election_timeout;
+        let mut time = if heartbeat { election_timeout / 2 } else { election_timeout * 4 };
+        if heartbeat && mutant::is_on("heartbeats-not-awaited") {
+            time = option.hard_ttl();
+        }
         if heartbeat {
             self.pace_learner(time).await;
         }
-        self.check(&request)?;
+        Self::check(&request)?;
         let last = type_config::to_domain_or_zero(request.prev_log_id.as_ref());
         let has_entries = !heartbeat && !request.entries.is_empty();
         if has_entries && !self.shared.retention.serves(last.index) {
@@ -326,11 +334,8 @@ impl Sender {
             let reason = "the member is so far behind that it gets the snapshot";
             return Err(RPCError::Network(NetworkError::from_string(reason)));
         }
-        let known = &self.shared.voter_logs;
-        let contains = |id| self.shared.log.contains(id);
-        if !heartbeat && let Some(matching) = known.answer(self.link.id, &request, contains) {
-            return Ok(AppendEntriesResponse::PartialSuccess(Some(matching)));
-        }
+        let previous = request.prev_log_id;
+        let end = request.entries.last().map(|entry| entry.log_id).or(previous);
         let started = Instant::now();
         let pressure = &self.shared.pressure;
         let mut message = encoding::append(request, pressure.accepts_urgent_only());
@@ -359,28 +364,7 @@ impl Sender {
             peers.recency().record(self.link.id, response.durable_index);
         }
         self.shared.pressure.record(self.link.id, response.full);
-        Ok(match response.outcome {
-            Some(append_response::Outcome::Success(_)) => AppendEntriesResponse::Success,
-            Some(append_response::Outcome::Partial(partial)) => {
-                AppendEntriesResponse::PartialSuccess(encoding::parse_raft_log_id(
-                    partial.matching.as_ref(),
-                ))
-            }
-            Some(append_response::Outcome::Conflict(_)) => {
-                self.shared.voter_logs.forget(self.link.id);
-                AppendEntriesResponse::Conflict
-            }
-            Some(append_response::Outcome::HigherVote(vote)) => {
-                let vote = encoding::parse_vote(Some(&vote)).map_err(|e| malformed(&e))?;
-                AppendEntriesResponse::HigherVote(vote)
-            }
-            Some(append_response::Outcome::DiskFull(_)) => {
-                return Err(RPCError::Unreachable(Unreachable::from_string(
-                    "the member's disk is full",
-                )));
-            }
-            None => return Err(malformed(&Malformed("response to entries"))),
-        })
+        parse_outcome(response.outcome, previous, end)
     }
 
     async fn send_snapshot(

@@ -17,7 +17,6 @@ use tokio_util::sync::CancellationToken;
 
 use crate::clocks::Clocks;
 use crate::encoding;
-use crate::heartbeat::Heartbeats;
 use crate::leader_lease::LeaderLease;
 use crate::leadership::{LeaderContact, Leadership};
 use crate::log_retention::LogRetention;
@@ -47,7 +46,6 @@ const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 /// The shared state of a member.
 pub struct Core {
     pub(crate) raft: Raft,
-    pub(crate) heartbeats: Arc<Heartbeats>,
     pub(crate) lease: LeaderLease,
     pub(crate) store: Store,
     pub(crate) peers: Arc<Peers>,
@@ -221,7 +219,7 @@ impl Core {
         let deadline = Instant::now() + Duration::from_secs(5);
         if let Err(error) = self.step_down(deadline).await {
             tracing::warn!(%error, "a fenced leader could not transfer leadership");
-            self.heartbeats.enable(false);
+            self.raft.runtime_config().heartbeat(false);
         }
     }
 

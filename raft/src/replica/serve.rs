@@ -17,7 +17,7 @@ use meridian_record::peer::{append_response, transfer_leader_reply};
 use meridian_storage::mutant;
 use openraft::errors::{Fatal, RaftError};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderError, TransferLeaderRequest,
 };
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -140,13 +140,13 @@ async fn append(core: &Core, lane: Lane, mut request: peer::AppendEntries) -> An
         core.raft.append_entries(request).await?
     };
     let outcome = match response {
-        AppendEntriesResponse::Success if no_space => Outcome::DiskFull(peer::Empty {}),
-        AppendEntriesResponse::Success => Outcome::Success(peer::Empty {}),
-        AppendEntriesResponse::PartialSuccess(matching) => {
-            Outcome::Partial(peer::PartialSuccess { matching: encoding::log_id(matching.as_ref()) })
+        Ok(_) if no_space => Outcome::DiskFull(peer::Empty {}),
+        // openraft accepts all entries of a request or none.
+        Ok(_) => Outcome::Success(peer::Empty {}),
+        Err(AppendError::Conflict { hint, .. }) => {
+            Outcome::Conflict(encoding::conflict(hint.as_ref()))
         }
-        AppendEntriesResponse::Conflict => Outcome::Conflict(peer::Empty {}),
-        AppendEntriesResponse::HigherVote(vote) => Outcome::HigherVote(encoding::vote(&vote)),
+        Err(AppendError::HigherVote(vote)) => Outcome::HigherVote(encoding::vote(&vote)),
     };
     let recency = core.peers.recency();
     if !matches!(outcome, Outcome::HigherVote(_)) {
@@ -178,11 +178,11 @@ async fn append(core: &Core, lane: Lane, mut request: peer::AppendEntries) -> An
 async fn heartbeat(
     core: &Core,
     request: AppendEntriesRequest<TypeConfig>,
-) -> Result<AppendEntriesResponse<TypeConfig>, Failed> {
+) -> Result<AppendResult<TypeConfig>, Failed> {
     let leader = request.vote;
     if mutant::is_on("heartbeat-always-agrees") {
         let _ = core.raft.append_entries(request).await;
-        return Ok(AppendEntriesResponse::Success);
+        return Ok(Ok(None));
     }
     let answered = core.raft.append_entries(request);
     let seen = core.raft.with_raft_state(|state| *state.vote_ref());
@@ -198,16 +198,16 @@ async fn heartbeat(
         vote = &mut seen => {
             let vote = vote?;
             if vote == leader {
-                Ok(AppendEntriesResponse::Success)
+                Ok(Ok(None))
             } else {
-                Ok(AppendEntriesResponse::HigherVote(vote))
+                Ok(Err(AppendError::HigherVote(vote)))
             }
         }
     }
 }
 
 async fn vote(core: &Core, request: &peer::VoteRequest, pre: bool) -> Answer {
-    let request = encoding::parse_vote_request(request)?;
+    let request = encoding::parse_vote_request(request, core.log.vote())?;
     let may_vote = core.may_vote_for(type_config::to_domain_or_zero(request.last_log_id.as_ref()));
     if pre || !may_vote {
         // A pre-vote does not change the state of this member. A member that abstains handles every vote request as a
@@ -498,40 +498,10 @@ async fn install(core: &Core, transfer: Transfer) -> Result<peer::Vote, String> 
     if type_config::to_raft(data.applied()) != meta.last_log_id {
         return Err("the snapshot does not match its header".into());
     }
-    if let Some(vote) = commit_without_snapshot(core, vote, data.applied()).await? {
-        return Ok(vote);
-    }
     let snapshot = openraft::Snapshot { meta, snapshot: data };
     let response =
         core.raft.install_full_snapshot(vote, snapshot).await.map_err(|error| error.to_string())?;
     Ok(encoding::vote(&response.vote))
-}
-
-/// Avoids installing a snapshot whose last entry is already in the log. Returns `None` if it must be installed.
-///
-/// If the entry is in the log, this member only needs to know that everything up to it is committed, and a heartbeat is
-/// sufficient for that. openraft would install the snapshot nevertheless and forget the entries after it. It would also
-/// confirm a snapshot that it does not install before the log is flushed; the answer to the heartbeat waits for the disk.
-async fn commit_without_snapshot(
-    core: &Core,
-    vote: Vote,
-    end: LogId,
-) -> Result<Option<peer::Vote>, String> {
-    if !core.log.contains(end) {
-        return Ok(None);
-    }
-    let end = type_config::to_raft(end);
-    let heartbeat =
-        AppendEntriesRequest { vote, prev_log_id: end, entries: vec![], leader_commit: end };
-    let answer = core.raft.append_entries(heartbeat).await;
-    match answer.map_err(|error| error.to_string())? {
-        AppendEntriesResponse::HigherVote(higher) => Ok(Some(encoding::vote(&higher))),
-        // The entry was truncated in the meantime.
-        AppendEntriesResponse::Conflict => Ok(None),
-        AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_) => {
-            Ok(Some(encoding::vote(&vote)))
-        }
-    }
 }
 
 fn snapshot_reply(transfer: u64, result: Result<Option<peer::Vote>, String>) -> Body {

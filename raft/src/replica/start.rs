@@ -25,7 +25,6 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::clocks::Clocks;
-use crate::heartbeat::Heartbeats;
 use crate::leader_lease::LeaderLease;
 use crate::leadership::{LeaderContact, Leadership, QuorumLoss};
 use crate::location::LocationMismatch;
@@ -33,7 +32,6 @@ use crate::log_retention::LogRetention;
 use crate::log_store::LogStore;
 use crate::membership::Changes;
 use crate::network::lanes::Peers;
-use crate::network::matching::VoterLogs;
 use crate::network::relay::Relays;
 use crate::network::send::Senders;
 use crate::network::tls::SharedTls;
@@ -249,12 +247,10 @@ impl Parts {
             peers: self.peers.clone(),
             snapshots: self.snapshots.clone(),
             pressure: self.pressure.clone(),
-            log: self.log.clone(),
             retention: self.retention.clone(),
-            voter_logs: VoterLogs::default(),
             relays: self.relays.clone(),
             quorum_loss: self.quorum_loss.clone(),
-            append_time: settings.election_timeout() * 4,
+            election_timeout: settings.election_timeout(),
         };
         let log = self.log.clone();
         let raft = Raft::new(settings.member_id, config, senders, log, state_machine).await;
@@ -287,7 +283,6 @@ impl Parts {
         let roster = self.peers.roster().clone();
         let member_hosts = MemberHosts::new(roster.clone(), settings.known_urls.clone());
         Core {
-            heartbeats: Arc::new(Heartbeats::new(raft.clone())),
             lease: LeaderLease::new(raft.clone(), roster, election_timeout),
             raft,
             store: self.store,

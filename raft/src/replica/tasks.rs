@@ -97,12 +97,9 @@ impl Core {
         }
     }
 
-    /// Sends heartbeats, and reacts to slow disks and networks, diverging states and changes of the membership.
+    /// Reacts to slow disks and networks, diverging states and changes of the membership.
     fn watch_health(self: &Arc<Self>, settings: &Settings) {
         let election_timeout = settings.election_timeout();
-        let heartbeat_interval = Duration::from_millis(settings.heartbeat_interval_ms);
-        let heartbeats = self.heartbeats.clone();
-        self.spawn(heartbeats.run(self.leadership.clone(), heartbeat_interval));
         self.spawn(Arc::clone(self).watch_leader());
         self.spawn(round_trip::watch(self.peers.clone(), self.clocks.clone(), election_timeout));
         let suitability =
@@ -115,7 +112,6 @@ impl Core {
         let core = Arc::downgrade(self);
         self.spawn(disk_monitor::watch(
             self.raft.clone(),
-            self.heartbeats.clone(),
             self.changes.clone(),
             self.log.flushes(),
             self.leadership.clone(),
