@@ -45,7 +45,7 @@ use tokio::time::Instant;
 use crate::encoding;
 use crate::join::{self, JoinError};
 use crate::location::Location;
-use crate::network::connection::Connection;
+use crate::network::connection::{Connection, RoundTrip};
 use crate::network::dial;
 use crate::network::tls::SharedTls;
 use crate::roster::Identity;
@@ -188,7 +188,13 @@ async fn connect(
         match dial::dial(url, tls, &hello, deadline).await {
             Ok(dialled) => {
                 let pushed = Arc::new(|_, _| ());
-                return Ok(Connection::start(member.id, dialled.frames, dialled.writer, pushed));
+                return Ok(Connection::start(
+                    member.id,
+                    RoundTrip::default(),
+                    dialled.frames,
+                    dialled.writer,
+                    pushed,
+                ));
             }
             Err(error) => last = error.to_string(),
         }

@@ -1,26 +1,29 @@
 //! A connection that this member dialled: sends requests and receives responses in any order.
 //!
-//! Each caller writes its own frame (there is no queue and no second task for sending) and waits for the response with
-//! the same number. Every request has a deadline. An incomplete write closes the connection, because the rest of the
-//! frame is missing. The connection is also closed if nothing is received while requests are open. A connection that is dead
-//! without a reset is replaced before: see [`super::renewal`].
+//! Each caller writes its own frame and waits for the response with the same number. If the socket
+//! cannot take the whole frame at once, a task writes the rest. So a caller may stop waiting at any
+//! time, and the connection stays usable.
+//!
+//! The connection is closed if a caller gives up after a long silence. A connection that is dead
+//! without a reset is usually replaced before: see [`super::renewal`].
 
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures::StreamExt;
+use futures::FutureExt as _;
 use meridian_record::peer::{self, envelope::Body};
 use parking_lot::Mutex;
 use prost::Message;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot::{self, error::TryRecvError};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::codec::FramedRead;
 use tokio_util::sync::CancellationToken;
 
 use crate::network::frame::{self, FrameDecoder};
+use crate::network::progress::{self, Arrival, Arrivals};
 use crate::network::traffic::Meter;
 use crate::runtime::{self, HashMap};
 
@@ -32,10 +35,12 @@ pub type Writer = Box<dyn AsyncWrite + Send + Unpin>;
 /// The maximum number of open requests per connection; further ones are rejected at once.
 const REQUESTS_MAX: usize = 4096;
 
-/// The connection is closed if requests are open and nothing was received for this long.
-pub const SILENCE_MAX: Duration = Duration::from_millis(1500);
-/// The slowest network for which large messages get enough time, in bytes per second.
-const BYTES_PER_SECOND_MIN: u64 = 1024 * 1024;
+/// The longest silence of a working connection, in addition to [`SILENT_ROUND_TRIPS`].
+const SILENCE_MAX: Duration = Duration::from_millis(1500);
+/// Time for TCP to repeat a packet that is lost twice.
+const SILENT_ROUND_TRIPS: u32 = 4;
+/// The longest time for a request on a connection that makes progress.
+pub const TRANSFER_TIME_MAX: Duration = Duration::from_mins(5);
 /// How long a retired connection still receives messages: longer than the other member keeps a write that it cannot append yet.
 const RETIREMENT: Duration = Duration::from_secs(10);
 
@@ -58,18 +63,17 @@ pub enum CallError {
 
 /// A connection to another member, shared by all callers.
 pub struct Connection {
-    writer: tokio::sync::Mutex<Writer>,
+    writer: Arc<tokio::sync::Mutex<Writer>>,
     pending: Mutex<HashMap<u64, oneshot::Sender<Body>>>,
     next: AtomicU64,
     ended: CancellationToken,
-    /// Whether another connection has replaced this one.
-    is_retired: AtomicBool,
-    received: AtomicBool,
-    received_at: Mutex<Instant>,
-    /// The number of received messages.
+    /// Cancelled when the connection has ended, or another one has replaced it.
+    retired: CancellationToken,
+    /// When the other member last confirmed entries or the arrival of a part of a frame.
+    progressed_at: Mutex<Instant>,
+    /// The number of received messages and parts of them.
     messages: AtomicU64,
-    /// The number of sent bytes.
-    bytes_sent: AtomicU64,
+    round_trip: RoundTrip,
     /// Whether a message without a response was sent after the last message that was received.
     is_unconfirmed: AtomicBool,
     silence: Mutex<Silence>,
@@ -78,51 +82,65 @@ pub struct Connection {
     meter: Meter,
 }
 
+/// The round-trip time to a member, for all connections to it. Clones share their state.
+#[derive(Clone, Default)]
+pub struct RoundTrip(Arc<AtomicU64>);
+
+impl RoundTrip {
+    pub fn set(&self, time: Duration) {
+        self.0.store(time.as_micros() as u64, Ordering::Relaxed);
+    }
+
+    /// Zero if it is not known yet.
+    pub fn get(&self) -> Duration {
+        Duration::from_micros(self.0.load(Ordering::Relaxed))
+    }
+}
+
 /// Since when this member has been waiting for a message.
 struct Silence {
     since: Instant,
     /// When the last message arrived.
     heard_at: Instant,
-    /// [`Connection::messages`] and [`Connection::bytes_sent`] at that time.
+    /// [`Connection::messages`] at that time.
     messages: u64,
-    bytes_sent: u64,
 }
 
 impl Connection {
     /// Starts to use a connection after the handshake. `pushed` receives the messages that are not responses.
     pub fn start(
         peer: u64,
+        round_trip: RoundTrip,
         frames: FramedRead<Reader, FrameDecoder>,
         writer: Writer,
         pushed: Arc<dyn Fn(u64, Body) + Send + Sync>,
     ) -> Arc<Self> {
+        let ended = CancellationToken::new();
         let connection = Arc::new(Self {
-            writer: tokio::sync::Mutex::new(writer),
+            writer: Arc::new(tokio::sync::Mutex::new(writer)),
             pending: Mutex::new(HashMap::default()),
             next: AtomicU64::new(1),
-            ended: CancellationToken::new(),
-            is_retired: AtomicBool::new(false),
-            received: AtomicBool::new(true),
-            received_at: Mutex::new(Instant::now()),
+            retired: ended.child_token(),
+            ended,
+            progressed_at: Mutex::new(Instant::now()),
             messages: AtomicU64::new(0),
-            bytes_sent: AtomicU64::new(0),
+            round_trip,
             is_unconfirmed: AtomicBool::new(false),
             silence: Mutex::new(Silence {
                 since: Instant::now(),
                 heard_at: Instant::now(),
                 messages: 0,
-                bytes_sent: 0,
             }),
             is_doubted: AtomicBool::new(false),
             peer,
             meter: Meter::of(peer),
         });
-        runtime::spawn(connection.clone().read_frames(frames, pushed));
+        runtime::spawn(connection.clone().read_frames(Arrivals::new(frames), pushed));
         connection
     }
 
     pub fn is_alive(&self) -> bool {
-        !self.ended.is_cancelled() && !self.is_retired.load(Ordering::Relaxed)
+        !self.retired.is_cancelled()
     }
 
     /// Since when this member has been waiting for any message; `None` if it is not waiting. Must be called regularly: a silence
@@ -133,9 +151,9 @@ impl Connection {
         let messages = self.messages.load(Ordering::Relaxed);
         let mut silence = self.silence.lock();
         if !is_waiting || silence.messages != messages {
-            let (now, bytes_sent) = (Instant::now(), self.bytes_sent.load(Ordering::Relaxed));
+            let now = Instant::now();
             let heard_at = if silence.messages == messages { silence.heard_at } else { now };
-            *silence = Silence { since: now, heard_at, messages, bytes_sent };
+            *silence = Silence { since: now, heard_at, messages };
         }
         is_waiting.then_some(silence.since)
     }
@@ -154,16 +172,15 @@ impl Connection {
         self.is_doubted.store(is_doubted, Ordering::Relaxed);
     }
 
-    /// The longest silence of a working connection. Large messages need time on a slow network.
+    /// The longest silence of a working connection.
     pub fn silence_max(&self) -> Duration {
-        let sent = self.bytes_sent.load(Ordering::Relaxed) - self.silence.lock().bytes_sent;
-        SILENCE_MAX + Duration::from_millis(sent * 1000 / BYTES_PER_SECOND_MIN)
+        SILENCE_MAX + self.round_trip.get() * SILENT_ROUND_TRIPS
     }
 
     /// Called when another connection has replaced this one: all open requests fail. Messages about forwarded writes are still
     /// received for a while.
     pub fn retire(self: &Arc<Self>) {
-        self.is_retired.store(true, Ordering::Relaxed);
+        self.retired.cancel();
         self.pending.lock().clear();
         let connection = self.clone();
         runtime::spawn(async move {
@@ -193,6 +210,24 @@ impl Connection {
         request.response(deadline).await
     }
 
+    /// Sends entries and waits for the response, until the other member has made no progress with
+    /// these or earlier entries for `patience`.
+    pub async fn transfer(&self, body: Body, patience: Duration) -> Result<Body, CallError> {
+        let mut since = Instant::now();
+        let call = self.call(body, since + TRANSFER_TIME_MAX);
+        tokio::pin!(call);
+        loop {
+            if let Ok(result) = timeout_at(since + patience, &mut call).await {
+                return result;
+            }
+            let progressed_at = *self.progressed_at.lock();
+            if progressed_at <= since {
+                return Err(CallError::TimedOut);
+            }
+            since = progressed_at;
+        }
+    }
+
     /// Opens a request that can consist of several messages.
     pub fn open_request(&self) -> Result<OpenRequest<'_>, CallError> {
         let id = self.next.fetch_add(1, Ordering::Relaxed);
@@ -205,16 +240,12 @@ impl Connection {
             if open.len() >= REQUESTS_MAX {
                 return Err(CallError::NotSent("too many open requests".into()));
             }
-            if open.is_empty() && self.received.swap(false, Ordering::Relaxed) {
-                // The silence begins with the first unanswered request; further requests do not restart it.
-                *self.received_at.lock() = Instant::now();
-            }
             open.insert(id, answer);
         }
         Ok(OpenRequest { connection: self, id, response })
     }
 
-    /// Sends a message that has no response. Returns when the operating system has accepted the bytes.
+    /// Sends a message that has no response. Returns when its writing has begun.
     pub async fn send(&self, body: Body, deadline: Instant) -> Result<(), CallError> {
         if !self.is_alive() {
             return Err(CallError::NotSent("the connection ended".into()));
@@ -225,47 +256,48 @@ impl Connection {
     }
 
     async fn write(&self, id: u64, body: Body, deadline: Instant) -> Result<(), CallError> {
-        let bytes = frame::encode(&peer::Envelope { id, body: Some(body) })
+        let mut rest = frame::encode(&peer::Envelope { id, body: Some(body) })
             .map_err(|error| CallError::NotSent(error.to_string()))?;
-        let mut writer = timeout_at(deadline, self.writer.lock())
-            .await
-            .map_err(|_| CallError::NotSent("the connection is blocked".into()))?;
-        if !self.is_alive() {
-            return Err(CallError::NotSent("the connection ended".into()));
-        }
-        // If the caller drops this future from here on, the frame is incomplete.
-        let unfinished = UnfinishedFrame(self);
-        self.bytes_sent.fetch_add(bytes.len() as u64, Ordering::Relaxed);
-        let written = timeout_at(deadline, async {
-            writer.write_all(&bytes).await?;
-            writer.flush().await
-        })
-        .await;
-        match written {
-            Ok(Ok(())) => {
-                unfinished.finish();
-                self.meter.sent(bytes.len());
-                Ok(())
+        let mut writer = tokio::select! {
+            biased;
+            () = self.retired.cancelled() => Err("the connection ended"),
+            writer = timeout_at(deadline, self.writer.clone().lock_owned()) => {
+                writer.map_err(|_| "the connection is blocked")
             }
-            Ok(Err(_)) => Err(CallError::Lost),
-            Err(_) => Err(CallError::TimedOut),
         }
+        .map_err(|reason| CallError::NotSent(reason.into()))?;
+        self.meter.sent(rest.len());
+
+        if let Some(written) = progress::write(&mut *writer, &mut rest).now_or_never() {
+            return written.inspect_err(|_| self.end()).map_err(|_| CallError::Lost);
+        }
+
+        // The task keeps the lock, so there is at most one, and later frames wait for it.
+        let ended = self.ended.clone();
+        runtime::spawn(async move {
+            let writing = progress::write(&mut *writer, &mut rest);
+            if let Some(Err(_)) = ended.run_until_cancelled(writing).await {
+                ended.cancel();
+            }
+        });
+        Ok(())
     }
 
     async fn read_frames(
         self: Arc<Self>,
-        mut frames: FramedRead<Reader, FrameDecoder>,
+        mut arrivals: Arrivals<Reader>,
         pushed: Arc<dyn Fn(u64, Body) + Send + Sync>,
     ) {
         loop {
             let next = tokio::select! {
                 biased;
                 () = self.ended.cancelled() => break,
-                next = frames.next() => next,
+                next = arrivals.next() => next,
             };
             let parsed = match next {
                 None => break,
-                Some(Ok(bytes)) => {
+                Some(Ok(Arrival::Part)) => Ok(peer::Envelope::default()),
+                Some(Ok(Arrival::Frame(bytes))) => {
                     self.meter.received(bytes.len());
                     peer::Envelope::decode(bytes).map_err(io::Error::other)
                 }
@@ -278,9 +310,14 @@ impl Connection {
                     break;
                 }
             };
-            self.received.store(true, Ordering::Relaxed);
+
             self.messages.fetch_add(1, Ordering::Relaxed);
             self.is_unconfirmed.store(false, Ordering::Relaxed);
+            // A member whose disk is stalled still answers other requests.
+            if matches!(envelope.body, None | Some(Body::AppendResponse(_))) {
+                *self.progressed_at.lock() = Instant::now();
+            }
+
             let Some(body) = envelope.body else { continue };
             if envelope.id == 0 {
                 pushed(self.peer, body);
@@ -290,16 +327,6 @@ impl Connection {
             }
         }
         self.end();
-    }
-
-    /// Called when a caller stops waiting. Closes the connection if nothing was received for [`SILENCE_MAX`].
-    fn check_silence(&self) {
-        let mut heard_at = self.received_at.lock();
-        if self.received.swap(false, Ordering::Relaxed) {
-            *heard_at = Instant::now();
-        } else if heard_at.elapsed() > SILENCE_MAX {
-            self.ended.cancel();
-        }
     }
 }
 
@@ -311,7 +338,7 @@ pub struct OpenRequest<'a> {
 }
 
 impl OpenRequest<'_> {
-    /// Sends a message of this request. Returns when the operating system has accepted the bytes.
+    /// Sends a message of this request. Returns when its writing has begun.
     pub async fn send(&self, body: Body, deadline: Instant) -> Result<(), CallError> {
         self.connection.write(self.id, body, deadline).await
     }
@@ -345,23 +372,92 @@ fn accepted(body: Body) -> Result<Body, CallError> {
 
 impl Drop for OpenRequest<'_> {
     fn drop(&mut self) {
-        if self.connection.pending.lock().remove(&self.id).is_some() {
-            self.connection.check_silence();
+        let connection = self.connection;
+        if !connection.pending.lock().contains_key(&self.id) {
+            return;
+        }
+        let silence = connection.silent_since().map(|since| since.elapsed());
+        connection.pending.lock().remove(&self.id);
+        if silence > Some(connection.silence_max()) {
+            connection.end();
         }
     }
 }
 
-/// A frame that is being written; closes the connection if dropped before [`UnfinishedFrame::finish`].
-struct UnfinishedFrame<'a>(&'a Connection);
+#[cfg(test)]
+mod tests {
+    use tokio::io::DuplexStream;
 
-impl UnfinishedFrame<'_> {
-    fn finish(self) {
-        std::mem::forget(self);
+    use super::*;
+
+    const LONG: Duration = Duration::from_mins(1);
+
+    fn frames<R: AsyncRead>(reader: R) -> FramedRead<R, FrameDecoder> {
+        FramedRead::new(reader, FrameDecoder::new(frame::FRAME_BYTES_MAX))
     }
-}
 
-impl Drop for UnfinishedFrame<'_> {
-    fn drop(&mut self) {
-        self.0.end();
+    /// A connection whose socket holds 1,000 bytes, and its other end.
+    fn narrow() -> (Arc<Connection>, DuplexStream) {
+        let (near, far) = tokio::io::duplex(1_000);
+        let (reader, writer) = crate::network::dial::split(near);
+        (
+            Connection::start(1, RoundTrip::default(), frames(reader), writer, Arc::new(|_, _| ())),
+            far,
+        )
+    }
+
+    fn request(bytes: usize) -> Body {
+        Body::Ask(peer::Ask { body: vec![7; bytes].into(), ..peer::Ask::default() })
+    }
+
+    #[tokio::test]
+    async fn a_caller_that_leaves_in_the_middle_of_its_frame_costs_no_connection() {
+        let (connection, far) = narrow();
+        let deadline = Instant::now() + LONG;
+        assert!(connection.call(request(50_000), deadline).now_or_never().is_none());
+
+        let mut arrivals = Arrivals::new(frames(far));
+        assert_eq!(arrivals.next().await.unwrap().unwrap(), Arrival::Part);
+        let receive = async {
+            let mut bodies = vec![];
+            while bodies.len() < 2 {
+                if let Arrival::Frame(bytes) = arrivals.next().await.unwrap().unwrap() {
+                    bodies.extend(peer::Envelope::decode(bytes).unwrap().body);
+                }
+            }
+            bodies
+        };
+        let (sent, bodies) = tokio::join!(connection.send(request(3), deadline), receive);
+        sent.unwrap();
+        assert_eq!(bodies, [request(50_000), request(3)]);
+    }
+
+    #[tokio::test]
+    async fn a_transfer_lasts_as_long_as_it_makes_progress() {
+        let (connection, mut far) = narrow();
+        let patience = Duration::from_millis(20);
+        let transfer = connection.transfer(request(50_000), patience);
+        tokio::pin!(transfer);
+
+        for _ in 0..3 {
+            assert!(futures::poll!(&mut transfer).is_pending());
+            tokio::time::sleep(patience * 2).await;
+            let before = *connection.progressed_at.lock();
+            let mut part = frame::encode(&peer::Envelope::default()).unwrap();
+            progress::write(&mut far, &mut part).await.unwrap();
+            while *connection.progressed_at.lock() == before {
+                tokio::task::yield_now().await;
+            }
+        }
+        assert!(matches!(transfer.await, Err(CallError::TimedOut)));
+    }
+
+    #[tokio::test]
+    async fn callers_do_not_wait_for_a_blocked_connection_that_was_replaced() {
+        let (connection, _far) = narrow();
+        let call = || connection.call(request(50_000), Instant::now() + LONG);
+        let (first, second, ()) = tokio::join!(call(), call(), async { connection.retire() });
+        assert!(matches!(first, Err(CallError::Lost)));
+        assert_eq!(second.unwrap_err().to_string(), "not sent: the connection ended");
     }
 }

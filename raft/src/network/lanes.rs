@@ -20,13 +20,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::stream::{FuturesUnordered, StreamExt as _};
 use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
 use meridian_storage::mutant;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::network::connection::{CallError, Connection};
+use crate::network::connection::{CallError, Connection, RoundTrip};
 use crate::network::dial::{self, DialError, Dialled, OnPush};
 use crate::network::tls::SharedTls;
 use crate::network::traffic;
@@ -41,6 +42,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The timeout for dialling and the handshake.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long one URL of a member is dialled before the next one is dialled beside it.
+const NEXT_URL_DELAY: Duration = Duration::from_millis(500);
 
 /// How long a new process of a member waits while its peer URL is asked for another one.
 const COPY_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -94,7 +98,7 @@ pub struct Link {
     pub id: u64,
     addresses: Mutex<Addresses>,
     lanes: [LaneState; LANES],
-    round_trip_us: AtomicU64,
+    round_trip: RoundTrip,
     /// The number of connections that the member has opened to this one.
     calls: AtomicU64,
     /// Notified after each of them.
@@ -307,7 +311,7 @@ impl Peers {
         retry: &mut Retry,
     ) -> Result<Arc<Connection>, String> {
         retry.calls = link.calls.load(Ordering::Relaxed);
-        match self.dial(link, lane, Instant::now() + DIAL_TIMEOUT).await {
+        match self.dial(link, lane).await {
             Ok(connection) => {
                 self.rejected_by.lock().remove(&link.id);
                 *retry = Retry::default();
@@ -495,22 +499,20 @@ impl Peers {
         urls
     }
 
-    /// Dials the URLs of a member one after the other. Each URL gets a share of the remaining time, so that none uses
-    /// up the time of the others.
-    async fn dial(
-        &self,
-        link: &Link,
-        lane: Lane,
-        deadline: Instant,
-    ) -> Result<Arc<Connection>, DialError> {
-        let hello = self.hello(link.id, lane);
+    /// Dials the URLs of a member in their order. Each has the whole time, because a distant member
+    /// needs three round trips, but a silent one delays the next only briefly.
+    async fn dial(&self, link: &Link, lane: Lane) -> Result<Arc<Connection>, DialError> {
         let urls = self.urls_of(link);
+        let mut untried = urls.iter();
+        let mut attempts = FuturesUnordered::new();
         let mut failure: Option<DialError> = None;
-        for (tried, url) in urls.iter().enumerate() {
-            let share =
-                deadline.saturating_duration_since(Instant::now()) / (urls.len() - tried) as u32;
-            let until = Instant::now() + share;
-            let dialled = self.dial_url(link, url, &hello, until).await;
+        loop {
+            if let Some(url) = untried.next() {
+                attempts.push(async move { (url, self.dial_url(link, url, lane).await) });
+            }
+            let Ok(ended) = timeout(NEXT_URL_DELAY, attempts.next()).await else { continue };
+            let Some((url, dialled)) = ended else { break };
+
             let admitted = dialled.and_then(|dialled| {
                 self.admit(link, lane, &dialled.reply)
                     .map_err(|(refusal, reason)| DialError::WrongPeer { refusal, reason })?;
@@ -519,7 +521,7 @@ impl Peers {
             match admitted {
                 Ok(dialled) => {
                     link.addresses.lock().reached(url);
-                    return Ok(self.connected(link.id, dialled));
+                    return Ok(self.connected(link, dialled));
                 }
                 // The error of a member that answered is more useful than a timeout.
                 Err(error) if failure.is_none() || error.is_answer() => failure = Some(error),
@@ -531,13 +533,8 @@ impl Peers {
 
     /// Dials a URL. If the member connects to this one meanwhile, the network works again: then a second attempt need not wait
     /// until lost packets of the first one are repeated.
-    async fn dial_url(
-        &self,
-        link: &Link,
-        url: &str,
-        hello: &peer::Hello,
-        until: Instant,
-    ) -> Result<Dialled, DialError> {
+    async fn dial_url(&self, link: &Link, url: &str, lane: Lane) -> Result<Dialled, DialError> {
+        let (hello, until) = (&self.hello(link.id, lane), Instant::now() + DIAL_TIMEOUT);
         let first = dial::dial(url, self.tls.as_ref(), hello, until);
         tokio::pin!(first);
         tokio::select! {
@@ -554,9 +551,10 @@ impl Peers {
         }
     }
 
-    fn connected(&self, remote: u64, dialled: Dialled) -> Arc<Connection> {
+    fn connected(&self, link: &Link, dialled: Dialled) -> Arc<Connection> {
         let Dialled { frames, writer, .. } = dialled;
-        let connection = Connection::start(remote, frames, writer, self.pushed.clone());
+        let (remote, round_trip) = (link.id, link.round_trip.clone());
+        let connection = Connection::start(remote, round_trip, frames, writer, self.pushed.clone());
         let local = self.roster.identity().member_id;
         traffic::opened(local, remote);
         let ended = connection.clone();
@@ -674,7 +672,7 @@ impl Link {
             id,
             addresses: Mutex::new(Addresses { listed: urls.to_vec(), former: vec![] }),
             lanes: std::array::from_fn(|_| LaneState::default()),
-            round_trip_us: AtomicU64::new(0),
+            round_trip: RoundTrip::default(),
             calls: AtomicU64::new(0),
             called: Notify::new(),
             process: AtomicU64::new(0),
@@ -696,12 +694,12 @@ impl Link {
 
     /// Sets the measured round-trip time.
     pub fn set_round_trip(&self, time: Duration) {
-        self.round_trip_us.store(time.as_micros() as u64, Ordering::Relaxed);
+        self.round_trip.set(time);
     }
 
     /// The measured round-trip time; zero if it is not known yet.
     pub fn round_trip(&self) -> Duration {
-        Duration::from_micros(self.round_trip_us.load(Ordering::Relaxed))
+        self.round_trip.get()
     }
 
     /// Whether messages are under way for so long that the sender should not wait for each answer.

@@ -14,6 +14,7 @@
 //! entries and snapshots need connections that share nothing, and each task must be able to write its own frames.
 
 pub mod frame;
+pub mod progress;
 pub mod tls;
 pub mod traffic;
 

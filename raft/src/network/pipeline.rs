@@ -22,10 +22,11 @@ use crate::type_config::{Payload, RaftLogId, TypeConfig};
 
 /// The pause between two requests to a distant member, unless the first one is answered before.
 const PAUSE: Duration = Duration::from_millis(5);
-/// The maximum number of unanswered requests.
-const OPEN_MAX: usize = 64;
-/// No further request is sent while the unanswered ones have more than this number of bytes.
-const OPEN_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The maximum number of unanswered requests: those of more than a second.
+const OPEN_MAX: usize = 256;
+/// No further request is sent while the unanswered ones have more than this number of bytes. It
+/// fills a link of 400 Mbit/s with a round trip of 150 ms.
+const OPEN_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 type Request = AppendEntriesRequest<TypeConfig>;
 type Response = AppendResult<TypeConfig>;

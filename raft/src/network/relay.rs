@@ -32,8 +32,11 @@ use crate::status::Peer;
 const CHOICE_TIME: Duration = Duration::from_secs(1);
 /// How long a learner gets the content from the leader after its source has failed.
 const DIRECT_TIME: Duration = Duration::from_secs(10);
-/// The time in which a learner must get the content from its source.
-const FETCH_TIMEOUT: Duration = Duration::from_millis(500);
+/// The time in which a learner must get the content of one request from its source. After a cut,
+/// the source itself needs about a second for its first entries.
+const FETCH_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// How long a request waits for those before it. A source that is further behind is of no use.
+const TURN_TIMEOUT: Duration = Duration::from_secs(15);
 /// The interval for checking whether the source has the entries itself.
 const CHECK_INTERVAL: Duration = Duration::from_millis(1);
 /// Requests with less content are sent as they are: their positions need almost as much.
@@ -43,8 +46,9 @@ const CONTENT_BYTES_MIN: usize = 64;
 #[derive(Default)]
 pub struct Relays {
     choices: Mutex<HashMap<u64, Choice>>,
-    /// Held while content is requested, so that requests reach the log in their order.
-    turn: tokio::sync::Mutex<()>,
+    /// Held while content is requested, so that requests reach the log in their order. It has the
+    /// time of the last failure.
+    turn: tokio::sync::Mutex<Option<Instant>>,
 }
 
 #[derive(Clone, Copy)]
@@ -72,7 +76,7 @@ impl Relays {
         true
     }
 
-    /// A learner refused a request without content, or did not answer it.
+    /// A learner refused a request without content.
     pub fn failed(&self, to: u64) {
         let choice = Choice { source: None, until: Instant::now() + DIRECT_TIME };
         self.choices.lock().insert(to, choice);
@@ -98,15 +102,27 @@ impl Relays {
         source
     }
 
-    /// Gets the content that the leader left out. The error is the reason why this is not possible.
+    /// Gets the content that the leader left out, if any. The error is the reason why this is not possible.
     pub async fn complete(
         &self,
         peers: &Arc<Peers>,
         request: &mut peer::AppendEntries,
     ) -> Result<(), String> {
+        let arrived_at = Instant::now();
+        let turn = timeout_at(arrived_at + TURN_TIMEOUT, self.turn.lock()).await;
+        let mut failed_at = turn.map_err(|_| "the source is too slow")?;
+        if request.content_from == 0 {
+            return Ok(());
+        }
+        // The leader sends everything after a failed request again.
+        if *failed_at >= Some(arrived_at) {
+            return Err("the source has failed".into());
+        }
+        Self::fetch(peers, request).await.inspect_err(|_| *failed_at = Some(Instant::now()))
+    }
+
+    async fn fetch(peers: &Arc<Peers>, request: &mut peer::AppendEntries) -> Result<(), String> {
         let deadline = Instant::now() + FETCH_TIMEOUT;
-        let turn = timeout_at(deadline, self.turn.lock()).await;
-        let _turn = turn.map_err(|_| "the source is too slow")?;
         let link = peers.link_of(request.content_from);
         let link = link.ok_or("the source of the content is not a member")?;
         let position = |entry: &peer::LogEntry| encoding::parse_log_id(entry.log_id.as_ref());

@@ -2,7 +2,8 @@
 //! contain the time, so that clocks are compared ([`crate::clocks`]).
 //!
 //! Every member measures, whether it leads or not: with a round trip far too long for the election timeout no leader
-//! is ever elected, and that is when the warning is needed most.
+//! is ever elected, and that is when the warning is needed most. The leader gets the distance of
+//! learners from its heartbeats, so that it needs no further connections to them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -58,17 +59,17 @@ pub fn recommend(round_trip: Duration, election_timeout: Duration) -> Option<Rec
 
 /// The latest measurements of one member.
 #[derive(Default)]
-struct Samples(VecDeque<Duration>);
+pub(super) struct Samples(VecDeque<Duration>);
 
 impl Samples {
-    fn add(&mut self, sample: Duration) {
+    pub(super) fn add(&mut self, sample: Duration) {
         self.0.push_back(sample);
         if self.0.len() > SAMPLES {
             self.0.pop_front();
         }
     }
 
-    fn shortest(&self) -> Duration {
+    pub(super) fn shortest(&self) -> Duration {
         self.0.iter().min().copied().unwrap_or_default()
     }
 
@@ -102,7 +103,8 @@ pub async fn watch(peers: Arc<Peers>, clocks: Arc<Clocks>, election_timeout: Dur
                 let voters: Vec<u64> = peers.roster().membership().voter_ids().collect();
                 samples.retain(|id, _| voters.contains(id));
                 clocks.retain(&voters);
-                warned = warn_if_distant(&samples, election_timeout, warned);
+                // The distance of a learner has no effect on elections.
+                warned = voters.contains(&own) && warn_if_distant(&samples, election_timeout, warned);
                 let others = voters.into_iter().filter(|id| *id != own);
                 for link in others.filter_map(|id| peers.link_of(id)) {
                     measurements.push(Box::pin(measure(&peers, link)));

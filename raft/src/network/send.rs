@@ -29,9 +29,10 @@ use tokio::time::Instant;
 use crate::encoding::{self, Malformed};
 use crate::leadership::QuorumLoss;
 use crate::log_retention::LogRetention;
-use crate::network::connection::CallError;
+use crate::network::connection::{CallError, Connection, TRANSFER_TIME_MAX};
 use crate::network::lanes::{Link, Peers};
 use crate::network::relay::Relays;
+use crate::network::round_trip::Samples;
 use crate::network::{pipeline, traffic};
 use crate::pressure::DiskPressure;
 use crate::runtime;
@@ -41,8 +42,10 @@ use crate::type_config::{self, Address, RaftLogId, TypeConfig, Vote};
 type RpcError = RPCError<TypeConfig>;
 type Appended = Result<AppendResult<TypeConfig>, RpcError>;
 
-/// The timeout for sending one chunk of a snapshot.
-const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
+/// Longer than a learner waits for its source ([`super::relay`]), so that its refusal is heard.
+const PATIENCE_MIN: Duration = Duration::from_secs(2);
+/// The timeout for the announcement of a snapshot.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The base timeout for installing a snapshot; more is added for its size.
 const INSTALL_TIMEOUT: Duration = Duration::from_mins(1);
 /// The assumed minimum speed of installing a snapshot.
@@ -69,6 +72,8 @@ pub struct Sender {
     lane: Lane,
     /// When the last heartbeat to a learner was sent.
     paced_at: Mutex<Option<Instant>>,
+    /// The durations of the last heartbeats to a learner.
+    round_trips: Mutex<Samples>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Senders {
@@ -90,7 +95,13 @@ impl RaftNetworkFactory<TypeConfig> for Senders {
 impl Senders {
     fn sender(&self, target: u64, node: &Address, lane: Lane) -> Sender {
         let link = self.peers.link(target, &node.peer_urls);
-        Sender { shared: self.clone(), link, lane, paced_at: Mutex::default() }
+        Sender {
+            shared: self.clone(),
+            link,
+            lane,
+            paced_at: Mutex::default(),
+            round_trips: Mutex::default(),
+        }
     }
 }
 
@@ -189,7 +200,8 @@ impl RaftNetworkV2<TypeConfig> for Sender {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Appended {
-        self.append(request, &option).await
+        let connection = self.connect().await?;
+        self.append(&connection, request, &option).await
     }
 
     fn stream_append<'s, S>(
@@ -201,11 +213,13 @@ impl RaftNetworkV2<TypeConfig> for Sender {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         let sender: &'s Self = self;
-        let send = move |request| {
-            let option = option.clone();
-            async move { sender.append(request, &option).await }
-        };
         Box::pin(async move {
+            // Requests that each waited for the connection could overtake one another.
+            let connection = sender.connect().await?;
+            let send = move |request| {
+                let (connection, option) = (connection.clone(), option.clone());
+                async move { sender.append(&connection, request, &option).await }
+            };
             let is_distant = || sender.link.is_distant();
             let results = pipeline::results(requests, is_distant, send);
             let results: BoxStream<'s, Appended> = Box::pin(results);
@@ -298,34 +312,70 @@ impl Sender {
         Ok(())
     }
 
+    fn is_for_learner(&self) -> bool {
+        !self.shared.peers.roster().membership().voter_ids().any(|id| id == self.link.id)
+    }
+
+    /// How long a heartbeat waits for its answer, or entries for any progress. A voter must get its
+    /// next heartbeat before it begins an election.
+    fn patience(&self) -> Duration {
+        let (election_timeout, round_trip) = (self.shared.election_timeout, self.link.round_trip());
+        if self.lane == Lane::Heartbeat && !self.is_for_learner() {
+            (election_timeout / 2).max(round_trip * 2)
+        } else {
+            ((election_timeout + round_trip) * 4).max(PATIENCE_MIN)
+        }
+    }
+
+    async fn connect(&self) -> Result<Arc<Connection>, RpcError> {
+        let deadline = Instant::now() + self.patience();
+        let connection = self.shared.peers.connection(&self.link, self.lane, deadline).await;
+        connection.map_err(|error| self.append_failed(&error))
+    }
+
+    fn append_failed(&self, error: &CallError) -> RpcError {
+        traffic::failed(self.link.id);
+        if self.lane == Lane::Heartbeat {
+            crate::metrics::HEARTBEAT_SEND_FAILURES.inc();
+        }
+        self.failed(RPCTypes::AppendEntries, self.patience(), error)
+    }
+
+    fn record_heartbeat(&self, duration: Duration) {
+        traffic::round_trip(self.link.id, duration.as_secs_f64());
+        if self.is_for_learner() {
+            let mut round_trips = self.round_trips.lock();
+            round_trips.add(duration);
+            self.link.set_round_trip(round_trips.shortest());
+        }
+    }
+
     /// Delays a heartbeat to a learner; openraft skips those that are due meanwhile. It sends one to all members for each round of
     /// linearizable reads, but a learner confirms no reads and begins no elections. It learns of commits on the lane of entries.
-    async fn pace_learner(&self, timeout: Duration) {
-        if self.shared.peers.roster().membership().voter_ids().any(|id| id == self.link.id) {
-            return;
-        }
+    async fn pace_learner(&self) {
         let last = *self.paced_at.lock();
         if let Some(last) = last {
-            // A fifth of the election timeout. The last round trip is a part of it, so a distant learner still answers in time.
-            tokio::time::sleep_until(last + timeout * 2 / 5).await;
+            // The last round trip is a part of the pause.
+            tokio::time::sleep_until(last + self.shared.election_timeout / 5).await;
         }
         *self.paced_at.lock() = Some(Instant::now());
     }
 
     async fn append(
         &self,
+        connection: &Connection,
         request: AppendEntriesRequest<TypeConfig>,
         option: &RPCOption,
     ) -> Appended {
         let heartbeat = self.lane == Lane::Heartbeat;
-        let election_timeout = self.shared.election_timeout;
-        let mut time = if heartbeat { election_timeout / 2 } else { election_timeout * 4 };
+        let mut time = self.patience();
         if heartbeat && mutant::is_on("heartbeats-not-awaited") {
             time = option.hard_ttl();
         }
-        if heartbeat {
-            self.pace_learner(time).await;
+        if heartbeat && self.is_for_learner() {
+            self.pace_learner().await;
         }
+
         Self::check(&request)?;
         let last = type_config::to_domain_or_zero(request.prev_log_id.as_ref());
         let has_entries = !heartbeat && !request.entries.is_empty();
@@ -334,6 +384,7 @@ impl Sender {
             let reason = "the member is so far behind that it gets the snapshot";
             return Err(RPCError::Network(NetworkError::from_string(reason)));
         }
+
         let previous = request.prev_log_id;
         let end = request.entries.last().map(|entry| entry.log_id).or(previous);
         let started = Instant::now();
@@ -346,21 +397,26 @@ impl Sender {
         message.without_quorum = self.shared.quorum_loss.is_known();
         let (peers, relays) = (&self.shared.peers, &self.shared.relays);
         let is_short = !heartbeat && relays.shorten(peers, self.link.id, &mut message);
-        let response = match self.call(self.lane, Body::Append(message), time).await {
+
+        let answer = if heartbeat {
+            connection.call(Body::Append(message), started + time).await
+        } else {
+            connection.transfer(Body::Append(message), time).await
+        };
+        let response = match answer {
             Ok(Body::AppendResponse(response)) => response,
             Ok(_) => return Err(malformed(&Malformed("response to entries"))),
             Err(error) => {
-                if heartbeat {
-                    crate::metrics::HEARTBEAT_SEND_FAILURES.inc();
-                }
-                if is_short {
+                // After a cut, the members of a region need their shared stream most.
+                if is_short && matches!(error, CallError::Refused(_)) {
                     relays.failed(self.link.id);
                 }
-                return Err(self.failed(RPCTypes::AppendEntries, time, &error));
+                return Err(self.append_failed(&error));
             }
         };
+
         if heartbeat {
-            traffic::round_trip(self.link.id, started.elapsed().as_secs_f64());
+            self.record_heartbeat(started.elapsed());
             peers.recency().record(self.link.id, response.durable_index);
         }
         self.shared.pressure.record(self.link.id, response.full);
@@ -373,7 +429,7 @@ impl Sender {
         snapshot: Snapshot,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let failed = |error: CallError| {
-            StreamingError::from(self.failed(RPCTypes::InstallSnapshot, CHUNK_TIMEOUT, &error))
+            StreamingError::from(self.failed(RPCTypes::InstallSnapshot, HEADER_TIMEOUT, &error))
         };
         let unreachable =
             |reason: String| StreamingError::Unreachable(Unreachable::from_string(reason));
@@ -383,15 +439,16 @@ impl Sender {
         let transfer = runtime::random();
         let header = snapshot_header(&vote, &snapshot, bytes, transfer);
         tracing::info!(to = format_args!("{:x}", self.link.id), bytes, "sending a snapshot");
-        let deadline = Instant::now() + CHUNK_TIMEOUT;
+        let deadline = Instant::now() + HEADER_TIMEOUT;
         let connection = self
             .shared
             .peers
             .connection(&self.link, Lane::Snapshot, deadline)
             .await
             .map_err(failed)?;
-        let reply =
-            connection.call(Body::SnapshotHeader(header), deadline).await.map_err(failed)?;
+        // Nothing watches this lane between transfers, so its connection may be dead.
+        let reply = connection.call(Body::SnapshotHeader(header), deadline).await;
+        let reply = reply.inspect_err(|_| connection.end()).map_err(failed)?;
         if let Some(done) = self.snapshot_reply(reply)? {
             return Ok(done);
         }
@@ -407,17 +464,14 @@ impl Sender {
             let last = next >= bytes || data.is_empty();
             let chunk = peer::SnapshotChunk { transfer, offset, data, last };
             let body = Body::SnapshotChunk(chunk);
+            request.send(body, Instant::now() + TRANSFER_TIME_MAX).await.map_err(failed)?;
             if last {
                 let time = INSTALL_TIMEOUT + Duration::from_secs(bytes / INSTALL_BYTES_PER_SECOND);
-                let deadline = Instant::now() + time;
-                request.send(body, deadline).await.map_err(failed)?;
-                let reply = request.response(deadline).await.map_err(failed)?;
+                let reply = request.response(Instant::now() + time).await.map_err(failed)?;
                 return self
                     .snapshot_reply(reply)?
                     .ok_or_else(|| unreachable("the member did not install the snapshot".into()));
             }
-            let deadline = Instant::now() + CHUNK_TIMEOUT;
-            request.send(body, deadline).await.map_err(failed)?;
             if let Some(reply) = request.early_response().map_err(failed)? {
                 return self
                     .snapshot_reply(reply)?

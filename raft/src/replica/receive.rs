@@ -15,8 +15,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures::stream::{FuturesUnordered, Stream, StreamExt};
+use futures::stream::{FuturesUnordered, StreamExt};
 use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
 use parking_lot::Mutex;
 use prost::Message;
@@ -31,6 +30,7 @@ use crate::log_limit::LogLimit;
 use crate::network::connection::{Reader, Writer};
 use crate::network::dial::{self, PROTOCOL};
 use crate::network::frame::{self, FrameDecoder};
+use crate::network::progress::{self, Arrival, Arrivals};
 use crate::network::traffic::Meter;
 use crate::replica::Core;
 use crate::replica::serve::{self, ConnectionState};
@@ -39,8 +39,6 @@ use crate::runtime::{TcpListener, TcpStream};
 
 /// The timeout for the handshake.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout for writing one response.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum number of connections, including those in the handshake.
 const CONNECTIONS_MAX: usize = 1024;
 /// The maximum number of concurrent requests per connection.
@@ -163,17 +161,16 @@ async fn serve_connection(
         handshake(core, reader, writer, certificate, from).await
     };
     let hello_result = tokio::time::timeout(HELLO_TIMEOUT, handshake).await;
-    let Some((hello, mut frames, writer)) = hello_result.map_err(|_| io::ErrorKind::TimedOut)??
-    else {
+    let Some((hello, frames, writer)) = hello_result.map_err(|_| io::ErrorKind::TimedOut)?? else {
         return Ok(());
     };
     core.peers.was_called_by(hello.member_id);
     // Some members only want to know whether they are admitted, and send nothing more. Their other connections must stay open: a
     // forwarded write that is lost with its connection would wait until its deadline.
-    let Some(first) = frames.next().await else {
+    let mut arrivals = Arrivals::new(frames);
+    let Some(first) = arrivals.next().await else {
         return Ok(());
     };
-    let frames = futures::stream::iter([first]).chain(frames);
     let member = hello.member_id;
     let lane = hello.lane();
     let replaced = if lane == Lane::Join {
@@ -190,7 +187,7 @@ async fn serve_connection(
     let result = tokio::select! {
         biased;
         () = given_up => Ok(()),
-        result = serve_requests(core, &hello, frames, writer) => result,
+        result = serve_requests(core, &hello, first?, arrivals, writer) => result,
     };
     replaced.cancel();
     if lane == Lane::Heartbeat {
@@ -303,14 +300,22 @@ fn check_certificate(
 async fn serve_requests(
     core: &Arc<Core>,
     hello: &peer::Hello,
-    mut frames: impl Stream<Item = io::Result<Bytes>> + Unpin,
+    first: Arrival,
+    mut arrivals: Arrivals<Reader>,
     mut writer: Writer,
 ) -> io::Result<()> {
     let meter = Meter::of(hello.member_id);
     let mut connection = ConnectionState::new(hello.member_id, hello.lane());
     let mut working = FuturesUnordered::new();
     let (push, mut pushed) = mpsc::channel::<Body>(PUSHED_MAX);
+    let mut first = Some(first);
     loop {
+        let next = async {
+            match first.take() {
+                Some(first) => Some(Ok(first)),
+                None => arrivals.next().await,
+            }
+        };
         tokio::select! {
             // Responses first. Their number is limited by the requests that were read, so new requests do not starve.
             biased;
@@ -320,9 +325,16 @@ async fn serve_requests(
             Some(body) = pushed.recv() => {
                 answer(&mut writer, &meter, 0, body).await?;
             }
-            next = frames.next(), if working.len() < REQUESTS_MAX => {
-                let Some(bytes) = next else { return Ok(()) };
-                let bytes = bytes?;
+            next = next, if working.len() < REQUESTS_MAX => {
+                let Some(arrival) = next else { return Ok(()) };
+                let Arrival::Frame(bytes) = arrival? else {
+                    // The sender must not take a slow connection for a dead one. The join lane has
+                    // short requests, and its callers expect exactly one frame.
+                    if hello.lane() != Lane::Join {
+                        send(&mut writer, &meter, &peer::Envelope::default()).await?;
+                    }
+                    continue;
+                };
                 meter.received(bytes.len());
                 let envelope = peer::Envelope::decode(bytes).map_err(io::Error::other)?;
                 let is_removed = hello.lane() == Lane::Requests && core.has_removed(hello.member_id);
@@ -362,16 +374,13 @@ async fn serve_requests(
 }
 
 async fn answer(writer: &mut Writer, meter: &Meter, id: u64, body: Body) -> io::Result<()> {
-    let bytes = frame::encode(&peer::Envelope { id, body: Some(body) })?;
-    let written = async {
-        writer.write_all(&bytes).await?;
-        writer.flush().await
-    };
-    tokio::time::timeout(RESPONSE_TIMEOUT, written)
-        .await
-        .map_err(|_| io::ErrorKind::TimedOut)??;
+    send(writer, meter, &peer::Envelope { id, body: Some(body) }).await
+}
+
+async fn send(writer: &mut Writer, meter: &Meter, envelope: &peer::Envelope) -> io::Result<()> {
+    let mut bytes = frame::encode(envelope)?;
     meter.sent(bytes.len());
-    Ok(())
+    progress::write(writer, &mut bytes).await
 }
 
 /// Creates a response that rejects a request.

@@ -32,7 +32,7 @@ use crate::replica::forwarded::{append_forwarded, refuse_all};
 use crate::replica::receive::refusal;
 use crate::snapshot::Incoming;
 use crate::staleness::CurrentAt;
-use crate::type_config::{self, SnapshotMeta, StoredMembership, TypeConfig, Vote};
+use crate::type_config::{self, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::unavailable::Unavailable;
 
 /// The maximum time for a request of another member.
@@ -110,7 +110,8 @@ fn deadline(timeout_ms: u64) -> Instant {
 
 async fn append(core: &Core, lane: Lane, mut request: peer::AppendEntries) -> Answer {
     use append_response::Outcome;
-    if request.content_from != 0 {
+    // A complete request, too, must not overtake those that wait for their content.
+    if lane == Lane::Entries {
         let completed = core.relays.complete(&core.peers, &mut request).await;
         completed.map_err(|reason| Failed(RefusalCode::Fault, reason))?;
     }
