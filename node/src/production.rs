@@ -19,6 +19,7 @@ use meridian_proto::api::v1::MissingForProduction;
 
 use crate::authn::unix_ms;
 use crate::background::growth;
+use crate::directory::exchange;
 use crate::keyring::Locked;
 use crate::pipeline::Pipeline;
 use crate::settings::check::parse_address;
@@ -98,6 +99,11 @@ pub const CHECKS: &[Check] = &[
     },
     Check { name: "voters", find: voters, next_step: "start further members with --join" },
     Check {
+        name: "missing-writes",
+        find: missing_writes,
+        next_step: "repeat the writes that are still needed, and delete that folder; docs/recovery.md says how to read it",
+    },
+    Check {
         name: "peer-url",
         find: peer_url,
         next_step: "run `meridian member update` before you remove --initial-cluster from the settings",
@@ -129,6 +135,11 @@ pub fn missing(pipeline: &Pipeline) -> Vec<MissingForProduction> {
         })
     });
     failed.collect()
+}
+
+fn missing_writes(pipeline: &Pipeline) -> Option<String> {
+    let (folder, description) = exchange::find_missing_writes(&pipeline.settings.data_dir())?;
+    Some(format!("{description}; the old data is in {}", folder.display()))
 }
 
 fn is_closed(pipeline: &Pipeline) -> bool {

@@ -18,11 +18,12 @@
 //!   a cluster among them lists this member as added                          take that entry
 //!   the state is `existing`, or one of them belongs to another cluster       end with an error
 //!   one of them has begun the cluster of the list                            take part in it
-//!   one of them does not answer                                              wait
-//!   all are empty                                                            found the cluster of the list
+//!   a majority of them is empty                                              found the cluster of the list
+//!   otherwise                                                                wait
 //! ```
 //!
-//! Deliberately absent: a majority or a timeout. The peer that does not answer may be the only one with data.
+//! The peer that does not answer may be the only one with data, but scripts for etcd rely on a
+//! majority. If that peer returns, the new cluster stops: see [`crate::seniority`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -45,8 +46,8 @@ pub type Answers = BTreeMap<String, PeerAnswer>;
 pub enum Way {
     /// `--join`: the leader admits it.
     Asking,
-    /// `--initial-cluster-state new`, with the ids that follow from the list.
-    Initial { cluster_id: u64, id: u64 },
+    /// `--initial-cluster-state new`, with the ids that follow from the list, and its length.
+    Initial { cluster_id: u64, id: u64, members: usize },
     /// `--initial-cluster-state existing`: an operator has added it.
     Added,
 }
@@ -86,6 +87,8 @@ pub enum Obstacle {
         "no listed peer has a cluster, and a new one is founded only when all answer: {0}. Start these members, or correct their list"
     )]
     Silent(String),
+    #[error("a new cluster needs a majority of --initial-cluster: {0}. Start these members")]
+    NoMajority(String),
     #[error(
         "TLS with {url} fails: {reason}. Both members need a --peer-cert-file for their own host from an authority in the \
          --peer-trusted-ca-file of the other"
@@ -138,12 +141,20 @@ fn empty_peers<'a>(own: &EmptyMember, answers: &'a Answers) -> Vec<&'a EmptyMemb
 pub fn decide(own: &EmptyMember, way: Way, answers: &Answers) -> Step {
     match way {
         Way::Asking => decide_asking(own, answers),
-        Way::Initial { cluster_id, id } => decide_initial(own, cluster_id, id, answers),
+        Way::Initial { cluster_id, id, members } => {
+            decide_initial(own, cluster_id, id, members, answers)
+        }
         Way::Added => find_entry(&own.peer_urls, answers).map_or_else(Step::Fail, Step::Added),
     }
 }
 
-fn decide_initial(own: &EmptyMember, own_cluster: u64, id: u64, answers: &Answers) -> Step {
+fn decide_initial(
+    own: &EmptyMember,
+    own_cluster: u64,
+    id: u64,
+    members: usize,
+    answers: &Answers,
+) -> Step {
     let (mut has_begun, mut other) = (false, None);
     for (url, answer) in answers {
         match answer {
@@ -167,7 +178,16 @@ fn decide_initial(own: &EmptyMember, own_cluster: u64, id: u64, answers: &Answer
     if has_begun {
         return Step::Follow;
     }
-    check_all_empty(own, answers).map_or_else(Step::Wait, |()| Step::Found)
+
+    let is_listed =
+        |peer: &&EmptyMember| peer.peer_urls.iter().any(|url| own.listed_urls.contains(url));
+    let empty = 1 + empty_peers(own, answers).into_iter().filter(is_listed).count();
+    match check_all_empty(own, answers) {
+        Ok(()) => Step::Found,
+        Err(_) if 2 * empty > members => Step::Found,
+        Err(Obstacle::Silent(silent)) => Step::Wait(Obstacle::NoMajority(silent)),
+        Err(obstacle) => Step::Wait(obstacle),
+    }
 }
 
 /// Finds the cluster that lists the member with the URLs `own`.
@@ -381,16 +401,20 @@ mod tests {
     }
 
     #[test]
-    fn initial_members_found_their_cluster_only_when_all_answer() {
+    fn initial_members_found_their_cluster_when_a_majority_answers() {
         let own = empty(3, &[1, 2, 3]);
         let step = |first, second| {
             let answers = Answers::from([(url(1), first), (url(2), second)]);
-            decide(&own, Way::Initial { cluster_id: 7, id: 3 }, &answers)
+            decide(&own, Way::Initial { cluster_id: 7, id: 3, members: 3 }, &answers)
         };
         let waiting = |number| PeerAnswer::Empty(empty(number, &[]));
         let silent = || PeerAnswer::Silent(DialError::NotListening(url(2)));
         assert_eq!(step(waiting(1), waiting(2)), Step::Found);
-        assert!(matches!(step(waiting(1), silent()), Step::Wait(Obstacle::Silent(_))));
+        assert_eq!(step(waiting(1), silent()), Step::Found);
+        assert!(matches!(step(silent(), silent()), Step::Wait(Obstacle::NoMajority(_))));
+        let half = Answers::from([(url(1), waiting(1)), (url(2), silent())]);
+        let of_four = Way::Initial { cluster_id: 7, id: 3, members: 4 };
+        assert!(matches!(decide(&own, of_four, &half), Step::Wait(_)));
         assert_eq!(step(member(7, 1, None), silent()), Step::Follow);
         let other = step(member(7, 1, None), member(8, 2, None));
         assert!(matches!(other, Step::Fail(JoinError::Unexpected { cluster_id: 8, .. })));
@@ -447,7 +471,7 @@ mod tests {
             let answer = PeerAnswer::WithoutList { cluster_id, reason: "starting".into() };
             decide(
                 &empty(3, &[1]),
-                Way::Initial { cluster_id: 7, id: 3 },
+                Way::Initial { cluster_id: 7, id: 3, members: 3 },
                 &[(url(1), answer)].into(),
             )
         };

@@ -11,6 +11,7 @@
 //!   log_retention, log_hold                                   when entries of the log are purged
 //!   network                                                   adapters: openraft over sockets
 //! join, founding, waiting   a process that is not a member yet: its questions, its decision, its answers
+//! seniority, replacement    which of two clusters on the same hosts stops
 //! offline          the log of a stopped member, for recovery after the loss of a majority
 //! ```
 //!
@@ -39,6 +40,7 @@ pub mod network;
 pub mod recency;
 pub mod replacement;
 pub mod roster;
+pub mod seniority;
 
 mod leader_lease;
 pub mod leadership;
@@ -72,7 +74,7 @@ pub mod waiting;
 pub use location::Location;
 pub use membership::{MemberProgress, MembershipError, NewMember, VoteChange, VoteChangeError};
 pub use replica::{Delegate, MemberStorage, PeerSockets, Replica, StartError};
-pub use settings::{MemberAddress, Settings, Start};
+pub use settings::{MemberAddress, Provenance, Settings, Start};
 pub use staleness::CurrentAt;
 pub use status::{Expelled, MemberState, Peer, Status};
 pub use unavailable::{Delay, Unavailable};

@@ -29,7 +29,7 @@ pub fn announce(store: &Store, own: u64, old: u64) -> Option<Replacement> {
     }
     let epoch = cluster.epoch().number;
     let proof = cluster.replacement_proof(old, own, epoch)?;
-    Some(Replacement { epoch, proof: proof.to_vec().into() })
+    Some(Replacement { epoch, proof: proof.to_vec().into(), last_index: 0 })
 }
 
 /// Whether the cluster `new` has replaced the cluster `own` of this member.

@@ -122,6 +122,19 @@ impl Roster {
             .collect()
     }
 
+    /// Whether the membership has a member with this peer URL.
+    pub fn is_listed_at(&self, id: u64, url: &str) -> bool {
+        let membership = self.membership();
+        let address = membership.membership().get_node(&id);
+        address.is_some_and(|address| address.peer_urls.iter().any(|listed| listed == url))
+    }
+
+    /// The random number of the data directory that a member has published; zero if there is none.
+    pub fn instance_of(&self, id: u64) -> u64 {
+        let members = self.store.cluster().members();
+        members.iter().find(|record| record.id == id).map_or(0, |record| record.instance)
+    }
+
     /// Whether a member has published its record, as far as this member has applied the log.
     pub fn is_published(&self, id: u64) -> bool {
         let members = self.store.cluster().members();

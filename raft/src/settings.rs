@@ -23,6 +23,7 @@ pub struct Settings {
     pub known_urls: Vec<String>,
     /// How this member starts if its log is empty.
     pub start: Start,
+    pub provenance: Provenance,
     /// Whether this member lost entries that it had acknowledged. It recovers them from the leader before it votes
     /// again: see [`crate::recovery`].
     pub recovering: bool,
@@ -62,6 +63,17 @@ pub enum Start {
     Join,
     /// It starts from a snapshot that was restored into its empty data directory.
     Restore,
+}
+
+/// How the data directory of a member came about.
+#[derive(Clone, Debug, Default)]
+pub struct Provenance {
+    /// When it got its identity; zero if an earlier version gave it one.
+    pub created_unix_ms: u64,
+    /// The peer URLs of the initial members, if this member founded an empty cluster with them.
+    pub founded_on: Vec<String>,
+    /// The cluster from which it was restored, and the index of the last restored entry.
+    pub restored_from: Option<(u64, u64)>,
 }
 
 /// The id and addresses of a member, such as an initial member of a new cluster.
@@ -104,6 +116,7 @@ impl Settings {
             location: Location::default(),
             known_urls: vec![],
             start,
+            provenance: Provenance::default(),
             recovering: false,
             heartbeat_interval_ms: 50,
             election_timeout_ms: 500,

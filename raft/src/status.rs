@@ -89,7 +89,11 @@ pub enum Expelled {
         cluster: u64,
         /// The epoch of the new cluster.
         epoch: u64,
+        /// The last entry of this cluster that the new one has, if that is known.
+        last_index: Option<u64>,
     },
+    /// Its cluster was founded on the hosts of an earlier one: see [`crate::seniority`].
+    SecondCluster { earlier: u64 },
 }
 
 /// The parts of [`Status`] that rarely change, for [`crate::replica::Replica::watch_state`].

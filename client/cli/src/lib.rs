@@ -28,6 +28,7 @@ mod link;
 mod near;
 mod nearest_name;
 mod older_members;
+mod one_cluster;
 pub mod out;
 mod overview;
 pub mod password;

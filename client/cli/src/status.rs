@@ -14,10 +14,11 @@ use serde_json::{Value, json};
 use super::failure::{Failure, NO_LOGIN};
 use super::global_options::GlobalOptions;
 use super::init::outdated_files;
+use super::one_cluster;
 use super::out::{Out, member_id, size};
 use super::readiness::Readiness;
 
-/// Shows the status of each endpoint. Fails if one of them does not respond.
+/// Shows the status of each endpoint. Fails if one of them does not respond, or if they are not one cluster.
 #[derive(Debug, Args)]
 pub(super) struct Status {
     /// Show all members of the cluster, not only the endpoints
@@ -45,6 +46,7 @@ impl Status {
         out: &mut Out,
     ) -> Result<ExitCode, Failure> {
         let client = &global.client()?;
+        let mut given = client.endpoints();
         let (mut unlisted, mut files) = (None, None);
         let client = match self.cluster.then(|| client.members()) {
             None => client.clone(),
@@ -85,6 +87,13 @@ impl Status {
         }))
         .await;
         show(out, &answers, files.as_ref())?;
+
+        given.retain(|endpoint| answers.iter().all(|answer| answer.endpoint != *endpoint));
+        let known = answers.iter().filter_map(|answer| {
+            Some((answer.endpoint.clone(), answer.status.as_ref().ok()?.0.clone()))
+        });
+        one_cluster::check(&client, known.collect(), given).await?;
+
         let mut found = answers.iter().filter_map(|answer| answer.status.as_ref().ok()).peekable();
         let some_answer = found.peek().is_some();
         let has_leader = found.any(|(status, _)| status.leader_id != 0);

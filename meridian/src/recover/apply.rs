@@ -54,7 +54,9 @@ pub(super) fn run(args: &Apply, out: &mut Out) -> Result<(), Failure> {
         .collect::<Result<Vec<ClusterCopy>, Failure>>()
         .map_err(|error| error.add_hint("to go on without this copy, do not name it"))?;
     // Fails if the copies belong to different clusters.
-    plan::most_recent(&copies.iter().collect::<Vec<_>>())?;
+    let all: Vec<&ClusterCopy> = copies.iter().collect();
+    plan::most_recent(&all)?;
+    plan::warn_of_living_majority(&all);
     let mut has_archive = args.copies.locations.from.is_some();
     if let Some((location, archive)) = own_archive {
         has_archive = compare_with_archive(&copies, &location, archive)?;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use meridian_cli::failure::Failure;
 use meridian_cli::out::{Out, member_id};
@@ -10,6 +11,7 @@ use meridian_cli::recover::{Copies, SilentEndpoint, time};
 use meridian_cli::snapshot::spinner;
 use meridian_domain::shell;
 use meridian_raft::offline;
+use meridian_runtime::clock::unix_ms;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
@@ -101,6 +103,31 @@ pub(super) fn may_lose_writes(copies: &[&ClusterCopy], most_recent: &ClusterCopy
     !offline::is_majority(&most_recent.membership, &members).unwrap_or(false)
 }
 
+/// Warns if the archive suggests that the old majority is only cut off: it went on writing after
+/// the members with these copies had lost contact. An idle cluster archives nothing, so no age of
+/// that write proves that it has ended.
+pub(super) fn warn_of_living_majority(copies: &[&ClusterCopy]) {
+    /// Without the data of a member to compare with, only a write of this age is a sign.
+    const RECENT: Duration = Duration::from_mins(5);
+
+    let Some(archive) = copies.iter().find(|copy| copy.is_archive()) else { return };
+    let age = Duration::from_millis(unix_ms().saturating_sub(archive.last_write_ms));
+    let mut members = copies.iter().filter(|copy| copy.member.is_some()).peekable();
+    let is_sign = if members.peek().is_some() {
+        members.all(|copy| copy.lacks(archive.last))
+    } else {
+        age < RECENT
+    };
+    if is_sign {
+        eprintln!(
+            "warning: the old majority may still be running: {} s ago, it archived a write that this \
+             host lacks. If it is only cut off, repair the connection or stop it first. Otherwise it \
+             goes on acknowledging writes that the new cluster never gets.",
+            age.as_secs()
+        );
+    }
+}
+
 pub(super) fn run(
     copies: &Copies,
     silent: &[SilentEndpoint],
@@ -115,6 +142,7 @@ pub(super) fn run(
         let errors: Vec<&str> = errors.map(Failure::message).collect();
         return Err(Failure::general(errors.join("; ")).hint("name a copy that can be read"));
     };
+    warn_of_living_majority(&usable);
     let may_lose = may_lose_writes(&usable, best);
     let json = {
         let silent = silent.iter();

@@ -316,6 +316,25 @@ fn a_grown_cluster_renews_all_hosts_and_replaces_the_disk_of_its_first() {
 }
 
 #[test]
+fn finishing_founds_a_cluster_whose_files_were_copied() {
+    let site = Site::new();
+    site.run(
+        r#"meridian init --member m1.example,m2.example --backups /mnt/backups
+        for host in m1 m2; do
+            mkdir -p $host/etc; cp -r meridian-setup/$host $host/etc/meridian
+            sed -i "s|/etc/meridian|$SITE/$host&|; s|/var/lib/meridian|$SITE/$host&|" $host/etc/meridian/node.toml
+            on $host start
+        done
+        until grep 'no permission to found' m1/log; do sleep 0.2; done"#,
+    );
+    // Other clients learn what the member waits for, and found nothing.
+    let read = ". meridian-setup/env; meridian kv get k --endpoints https://m1.example:2379";
+    site.expect_error(read, 4, "run `meridian init finish`");
+    site.run("test ! -e m1/var/lib/meridian/identity; meridian init finish");
+    site.run_as_root(&format!("printf s3cret | meridian secret put shop/db; {SECRET_IS_READ}"));
+}
+
+#[test]
 fn a_setup_that_failed_is_continued() {
     let site = Site::new();
     let rules = blocks("Answers in a file", "toml").remove(1).replace("\"root\"", "\"rot\"");

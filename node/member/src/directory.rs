@@ -7,6 +7,7 @@
 //!     origin         the cluster that the data was restored from    (archive)
 //!     joining        the member has not caught up yet               (joining.rs)
 //!     replaced       another cluster has replaced that of this member  (run/replaced.rs)
+//!     second-cluster its cluster was founded on the hosts of an earlier one  (run/second_cluster.rs)
 //!     found-cluster  the permission to found a cluster, until it is used  (run/join.rs)
 //!     begun          the log exists; if it is missing, it was lost  (run/recovery)
 //!     purge          what is left of erased data is being removed  (service/subject/purge.rs)
@@ -176,6 +177,12 @@ pub struct Identity {
     pub token: String,
     /// The peer URLs of all members at the first start.
     pub peer_urls: Vec<String>,
+    /// When the directory got this identity; zero if an earlier version wrote it.
+    #[serde(default)]
+    pub created_unix_ms: u64,
+    /// Whether the member founded an empty cluster, instead of joining or restoring one.
+    #[serde(default)]
+    pub is_founder: bool,
 }
 
 impl Identity {
@@ -189,6 +196,8 @@ impl Identity {
             name: name.to_owned(),
             token: token.to_owned(),
             peer_urls,
+            created_unix_ms: 0,
+            is_founder: false,
         }
     }
 

@@ -85,6 +85,12 @@ pub enum EtcdError {
     /// The same for streams, which etcd's clients resume only after `Unavailable`.
     #[error("meridian: this member is joining the cluster and has not caught up")]
     NotCaughtUp,
+    /// Like [`Self::Joining`], before a running cluster has admitted this member.
+    #[error("etcdserver: rpc not supported for learner")]
+    NotAdmitted { reason: String },
+    /// This member has no data, and has found no cluster whose members a client could use instead.
+    #[error("meridian: this member waits to join a cluster: {reason}")]
+    NoCluster { reason: String },
     /// This member cannot read its data until somebody opens its keyring. It has not started to serve requests.
     #[error("meridian: this member waits for the key of its data; nothing was written")]
     Sealed,
@@ -289,6 +295,7 @@ impl EtcdError {
             | Self::TooManyRequests { .. } => Code::ResourceExhausted,
             Self::NotSupportedForLearner
             | Self::Joining
+            | Self::NotAdmitted { .. }
             | Self::PeerUrlsExist
             | Self::MemberIdExists
             | Self::TooManyLearners
@@ -306,6 +313,7 @@ impl EtcdError {
             | Self::LeaderChanged
             | Self::UnhealthyCluster
             | Self::NotCaughtUp
+            | Self::NoCluster { .. }
             | Self::Sealed
             | Self::TooStale { .. }
             | Self::OldEpoch { .. } => Code::Unavailable,
@@ -328,13 +336,13 @@ impl EtcdError {
         match self {
             Self::InvalidClientApiVersion => "INVALID_CLIENT_API_VERSION",
             Self::NotSupportedForLearner => "NOT_SUPPORTED_FOR_LEARNER",
-            Self::Joining | Self::NotCaughtUp => "MEMBER_JOINING",
+            Self::Joining | Self::NotCaughtUp | Self::NotAdmitted { .. } => "MEMBER_JOINING",
             Self::Sealed => "MEMBER_SEALED",
             Self::OldEpoch { .. } => "OLD_EPOCH",
             Self::TooStale { .. } => "TOO_STALE",
             Self::InvalidStaleness => "INVALID_STALENESS",
             Self::InvalidTimeout => "INVALID_TIMEOUT",
-            Self::NoLeader => "NO_LEADER",
+            Self::NoLeader | Self::NoCluster { .. } => "NO_LEADER",
             Self::DeadlineExceeded => "DEADLINE_EXCEEDED",
             Self::Canceled => "CANCELED",
             Self::MessageTooLarge { .. } | Self::CompressedMessageTooLarge { .. } => {
@@ -392,6 +400,7 @@ impl EtcdError {
                 "this member is joining the cluster and has not caught up; use another endpoint. Its log says what it waits for"
                     .into()
             }
+            Self::NotAdmitted { reason } => format!("this member waits to join a cluster: {reason}"),
             Self::Sealed => "open it with `meridian keys unseal`, or use another endpoint".into(),
             Self::OldEpoch { .. } => "stop this member, or remove it from the endpoints".into(),
             Self::TooStale { .. } => "use another member, or allow older data".into(),

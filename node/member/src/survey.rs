@@ -12,6 +12,8 @@ use tokio::time::Instant;
 pub struct Survey {
     pub administrators: Prepared<Administrators>,
     pub tenants: Prepared<Tenants>,
+    /// The cluster whose recovery has ended the archive of this one, as the leader last reported.
+    pub archive_successor: Mutex<Option<String>>,
 }
 
 /// The administrators of the cluster.

@@ -90,6 +90,7 @@ pub(super) async fn run(backups: &Backups) {
                 *backups.times.lock() = meridian_archive::log::CommitTimes::default();
             }
             *backups.reported_state.lock() = ReportedState::default();
+            *backups.pipeline.survey.archive_successor.lock() = None;
             active_since = None;
             metrics::disable();
             continue;
@@ -129,6 +130,8 @@ impl Backups {
         let progress = answer.progress.or_else(|| state.progress.take());
         // Another location has another archive.
         state.progress = progress.filter(|progress| *progress.location == *setting.location);
+        let successor = state.progress.as_ref().map(|progress| progress.successor.clone());
+        *self.pipeline.survey.archive_successor.lock() = successor.filter(|it| !it.is_empty());
         let archived = state.progress.as_ref().map_or(0, |p| p.archived_index);
         times.forget(archived);
         // Not by the times of the leader: its clock may have been set meanwhile.

@@ -13,7 +13,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use meridian_archive::log::{LogWriter, Tail, Writer};
-use meridian_archive::{Archive, Lineage};
+use meridian_archive::{Archive, ArchiveError, Lineage};
 use meridian_domain::backup::{BackupState, KnownArchive, Remember, Request};
 use meridian_domain::intent::Intent;
 use meridian_domain::level::OPERATING_RECORDS;
@@ -53,6 +53,9 @@ pub(super) async fn run(backups: &Backups) {
             if error.is_replaced() {
                 // This member has not applied the other appointment yet.
                 continue;
+            }
+            if let BackupError::Archive(ArchiveError::Ended { successor, .. }) = &error {
+                backups.own.lock().get_or_insert_default().successor.clone_from(successor);
             }
             let problem = error.to_string();
             if backups.set_log_problem(&problem) {
@@ -298,6 +301,9 @@ impl Backups {
         let is_new = own.log_problem != problem;
         if is_new {
             problem.clone_into(&mut own.log_problem);
+        }
+        if problem.is_empty() {
+            own.successor.clear();
         }
         is_new
     }

@@ -16,12 +16,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use meridian_archive::Origin;
 use meridian_raft::identity;
 use meridian_raft::join::{self, AddedMember};
 use meridian_raft::network::tls::SharedTls;
 use meridian_raft::roster;
-use meridian_raft::settings::{MemberAddress, Start};
+use meridian_raft::settings::{MemberAddress, Provenance, Start};
 
+use crate::authn::unix_ms;
 use crate::directory::{Directory, DirectoryError, Identity, Ids};
 use crate::pipeline::{Phase, joining};
 use crate::run::Failure;
@@ -33,6 +35,7 @@ pub struct StartIdentity {
     pub ids: Ids,
     /// Whether it founds a cluster or joins one.
     pub start: Start,
+    pub provenance: Provenance,
     /// The last known peer URLs of the other members.
     pub other_peer_urls: BTreeSet<String>,
 }
@@ -47,6 +50,12 @@ pub fn read(settings: &Settings, directory: &Directory) -> Result<StartIdentity,
     let known = directory.identity()?.ok_or_else(damaged)?;
     let ids = known.ids().ok_or_else(damaged)?;
     check_owner(settings, directory, &known, &members)?;
+    let provenance = Provenance {
+        created_unix_ms: known.created_unix_ms,
+        founded_on: if known.is_founder { known.peer_urls.clone() } else { vec![] },
+        restored_from: Origin::read(directory.path()).map(|it| (it.cluster, it.last.index)),
+    };
+
     // If the cluster does not exist yet, this member may only create the one to which it belongs. The settings may name other
     // initial members than before, or none.
     let initial_members = initial_members(&members, &known.token);
@@ -62,7 +71,7 @@ pub fn read(settings: &Settings, directory: &Directory) -> Result<StartIdentity,
         Start::Join
     };
     let known = known.peer_urls.into_iter().chain(check::listed_peer_urls(settings)?);
-    Ok(StartIdentity { ids, start, other_peer_urls: without_own(settings, known) })
+    Ok(StartIdentity { ids, start, provenance, other_peer_urls: without_own(settings, known) })
 }
 
 /// The ids of this member in the cluster of `--initial-cluster`, and all its members.
@@ -99,6 +108,7 @@ pub(super) fn begin(
     directory: &Directory,
     ids: Ids,
     peer_urls: Vec<String>,
+    is_founder: bool,
 ) -> Result<(), DirectoryError> {
     // The mark comes before the identity, because a directory without an identity counts as new.
     joining::mark(directory.path()).map_err(|error| DirectoryError::Io {
@@ -106,7 +116,7 @@ pub(super) fn begin(
         path: directory.path().to_owned(),
         source: error,
     })?;
-    write(settings, directory, ids, peer_urls)
+    directory.write_identity(&Identity { is_founder, ..new_identity(settings, ids, peer_urls) })
 }
 
 /// Rejects a new data directory if this member already started with another one. Otherwise a majority of members that lost their
@@ -198,8 +208,12 @@ fn write(
     ids: Ids,
     peer_urls: Vec<String>,
 ) -> Result<(), DirectoryError> {
+    directory.write_identity(&new_identity(settings, ids, peer_urls))
+}
+
+fn new_identity(settings: &Settings, ids: Ids, peer_urls: Vec<String>) -> Identity {
     let token = &settings.cluster.initial_cluster_token;
-    directory.write_identity(&Identity::new(ids, &settings.name, token, peer_urls))
+    Identity { created_unix_ms: unix_ms(), ..Identity::new(ids, &settings.name, token, peer_urls) }
 }
 
 fn without_own(settings: &Settings, urls: impl Iterator<Item = String>) -> BTreeSet<String> {
@@ -264,7 +278,7 @@ mod tests {
         if directory.identity()?.is_none() {
             let (ids, members) = of_initial(settings)?;
             let peer_urls = members.into_iter().flat_map(|member| member.peer_urls).collect();
-            begin(settings, directory, ids, peer_urls)?;
+            begin(settings, directory, ids, peer_urls, true)?;
         }
         read(settings, directory)
     }

@@ -4,14 +4,16 @@
 //! written, and the last step here. So a start that fails or is killed before leaves the directory empty, and one that is killed
 //! afterwards continues like any other member.
 //!
-//! Founding needs a permission: the file [`PERMISSION`] in the data directory, which is deleted when the member has a cluster, or
-//! flags: `--join` or `--initial-*`. Even then the member first listens, and founds nothing if a member of a cluster calls it.
+//! Founding needs a permission: the file [`PERMISSION`] in the data directory, which is deleted when the member has a cluster, a call of
+//! `meridian init finish`, or flags: `--join` or `--initial-*`. Even then the member first listens,
+//! and founds nothing if a member of a cluster calls it.
 //! With both the file and `--initial-*`, the operator vouches that the cluster is new: it is founded at once, as in etcd.
 
 use std::fs::{self, DirBuilder};
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,7 +21,7 @@ use meridian_domain::level;
 use meridian_keyring::slot::file::{self, KeyFileError};
 use meridian_proto::peer::{EmptyMember, JoinRequest};
 use meridian_raft::founding::{self, Step, Way};
-use meridian_raft::identity::random_id;
+use meridian_raft::identity::{cluster_id, random_id};
 use meridian_raft::join::{self, AdmissionError, ExistingCluster};
 use meridian_raft::network::tls::{PeerTls, SharedTls};
 use meridian_raft::waiting::{self, Calls};
@@ -27,10 +29,10 @@ use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
 
 use crate::directory::{Directory, Ids, remove_durably};
+use crate::run::waiting_room::{Wait, WaitingRoom};
 use crate::run::{Failure, identity, replaced, systemd};
 use crate::service::starting::{self, Ports};
 use crate::settings::{Settings, check};
-use crate::status::EtcdError;
 use crate::tls::Certificates;
 
 /// The pause between attempts grows with the time of waiting, from this ...
@@ -42,6 +44,9 @@ const REPORT_GAP: Duration = Duration::from_secs(2);
 /// The same reason is reported again after this time.
 const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
+/// Scripts that were written for etcd do not wait long for its first start.
+const INITIAL_LISTENING_MAX: Duration = Duration::from_secs(1);
+
 /// The file that allows a member to found a cluster once. It is on the disk of the data, so it does not outlive that.
 const PERMISSION: &str = "found-cluster";
 
@@ -50,13 +55,13 @@ const PERMISSION: &str = "found-cluster";
 fn listening_time(settings: &Settings, way: Way) -> Duration {
     let is_reachable =
         !settings.cluster.initial_cluster.is_empty() || !settings.peer.advertise_urls.is_empty();
-    let timeouts = match way {
-        Way::Asking => 4,
-        // Programs that were written for etcd do not wait long for its first start.
-        Way::Initial { .. } if is_reachable => 2,
-        Way::Initial { .. } | Way::Added => 0,
-    };
-    settings.election_timeout() * timeouts
+    match way {
+        Way::Asking => settings.election_timeout() * 4,
+        Way::Initial { .. } if is_reachable => {
+            (settings.election_timeout() * 2).min(INITIAL_LISTENING_MAX)
+        }
+        Way::Initial { .. } | Way::Added => Duration::ZERO,
+    }
 }
 
 /// Why this member may not found a cluster now, with the next step.
@@ -68,12 +73,17 @@ fn obstacle_to_founding(settings: &Settings, newcomer: &Newcomer) -> Option<Stri
              members in `join`, and start this one again"
         ));
     }
-    if newcomer.way == Way::Asking && settings.cluster.join_file.is_some() && !permission.exists() {
+    let is_permitted = permission.exists() || newcomer.room.is_founding_requested();
+    if newcomer.way == Way::Asking && settings.cluster.join_file.is_some() && !is_permitted {
+        let command = if newcomer.room.expects_setup {
+            "meridian init finish".into()
+        } else {
+            format!("touch {}", permission.display())
+        };
         return Some(format!(
             "all listed peers are empty, and this member has no permission to found a cluster. Add the peer URLs of the present \
              members to `join`, and start it again; if all are lost, run `meridian recover`. Only for the first start of a new \
-             cluster, run `touch {}`",
-            permission.display()
+             cluster, run `{command}`"
         ));
     }
     (newcomer.began.elapsed() < listening_time(settings, newcomer.way))
@@ -103,6 +113,7 @@ struct Newcomer {
     own: EmptyMember,
     way: Way,
     calls: Calls,
+    room: Arc<WaitingRoom>,
     began: Instant,
 }
 
@@ -113,7 +124,8 @@ impl Newcomer {
             (Way::Asking, vec![], [settings.cluster.join.clone(), former].concat())
         } else if settings.cluster.initial_cluster_state == "new" {
             let (ids, members) = identity::of_initial(settings)?;
-            let way = Way::Initial { cluster_id: ids.cluster, id: ids.member };
+            let way =
+                Way::Initial { cluster_id: ids.cluster, id: ids.member, members: members.len() };
             let expected = members.iter().map(|member| member.id).collect();
             (way, expected, check::listed_peer_urls(settings)?)
         } else {
@@ -126,7 +138,8 @@ impl Newcomer {
             learner: settings.cluster.join_as_learner,
             process: random_id(),
         };
-        Ok(Self { own, way, calls: Calls::except(expected), began: Instant::now() })
+        let room = Arc::new(WaitingRoom::new(settings));
+        Ok(Self { own, way, calls: Calls::except(expected), room, began: Instant::now() })
     }
 }
 
@@ -134,8 +147,7 @@ impl Newcomer {
 enum Attempt {
     /// The member has these ids, and the other members these peer URLs.
     Entered(Ids, Vec<String>),
-    /// The reason, with the next step.
-    Waiting(String),
+    Waiting(Wait),
 }
 
 /// Gives an empty data directory its identity. Meanwhile it answers other members and health checks.
@@ -161,7 +173,8 @@ pub async fn enter(
     let tls = certificates.map(Certificates::current);
     let refuse_clients = async {
         sleep(silent_time).await;
-        starting::serve(ports, axum::Router::new(), || EtcdError::Joining).await
+        let room = Arc::clone(&newcomer.room);
+        starting::serve(ports, axum::Router::new(), Arc::new(move |name| room.refuse(name))).await
     };
     let (ids, peer_urls) = tokio::select! {
         biased;
@@ -169,7 +182,11 @@ pub async fn enter(
         never = waiting::answer_as_empty(listeners, tls.as_ref(), &shown, &newcomer.calls) => match never {},
         never = refuse_clients => match never {},
     };
-    Ok(identity::begin(settings, directory, ids, peer_urls)?)
+    let is_founder = match newcomer.way {
+        Way::Initial { id, .. } => id == ids.member,
+        Way::Asking | Way::Added => cluster_id(&[ids.member]) == ids.cluster,
+    };
+    Ok(identity::begin(settings, directory, ids, peer_urls, is_founder)?)
 }
 
 async fn repeat(
@@ -192,7 +209,10 @@ async fn repeat(
                 }
                 return Ok((ids, peer_urls));
             }
-            Attempt::Waiting(reason) => reason,
+            Attempt::Waiting(wait) => {
+                newcomer.room.announce(wait.clone());
+                wait.reason
+            }
         };
         let gap = if reason == reported { REPORT_INTERVAL } else { REPORT_GAP };
         if reported_at.elapsed() >= gap {
@@ -220,6 +240,9 @@ async fn attempt(
     let answers = founding::survey(own, tls).await;
     let is_initial = matches!(way, Way::Initial { .. });
     let permission = settings.data_dir().join(PERMISSION);
+    let has_cluster = newcomer.calls.cluster_id().is_some();
+    let wait = |reason| Ok(Attempt::Waiting(Wait { reason, has_cluster }));
+
     let ids = match founding::decide(own, *way, &answers) {
         Step::Fail(error) => return Err(Failure::Start(error.to_string())),
         Step::Added(added) => identity::of_added(settings, &added)?,
@@ -227,16 +250,10 @@ async fn attempt(
         Step::Found | Step::Wait(_) if is_initial && permission.exists() => {
             identity::of_initial(settings)?.0
         }
-        Step::Wait(obstacle) if is_initial => {
-            return Ok(Attempt::Waiting(format!(
-                "{obstacle}. Only if that cluster has never existed, `touch {}` founds it without them",
-                permission.display()
-            )));
-        }
-        Step::Wait(obstacle) => return Ok(Attempt::Waiting(obstacle.to_string())),
+        Step::Wait(obstacle) => return wait(obstacle.to_string()),
         Step::Found => {
             if let Some(reason) = obstacle_to_founding(settings, newcomer) {
-                return Ok(Attempt::Waiting(reason));
+                return wait(reason);
             }
             if !is_initial {
                 tracing::info!("all listed peers are empty; this member founds a new cluster");
@@ -305,7 +322,8 @@ async fn ask_leader(
             Err(error) => error.to_string(),
         };
     }
-    Ok(Attempt::Waiting(format!("cluster {cluster_id:x} does not admit it yet: {reason}")))
+    let reason = format!("cluster {cluster_id:x} does not admit it yet: {reason}");
+    Ok(Attempt::Waiting(Wait { reason, has_cluster: true }))
 }
 
 /// The id of the key in the configured key file; empty if the file does not exist. It is not created here: a new key is never the one of

@@ -39,7 +39,9 @@ use crate::run::identity::StartIdentity;
 use crate::run::own_files::OwnFiles;
 use crate::run::recovery::{OpenedData, RecoveryPeers};
 use crate::run::sockets::{ListeningSocket, Sockets, close_connections};
-use crate::run::{Failure, administrator, identity, join, recovery, replaced, unused};
+use crate::run::{
+    Failure, administrator, identity, join, recovery, replaced, second_cluster, unused,
+};
 use crate::service;
 use crate::service::http::HttpState;
 use crate::service::starting::Ports;
@@ -106,6 +108,7 @@ impl Member {
             None => Directory::open(&settings.data_dir())?,
         };
         replaced::check(&directory, &settings)?;
+        second_cluster::check(directory.path())?;
         let mut sockets = Sockets::bind(&settings).await?;
         let peers = PeerSockets {
             listeners: std::mem::take(&mut sockets.peers),
@@ -292,7 +295,12 @@ impl Member {
                         self.data_dir().display()
                     ));
                 }
-                Some(Expelled::Replaced { cluster, epoch }) => {
+                Some(Expelled::SecondCluster { earlier }) => {
+                    return second_cluster::remember(self.data_dir(), earlier);
+                }
+                Some(Expelled::Replaced { cluster, epoch, last_index }) => {
+                    let applied = self.pipeline.store.applied().index;
+                    replaced::report_missing_writes(self.data_dir(), applied, last_index);
                     let members = self.pipeline.replica.status().members;
                     let urls: Vec<_> =
                         members.into_iter().flat_map(|peer| peer.peer_urls).collect();
@@ -442,7 +450,7 @@ async fn start_replica(
     sockets: PeerSockets,
     on_fault: OnFault,
 ) -> Result<ReplicatedData, Failure> {
-    let StartIdentity { ids, start, other_peer_urls } = identity;
+    let StartIdentity { ids, start, provenance, other_peer_urls } = identity;
     let known_urls = other_peer_urls.iter().cloned().collect();
     let peers = RecoveryPeers {
         ids,
@@ -459,6 +467,7 @@ async fn start_replica(
     raft.name.clone_from(&settings.name);
     raft.location = settings.location();
     raft.known_urls = known_urls;
+    raft.provenance = provenance;
     raft.recovering = recovering;
     raft.heartbeat_interval_ms = settings.raft.heartbeat_interval;
     raft.election_timeout_ms = settings.raft.election_timeout;

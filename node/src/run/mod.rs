@@ -16,7 +16,7 @@
 //! | 2 | invalid settings or flags, or the cluster does not admit a member with them |
 //! | 3 | the data directory is in use, damaged, of another cluster or of a newer format |
 //! | 4 | a port is in use, or an address is not available |
-//! | 5 | this member can never return: it was removed, its id was used with another disk, or its cluster was replaced |
+//! | 5 | this member can never return: it was removed, its id was used with another disk, or its cluster was replaced or is a second one |
 //! | 6 | a disk error in the log or the version store; the next start runs recovery |
 
 pub mod administrator;
@@ -27,9 +27,11 @@ pub mod member;
 pub mod own_files;
 pub mod recovery;
 pub mod replaced;
+mod second_cluster;
 pub mod sockets;
 mod systemd;
 mod unused;
+mod waiting_room;
 
 use std::process::ExitCode;
 use std::sync::Arc;

@@ -55,7 +55,7 @@ pub async fn wait(sealed: SealedKeyring, ports: Ports<'_>) -> Arc<KeyringHandle>
     tokio::select! {
         () = waiting.retry() => {}
         () = waiting.opened.notified() => {}
-        never = starting::serve(ports, routes, || EtcdError::Sealed) => match never {},
+        never = starting::serve(ports, routes, Arc::new(|_| EtcdError::Sealed)) => match never {},
     }
     tracing::info!("the keyring of this member is open");
     waiting.sealed.handle()

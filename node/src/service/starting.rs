@@ -23,8 +23,10 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tower::ServiceExt as _;
 
+use crate::settings::naming::NameSource;
 use crate::status::{EtcdError, RequestError};
 use crate::tls::ClientTls;
+use crate::tls::certificate::NamedCertificate;
 
 /// Maximum number of open connections of a port.
 const CONNECTIONS_MAX: usize = 64;
@@ -40,12 +42,17 @@ pub struct Ports<'a> {
     pub tls: Option<Arc<ClientTls>>,
 }
 
+/// Returns the error for a request. It gets the SPIFFE id in the client's verified certificate.
+pub type Refusal = Arc<dyn Fn(Option<&str>) -> EtcdError + Send + Sync>;
+
 /// Serves `routes` and the checks of liveness until the future is dropped. All other requests get `refusal`.
-pub async fn serve(ports: Ports<'_>, routes: Router, refusal: fn() -> EtcdError) -> Infallible {
+pub async fn serve(ports: Ports<'_>, routes: Router, refusal: Refusal) -> Infallible {
     let live = || axum::routing::get(|| async { "ok\n" });
     let routes = routes.route("/livez", live()).route("/healthz", live());
-    let routes =
-        routes.fallback(move |headers: http::HeaderMap| async move { reject(&headers, refusal()) });
+    let routes = routes.fallback(move |request: http::Request<Body>| async move {
+        let name = request.extensions().get().and_then(NamedCertificate::name);
+        reject(request.headers(), refusal(name))
+    });
     let tls = ports.tls.map(|tls| TlsAcceptor::from(Arc::clone(&tls.server)));
     let stop = CancellationToken::new();
     // Clients connect again for their next requests, which the started member serves.
@@ -62,16 +69,16 @@ pub async fn serve(ports: Ports<'_>, routes: Router, refusal: fn() -> EtcdError)
 /// Rejects a request, so that clients and load balancers try another member. Only gRPC has its own status, beside the HTTP
 /// status 200.
 fn reject(headers: &http::HeaderMap, refusal: EtcdError) -> http::Response<Body> {
-    let is_joining = matches!(refusal, EtcdError::Joining);
+    let is_joining = matches!(refusal, EtcdError::NotAdmitted { .. });
     let refusal = RequestError::from(refusal);
     if is_grpc(headers) {
         return Status::from(refusal).into_http();
     }
     // The message of a joining member is the one that etcd's clients know. It is about learners, and would mislead people.
-    let text = if is_joining {
-        "this member waits to join a cluster; its log says why\n".to_owned()
-    } else {
-        format!("{refusal}: {}\n", refusal.hint().unwrap_or_default())
+    let text = match refusal.hint() {
+        Some(hint) if is_joining => format!("{hint}\n"),
+        Some(hint) => format!("{refusal}: {hint}\n"),
+        None => format!("{refusal}\n"),
     };
     let mut response = http::Response::new(Body::from(text));
     *response.status_mut() = http::StatusCode::SERVICE_UNAVAILABLE;
@@ -128,16 +135,27 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     match tls {
-        None => http(ByteStream::new(stream), connections).await,
+        None => http(ByteStream::new(stream), None, connections).await,
         Some(tls) => match tls.accept(stream).await {
-            Ok(stream) => http(ByteStream::new(stream), connections).await,
+            Ok(stream) => {
+                let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+                let named = shown.map(|der| NamedCertificate::read(der, NameSource::Spiffe));
+                http(ByteStream::new(stream), named, connections).await;
+            }
             Err(error) => tracing::debug!(%error, "a TLS handshake failed"),
         },
     }
 }
 
-async fn http(stream: ByteStream, Connections { routes, stop }: Connections) {
-    let respond = Respond::new(move |request| {
+async fn http(
+    stream: ByteStream,
+    certificate: Option<NamedCertificate>,
+    Connections { routes, stop }: Connections,
+) {
+    let respond = Respond::new(move |mut request| {
+        if let Some(certificate) = &certificate {
+            request.extensions_mut().insert(certificate.clone());
+        }
         let routes = routes.clone();
         async move {
             let Ok(response) = routes.oneshot(request).await;

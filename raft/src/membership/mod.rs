@@ -237,7 +237,10 @@ impl Changes {
                 if !are_valid(&peer_urls) {
                     return Err(MembershipError::InvalidUrls);
                 }
-                if are_in_use(&peers, &peer_urls, id) {
+                // Members that have exchanged their addresses are updated one after the other.
+                if are_in_use(&peers, &peer_urls, id)
+                    && !self.peers.answers_at(id, &peer_urls).await
+                {
                     return Err(MembershipError::PeerUrlExists);
                 }
                 let address = Address { peer_urls, ..address.clone() };

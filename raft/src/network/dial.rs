@@ -68,6 +68,8 @@ pub enum DialError {
         reason: String,
         /// Set if the other cluster claims to replace the one of this member.
         replacement: Option<peer::Replacement>,
+        /// When the data directory of the other member was created.
+        created_unix_ms: u64,
     },
     /// The other member is not the expected one.
     #[error("{reason}")]
@@ -246,6 +248,7 @@ async fn handshake(
             refusal: reply.refusal(),
             reason: reply.reason,
             replacement: reply.replacement,
+            created_unix_ms: reply.created_unix_ms,
         });
     }
     check_reply(hello, &reply)?;

@@ -13,13 +13,15 @@
 //!
 //! A member gets a new peer URL in two steps: first the membership contains it, later the member restarts with it. In
 //! between the member still listens at the old URL. So working connections are kept when the URL changes, and new
-//! connections try the URLs of the membership first and then the former ones ([`Addresses`]).
+//! connections try the URLs of the membership first and then the former ones ([`Addresses`]). A member that
+//! answers at the URL of another one is dialled there, too, so members can exchange addresses.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
 use meridian_storage::mutant;
@@ -34,6 +36,8 @@ use crate::network::traffic;
 use crate::recency::Recency;
 use crate::roster::Roster;
 use crate::runtime::{self, HashMap, watch};
+use crate::seniority::Seniority;
+use crate::settings::Settings;
 use crate::status::Expelled;
 
 /// The shortest pause before a lane is dialled again.
@@ -75,6 +79,7 @@ const DISTANT: Duration = Duration::from_millis(10);
 pub struct Peers {
     roster: Roster,
     recency: Arc<Recency>,
+    seniority: Seniority,
     /// The random number of this process.
     process: u64,
     tls: Option<SharedTls>,
@@ -143,16 +148,17 @@ impl Peers {
         recency: Arc<Recency>,
         tls: Option<SharedTls>,
         pushed: OnPush,
-        known_urls: Vec<String>,
+        settings: &Settings,
     ) -> Self {
         let (expelled, _) = watch::channel(None);
         Self {
+            seniority: Seniority::new(roster.clone(), settings),
             roster,
             recency,
             process: runtime::random_range(1..=u64::MAX),
             tls,
             pushed,
-            known_urls,
+            known_urls: settings.known_urls.clone(),
             expelled,
             removal_hint: Notify::new(),
             reached: Mutex::default(),
@@ -170,6 +176,10 @@ impl Peers {
     /// How recent the disks of the members are.
     pub fn recency(&self) -> &Arc<Recency> {
         &self.recency
+    }
+
+    pub fn seniority(&self) -> &Seniority {
+        &self.seniority
     }
 
     /// The random number of this process.
@@ -480,15 +490,16 @@ impl Peers {
     }
 
     /// The URLs to dial for a member, in this order: those in the membership, its former ones, and URLs from the
-    /// operator's settings that no member has in the membership. The handshake checks that the right member answers.
+    /// operator's settings that no other member has in the membership. The handshake checks that the right member answers.
     fn urls_of(&self, link: &Link) -> Vec<String> {
         if mutant::is_on("former-address-forgotten") {
             return link.addresses.lock().listed.clone();
         }
         let mut urls = link.urls();
         let membership = self.roster.membership();
+        let own = self.roster.identity().member_id;
         let is_listed = |url: &String| {
-            let mut nodes = membership.membership().nodes();
+            let mut nodes = membership.membership().nodes().filter(|(id, _)| **id != own);
             nodes.any(|(_, node)| node.peer_urls.contains(url))
         };
         for url in &self.known_urls {
@@ -534,21 +545,41 @@ impl Peers {
     /// Dials a URL. If the member connects to this one meanwhile, the network works again: then a second attempt need not wait
     /// until lost packets of the first one are repeated.
     async fn dial_url(&self, link: &Link, url: &str, lane: Lane) -> Result<Dialled, DialError> {
-        let (hello, until) = (&self.hello(link.id, lane), Instant::now() + DIAL_TIMEOUT);
-        let first = dial::dial(url, self.tls.as_ref(), hello, until);
+        let first = self.greet(link.id, url, lane);
         tokio::pin!(first);
         tokio::select! {
             biased;
             result = &mut first => return result,
             () = link.called.notified() => {}
         }
-        let until = Instant::now() + DIAL_TIMEOUT;
-        let second = dial::dial(url, self.tls.as_ref(), hello, until);
+        let second = self.greet(link.id, url, lane);
         tokio::select! {
             biased;
             Ok(dialled) = &mut first => Ok(dialled),
             result = second => result,
         }
+    }
+
+    /// Makes a handshake at a URL, and learns from a rejection who is there instead of the member
+    /// `to`. With zero, any member is expected.
+    async fn greet(&self, to: u64, url: &str, lane: Lane) -> Result<Dialled, DialError> {
+        let hello = self.seniority.greet(self.hello(to, lane), url);
+        let dialled =
+            dial::dial(url, self.tls.as_ref(), &hello, Instant::now() + DIAL_TIMEOUT).await;
+        dialled.inspect_err(|error| {
+            self.seniority.note_failure(to, url, error);
+            if let DialError::Refused { refusal: HelloRefusal::WrongMember, member, .. } = error
+                && let Some(link) = self.links.lock().get(member)
+            {
+                link.addresses.lock().remember(vec![url.to_owned()]);
+            }
+        })
+    }
+
+    /// Whether a member answers at all of these URLs.
+    pub async fn answers_at(&self, id: u64, urls: &[String]) -> bool {
+        let answers = join_all(urls.iter().map(|url| self.greet(0, url, Lane::Join))).await;
+        answers.into_iter().all(|answer| answer.is_ok_and(|found| found.reply.member_id == id))
     }
 
     fn connected(&self, link: &Link, dialled: Dialled) -> Arc<Connection> {
@@ -577,18 +608,31 @@ impl Peers {
         true
     }
 
-    /// Dials a member only to find out whether it rejects this one.
-    pub async fn probe_rejection(&self, link: &Link, deadline: Instant) {
-        let hello = self.hello(link.id, Lane::Requests);
-        for url in self.urls_of(link) {
-            if let Err(error @ DialError::Refused { .. }) =
-                dial::dial(&url, self.tls.as_ref(), &hello, deadline).await
-            {
-                let is_expelled = self.handle_rejection(link.id, &error);
-                if link.is_log_due(error.to_string()) || is_expelled {
-                    self.report(link.id, &error);
-                }
-                return;
+    /// Dials all known URLs at once, only to exchange handshakes: they say whether this member is
+    /// rejected, and whether its cluster has been replaced or must stop.
+    pub async fn greet_all(&self) {
+        let mut expected: BTreeMap<String, u64> =
+            self.known_urls.iter().map(|url| (url.clone(), 0)).collect();
+        let own = self.roster.identity().member_id;
+        for link in self.links.lock().values().filter(|link| link.id != own) {
+            expected.extend(link.urls().into_iter().map(|url| (url, link.id)));
+        }
+
+        let greetings = expected.iter().map(|(url, id)| self.greet(*id, url, Lane::Requests));
+        let mut answers: FuturesUnordered<_> = greetings.collect();
+        while let Some(answer) = answers.next().await {
+            let Err(error @ DialError::Refused { member, replacement, .. }) = &answer else {
+                continue;
+            };
+            // The member list of any other host may be far behind.
+            let is_voter = self.roster.membership().voter_ids().any(|id| id == *member);
+            if !is_voter && replacement.is_none() {
+                continue;
+            }
+            let is_due =
+                self.link_of(*member).is_some_and(|link| link.is_log_due(error.to_string()));
+            if self.handle_rejection(*member, error) || is_due {
+                self.report(*member, error);
             }
         }
     }
@@ -606,13 +650,19 @@ impl Peers {
             (HelloRefusal::WrongCluster, Some(replacement))
                 if self.roster.is_replaced_by(*cluster, replacement) =>
             {
-                Expelled::Replaced { cluster: *cluster, epoch: replacement.epoch }
+                let last_index = Some(replacement.last_index).filter(|index| *index > 0);
+                Expelled::Replaced { cluster: *cluster, epoch: replacement.epoch, last_index }
             }
             _ => return false,
         };
+        self.expel(expelled)
+    }
+
+    /// Ends the service of this member. Returns whether that is new.
+    pub fn expel(&self, reason: Expelled) -> bool {
         self.expelled.send_if_modified(|was| {
             let is_new = was.is_none();
-            *was = Some(expelled);
+            was.get_or_insert(reason);
             is_new
         })
     }

@@ -234,8 +234,21 @@ async fn handshake(
         }
         rejection => rejection,
     };
+
+    let seniority = core.peers.seniority();
+    seniority.note_call(&hello, is_member && rejection.is_none());
+    let is_misdirected = seniority.is_for_predecessor(&hello);
+    let rejection = match rejection {
+        // These would stop a member of an earlier cluster with the same id.
+        Some((HelloRefusal::Removed | HelloRefusal::ReusedId, _)) if is_misdirected => Some((
+            HelloRefusal::WrongCluster,
+            "it belongs to another cluster with the same id".into(),
+        )),
+        rejection => rejection,
+    };
+
     let recency = core.peers.recency();
-    if is_member && rejection.is_none() {
+    if is_member && rejection.is_none() && !is_misdirected {
         recency.check_own(hello.known_index, hello.member_id);
     }
     let (refusal, reason) = rejection.clone().unwrap_or((HelloRefusal::Unspecified, String::new()));
@@ -251,12 +264,13 @@ async fn handshake(
         region: roster.location().region.clone(),
         zone: roster.location().zone.clone(),
         replacement: match refusal {
-            HelloRefusal::WrongCluster => roster.replacement_of(hello.cluster_id),
+            HelloRefusal::WrongCluster => replacement_of(core, hello.cluster_id),
             _ => None,
         },
         process: core.peers.process(),
         known_index: recency.index_of(hello.member_id),
         is_rolled_back: recency.is_rolled_back(),
+        created_unix_ms: seniority.provenance().created_unix_ms,
     };
     writer.write_all(&frame::encode(&reply)?).await?;
     writer.flush().await?;
@@ -294,6 +308,13 @@ fn check_certificate(
     let text = "the certificate is not valid for the host of any known member. Add a new member first (`meridian \
                 member add`), and give it a --peer-cert-file for the host of its peer URL";
     Some((HelloRefusal::UnknownMember, text.to_owned()))
+}
+
+/// The message to a member of a cluster that this one replaces, with how much of it was kept.
+fn replacement_of(core: &Core, old: u64) -> Option<peer::Replacement> {
+    let restored = core.peers.seniority().provenance().restored_from;
+    let last_index = restored.filter(|(cluster, _)| *cluster == old).map_or(0, |(_, last)| last);
+    Some(peer::Replacement { last_index, ..core.peers.roster().replacement_of(old)? })
 }
 
 /// Processes requests until the connection ends.

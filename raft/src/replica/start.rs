@@ -210,7 +210,7 @@ impl Parts {
                 propose::handle_rejection(&pending, &resend, &refusal);
             }
         });
-        let peers = Peers::new(roster, recency, tls, pushed, settings.known_urls.clone());
+        let peers = Peers::new(roster, recency, tls, pushed, settings);
         peers.follow_membership();
         let (applied_sender, applied) = watch::channel(machine.applied());
         let machine: SharedMachine = Arc::new(Mutex::new(machine));

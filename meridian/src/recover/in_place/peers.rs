@@ -41,6 +41,9 @@ pub(super) fn survey(settings: &Settings, own: Option<&ClusterCopy>) -> Result<S
         _ => None,
     });
     let findings = answers.iter().map(|(url, answer)| match answer {
+        PeerAnswer::Member { cluster, .. } if cluster.leader.is_some() => format!(
+            "Warning: {url} still hears a leader, so the old majority is running. Repair the connection to it, or stop it first."
+        ),
         PeerAnswer::Member { .. } => format!(
             "{url} still runs, and may have later writes. To compare, stop it and run this command there with --dry-run."
         ),

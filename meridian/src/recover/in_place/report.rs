@@ -55,7 +55,9 @@ impl Plan<'_> {
             out.line(self.comparison.loss())?;
             Ok(out.line(format!("\nPlan:\n  {}\n", self.steps().join("\n  ")))?)
         };
-        if self.args.dry_run { out.show(&json, text) } else { out.notes(text) }
+        if self.args.dry_run { out.show(&json, text) } else { out.notes(text) }?;
+        plan::warn_of_living_majority(&copies);
+        Ok(())
     }
 
     fn steps(&self) -> Vec<String> {

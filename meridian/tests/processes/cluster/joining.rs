@@ -13,18 +13,18 @@ use crate::cluster::ctl::{self, CommandOutput};
 use crate::cluster::members::{Cluster, get, put, until};
 
 /// Starts a member that lists some members.
-fn join(cluster: &mut Cluster, i: usize, listed: &[usize], flags: &[&str]) {
+pub fn join(cluster: &mut Cluster, i: usize, listed: &[usize], flags: &[&str]) {
     let urls: Vec<String> = listed.iter().map(|i| cluster.members[*i].peer_url.clone()).collect();
     let urls = urls.join(",");
     cluster.run(i, &[&["--join", urls.as_str()], flags].concat());
 }
 
-async fn three() -> Cluster {
+pub async fn three() -> Cluster {
     let lists = [[2, 1, 0], [0, 1, 2], [1, 0, 2]];
     Cluster::start_with(3, |cluster, i| join(cluster, i, &lists[i], &[])).await
 }
 
-fn lose_disk(cluster: &mut Cluster, i: usize) {
+pub fn lose_disk(cluster: &mut Cluster, i: usize) {
     cluster.kill(i);
     std::fs::remove_dir_all(&cluster.members[i].data).unwrap();
 }
@@ -34,7 +34,7 @@ fn is_empty(cluster: &Cluster, i: usize) -> bool {
     files.map(Result::unwrap).all(|file| file.file_name() == "LOCK")
 }
 
-async fn logs(cluster: &Cluster, i: usize, text: &str) {
+pub async fn logs(cluster: &Cluster, i: usize, text: &str) {
     until(text, || async { cluster.log(i).contains(text).then_some(()) }).await;
 }
 
@@ -48,7 +48,7 @@ async fn members(cluster: &Cluster, asked: usize) -> Membership {
     client(cluster, &[asked]).await.members().await.unwrap()
 }
 
-async fn meridian(cluster: &Cluster, asked: usize, words: &str) -> CommandOutput {
+pub async fn meridian(cluster: &Cluster, asked: usize, words: &str) -> CommandOutput {
     let mut command = ctl::command(env!("CARGO_BIN_EXE_meridian"), "");
     command.args(["--endpoints", &cluster.members[asked].endpoint]).args(words.split(' '));
     ctl::run(&mut command).await
@@ -326,17 +326,12 @@ async fn initial_members_found_no_cluster_beside_that_of_a_peer() {
     assert!(cluster.log(first).contains("a second cluster"), "{}", cluster.log(first));
     assert!(is_empty(&cluster, first));
 
-    // While the peer with the data is down, the others are a majority.
+    // While the peer with the data is down, one of the others is no majority.
     cluster.kill(0);
-    for new in [first, second] {
-        cluster.run(new, &flags);
-    }
-    for new in [first, second] {
-        logs(&cluster, new, "founded only when all answer").await;
-        assert!(is_empty(&cluster, new));
-    }
+    cluster.run(second, &flags);
+    logs(&cluster, second, "needs a majority").await;
+    assert!(is_empty(&cluster, second));
     // An operator vouches for a new cluster by mistake. That identity must not keep the member from joining later.
-    cluster.kill(first);
     std::fs::write(cluster.members[second].data.join("found-cluster"), "").unwrap();
     logs(&cluster, second, "state loaded").await;
     cluster.kill(second);

@@ -6,6 +6,7 @@ mod connections;
 mod ctl;
 mod elections;
 mod fairness;
+mod founding;
 mod joining;
 mod kill_switch;
 mod leadership;

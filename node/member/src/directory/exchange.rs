@@ -32,6 +32,7 @@ pub const USED_WORDS: &str = "recoveries";
 pub(super) const KEPT_PREFIX: &str = "lost-";
 
 const IDENTITY: &str = "identity";
+const MISSING_WRITES: &str = "missing-writes";
 const LOG: &str = "wal";
 /// What belongs to the directory, and not to its member.
 const STAYING: [&str; 6] = ["LOCK", "lost+found", "encryption.key", IDENTITY, STAGE, USED_WORDS];
@@ -261,6 +262,18 @@ pub fn set_aside(
     let kept = directory.path().join(&exchange.kept);
     exchange.perform(directory, None)?;
     Ok(kept)
+}
+
+/// Notes beside the files of a member which of its writes the cluster that replaces it lacks.
+pub fn note_missing_writes(data_dir: &Path, description: &str) -> io::Result<()> {
+    meridian_private_file::replace(&data_dir.join(MISSING_WRITES), description.as_bytes())
+}
+
+/// Finds a folder with old files and such a note. Returns both.
+pub fn find_missing_writes(data_dir: &Path) -> Option<(PathBuf, String)> {
+    let entries = fs::read_dir(data_dir).ok()?.filter_map(Result::ok);
+    let mut kept = entries.filter(|it| it.file_name().to_string_lossy().starts_with(KEPT_PREFIX));
+    kept.find_map(|it| Some((it.path(), fs::read_to_string(it.path().join(MISSING_WRITES)).ok()?)))
 }
 
 /// Whether the content of a file `identity` is the list of an exchange.

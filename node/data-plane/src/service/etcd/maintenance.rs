@@ -300,6 +300,11 @@ pub fn errors(pipeline: &Pipeline, has_leader: bool) -> Vec<String> {
     if pipeline.store.cluster().is_muted() {
         errors.push(format!("meridian: {MUTED_NOTICE}"));
     }
+    if let Some(successor) = &*pipeline.survey.archive_successor.lock() {
+        errors.push(format!(
+            "meridian: this cluster was recovered as {successor}, which does not get its writes; stop its members"
+        ));
+    }
     if let Some(halt) = pipeline.cluster_halt() {
         errors.push(format!(
             "meridian: {} has halted automation: {}",
