@@ -22,10 +22,12 @@
 //! Deliberately absent outside of the simulator: knowledge of Meridian's internals. All clients use etcd's API, so that
 //! the same run can test etcd as a control. etcd must pass.
 
+pub mod bed;
 pub mod cluster;
 pub mod fault;
 pub mod history;
 pub mod invariant;
+pub mod load;
 pub mod run;
 pub mod scenario;
 pub mod simulate;

@@ -1,26 +1,35 @@
-//! The program `chaos`: runs scenarios with real processes, and builds the simulator.
+//! The program `chaos`: runs scenarios with real processes and the test bed, and builds the simulator.
 //!
 //!     cargo run --release -p chaos -- --seed 7 --minutes 2
 
 #![allow(clippy::print_stdout, reason = "a program that prints its result")]
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use chaos::cluster::Product;
+use chaos::bed::command::NetworkCommand;
+use chaos::bed::sandbox;
+use chaos::cluster::{ClusterError, Product};
+use chaos::load::Load;
 use chaos::run::Verdict;
 use chaos::scenario::{Plan, Scenario};
 use chaos::simulate::Task;
-use clap::{Parser, ValueEnum};
+use clap::{Parser, Subcommand, ValueEnum};
 
 /// Starts a cluster of real processes, injects random faults from a seed while clients use it, and checks what the
 /// clients observed.
 #[derive(Parser)]
-#[command(name = "chaos", version, args_conflicts_with_subcommands = true)]
+#[command(
+    name = "chaos",
+    version,
+    args_conflicts_with_subcommands = true,
+    args_override_self = true
+)]
 struct Arguments {
     #[command(subcommand)]
-    task: Option<Task>,
+    command: Option<Command>,
     /// Determines the faults and the operations of the clients.
     #[arg(long, default_value_t = 7)]
     seed: u64,
@@ -53,12 +62,34 @@ struct Arguments {
     keep: Option<PathBuf>,
 }
 
+#[derive(Subcommand)]
+enum Command {
+    #[command(flatten)]
+    Simulator(Task),
+    /// The test bed: regions whose links delay, limit and lose packets. Needs root.
+    #[command(subcommand)]
+    Network(NetworkCommand),
+    /// Writes to a member at a fixed rate.
+    Load(Load),
+}
+
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    match &arguments.task {
-        Some(task) => chaos::simulate::build_and_run(task),
-        None => test_processes(arguments),
-    }
+    let result = match &arguments.command {
+        Some(Command::Simulator(task)) => Ok(chaos::simulate::build_and_run(task)),
+        Some(Command::Network(command)) => chaos::bed::command::run(command).map_err(Into::into),
+        Some(Command::Load(load)) => write_load(load),
+        None => Ok(test_processes(arguments)),
+    };
+    result.unwrap_or_else(|error| {
+        eprintln!("chaos: {error}");
+        ExitCode::FAILURE
+    })
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn write_load(load: &Load) -> Result<ExitCode, ClusterError> {
+    load.run().await.map(|()| ExitCode::SUCCESS)
 }
 
 #[tokio::main]
@@ -103,7 +134,12 @@ async fn test_processes(arguments: Arguments) -> ExitCode {
             lying_disks: arguments.lying_disks,
             keep: arguments.keep.as_ref().map(|keep| keep.join(scenario.name())),
         };
-        let verdict = run_plan(&plan).await;
+        let needs_bed = scenario.needs_bed() && scenario.unsupported_reason(plan.product).is_none();
+        let verdict = if needs_bed && !sandbox::is_inside() {
+            run_in_sandbox(scenario)
+        } else {
+            run_plan(&plan).await
+        };
         if !verdict.as_ref().is_ok_and(|verdict| *verdict != "FAILED") {
             code = ExitCode::FAILURE;
         }
@@ -116,6 +152,18 @@ async fn test_processes(arguments: Arguments) -> ExitCode {
         }
     }
     code
+}
+
+/// Runs one scenario with the same options in a process of its own, which prints the report.
+fn run_in_sandbox(scenario: Scenario) -> Result<&'static str, ()> {
+    let only = OsString::from(format!("--scenario={}", scenario.name()));
+    match sandbox::run_self(std::env::args_os().skip(1).chain([only])) {
+        Ok(status) => Ok(if status.success() { "passed" } else { "FAILED" }),
+        Err(error) => {
+            println!("{} could not run: {error}", scenario.name());
+            Err(())
+        }
+    }
 }
 
 /// Runs a plan and prints the report.

@@ -17,6 +17,8 @@ use super::{Cluster, ClusterError, Member, Product};
 pub const REGIONS: [&str; 3] = ["eu-west", "eu-central", "eu-north"];
 /// The name of the target whose credentials are rotated.
 pub const ROTATION_TARGET: &str = "chaos";
+/// Runs are short, and a log that often continues in a new file is tested more thoroughly.
+const SEGMENT_BYTES: u32 = 4 << 20;
 
 /// The region of a member: of five members, two are in the first region, two in the second and one in the third.
 pub fn region(member: usize, members: usize) -> &'static str {
@@ -36,7 +38,7 @@ pub struct ClusterConfig {
     pub keep: Option<PathBuf>,
     /// Whether members are connected through links that can be cut.
     pub links: bool,
-    /// Whether the members are in several regions.
+    /// Whether the members come from `meridian init`, and run in the regions of the test bed.
     pub regions: bool,
     /// Whether the members' disks and clocks can have faults.
     pub interposer: bool,
@@ -50,14 +52,6 @@ pub struct ClusterConfig {
     pub last_has_no_keys: bool,
     /// The size of a separate file system for each member, in bytes.
     pub volume_bytes: Option<u64>,
-}
-
-impl ClusterConfig {
-    /// The size of the files of the log. Runs are short, and a log that continues in new files often is tested more thoroughly. But
-    /// members keep only a few files for others that were cut off.
-    fn segment_bytes(&self) -> u32 {
-        if self.regions { 32 << 20 } else { 4 << 20 }
-    }
 }
 
 impl Cluster {
@@ -103,7 +97,6 @@ impl Cluster {
                 advertised: advertised.get(i).map_or("", String::as_str),
                 initial: &initial,
                 identity: identity.as_deref(),
-                region: config.regions.then(|| region(i, count)),
             };
             let has_keys = !config.last_has_no_keys || i + 1 < count;
             let secret_flags = target.iter().filter(|_| has_keys);
@@ -118,8 +111,9 @@ impl Cluster {
                     .collect(),
                 data,
                 log: root.join(format!("m{i}.log")),
-                segment_bytes: config.segment_bytes(),
+                segment_bytes: SEGMENT_BYTES,
                 volume: volume.transpose()?,
+                host: None,
             });
         }
         let clients = client_ports.iter().map(url).collect();
@@ -130,6 +124,7 @@ impl Cluster {
                 authority.as_ref().map(CertificateAuthority::client),
             ),
             links,
+            network: None,
             interposer,
             authority,
             target_port: target.map(|target| target.port),
@@ -169,7 +164,9 @@ impl RotationFiles {
 }
 
 /// The root directory of a run, with all symbolic links resolved, and the guard that removes it.
-fn root(keep: Option<&Path>) -> Result<(PathBuf, Option<tempfile::TempDir>), ClusterError> {
+pub(super) fn root(
+    keep: Option<&Path>,
+) -> Result<(PathBuf, Option<tempfile::TempDir>), ClusterError> {
     let failed = |e| ClusterError::Io("directory", e);
     let (root, dir) = match keep {
         Some(keep) => (keep.to_path_buf(), None),

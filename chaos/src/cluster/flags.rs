@@ -19,8 +19,6 @@ pub struct MemberFlags<'a> {
     pub initial: &'a str,
     /// A directory with `ca.pem`, `cert.pem` and `key.pem`.
     pub identity: Option<&'a Path>,
-    /// The region, if the members are in several ones.
-    pub region: Option<&'a str>,
 }
 
 /// Returns the arguments of a member.
@@ -44,9 +42,6 @@ pub fn flags(product: Product, member: &MemberFlags<'_>) -> Vec<String> {
     ] {
         flags.push(flag.into());
         flags.push(value.into());
-    }
-    if let Some(region) = member.region {
-        flags.extend(["--region".into(), region.into()]);
     }
     if let Some(folder) = member.identity {
         for port in ["", "peer-"] {

@@ -1,4 +1,4 @@
-//! Members as real processes on the loopback interface, with real data directories.
+//! Members as real processes on the loopback interface or on the test bed, with real data directories.
 //!
 //! ```text
 //!   clients --> member m0 --> links 0>1, 0>2 --> the others
@@ -16,6 +16,7 @@ pub mod endpoints;
 mod flags;
 pub mod interposer;
 pub mod links;
+mod production;
 mod sources;
 mod volume;
 
@@ -34,6 +35,7 @@ use self::endpoints::Endpoints;
 use self::interposer::Interposer;
 use self::links::Links;
 use self::volume::Volume;
+use crate::bed::{self, BedError, Network};
 
 /// The product under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -52,6 +54,8 @@ pub enum ClusterError {
     /// This machine lacks something that the run needs.
     #[error("not possible on this machine: {0}")]
     Machine(&'static str),
+    #[error(transparent)]
+    Bed(#[from] BedError),
     /// A member did not become ready.
     #[error(
         "member {member} stopped or was not ready within {seconds} s; its log ends with:\n{log}"
@@ -86,6 +90,8 @@ pub struct Cluster {
     pub endpoints: Endpoints,
     /// The links between the members, if network faults are possible.
     pub links: Option<Links>,
+    /// The network between the regions, if the members run on the test bed.
+    network: Option<Network>,
     /// The library that injects disk and clock faults, if they are possible.
     pub interposer: Option<Interposer>,
     /// The CA of the certificates, if members use TLS.
@@ -106,6 +112,8 @@ struct Member {
     /// The size of the files of its replicated log.
     segment_bytes: u32,
     volume: Option<Volume>,
+    /// Its host on the test bed.
+    host: Option<String>,
 }
 
 /// The state of a member's process.
@@ -122,7 +130,11 @@ pub enum ProcessState {
 impl Cluster {
     /// Starts the members and waits until each answers a linearizable read.
     pub async fn start(config: &ClusterConfig) -> Result<Self, ClusterError> {
-        let mut cluster = Self::prepare(config).await?;
+        let mut cluster = if config.regions {
+            Self::install(config).await?
+        } else {
+            Self::prepare(config).await?
+        };
         for i in 0..cluster.len() {
             cluster.start_member(i)?;
         }
@@ -130,6 +142,11 @@ impl Cluster {
             cluster.wait_ready(i, 60).await?;
         }
         Ok(cluster)
+    }
+
+    /// The network between the regions.
+    pub fn network(&self) -> Result<&Network, BedError> {
+        self.network.as_ref().ok_or(BedError::Outside)
     }
 
     /// The number of members.
@@ -260,6 +277,7 @@ impl Cluster {
         let stdout = log.try_clone().map_err(failed)?;
         let mut command_line =
             member.volume.as_ref().map(Volume::command_prefix).unwrap_or_default();
+        command_line.extend(member.host.as_deref().map(bed::command_prefix).unwrap_or_default());
         command_line.push(member.program.display().to_string());
         command_line.extend(member.arguments.iter().cloned());
         let (program, arguments) =

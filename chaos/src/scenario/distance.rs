@@ -16,13 +16,13 @@ use tokio::task::JoinSet;
 
 use super::regions::{self, Writers, percentile};
 use super::{Outcome, ScenarioContext};
+use crate::bed::Quality;
 use crate::cluster::endpoints::Endpoints;
-use crate::cluster::links::LinkState;
 use crate::cluster::{Cluster, ClusterError, REGIONS, region};
 
-/// The link to the distant region: 150 ms for a round trip, and 100 Mbit/s.
-const DISTANT: LinkState =
-    LinkState { cut: false, delay: Duration::from_millis(75), bytes_per_second: 12_500_000 };
+/// The link to the distant region.
+const DISTANT: Quality =
+    Quality { round_trip: Duration::from_millis(150), mbit: Some(100.0), loss_percent: 0.0 };
 /// The number of concurrent writers: about 1,000 writes per second with 60 ms for a round trip. Five members, their links and
 /// the writers share one machine, and more writers would measure its processors.
 const WRITERS: usize = 64;
@@ -57,8 +57,8 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
         all.filter(|member| region(*member, members) == name).collect()
     };
     let [preferred, near, distant] = REGIONS.map(of);
-    regions::set_links(context.cluster, &[], false);
-    set_distant(context.cluster, &distant);
+    regions::set_distances(context.cluster)?;
+    context.cluster.network()?.set_quality(REGIONS[2], None, DISTANT)?;
     regions::set_policy(&endpoints, members, CALM_SECONDS).await?;
     if !regions::leadership_returns(context.cluster, &preferred).await {
         let text = format!("leadership did not move to {} in time", REGIONS[0]);
@@ -78,7 +78,7 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
         .figures
         .push(format!("{}, at {per_second:.0} writes/s", show("loaded: age of state", loaded)));
 
-    regions::set_links(context.cluster, &[], false);
+    regions::set_distances(context.cluster)?;
     tokio::time::sleep(Duration::from_secs(2)).await;
     writers.begin();
     tokio::time::sleep(phase).await;
@@ -89,20 +89,11 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
         outcome.violations.push(text);
         return Ok(outcome);
     }
-    cut_off(context, &near, &writers, &mut outcome).await;
-    flap(context, &preferred, &mut outcome).await;
+    cut_off(context, &near, &writers, &mut outcome).await?;
+    flap(context, &mut outcome).await?;
     outcome.injected = 1 + FLAPS;
     outcome.violations.extend(writers.finish(&endpoints, &near).await?);
     Ok(outcome)
-}
-
-/// Moves a region further away from the others.
-fn set_distant(cluster: &Cluster, distant: &[usize]) {
-    let Some(links) = &cluster.links else { return };
-    let others = (0..cluster.len()).filter(|member| !distant.contains(member));
-    let pairs = others.flat_map(|other| distant.iter().map(move |member| (other, *member)));
-    let both = pairs.flat_map(|(one, other)| [(one, other), (other, one)]);
-    links.set_states(both, DISTANT);
 }
 
 /// Cuts off a region that does not lead. Writes must continue without an election, and the region must catch up from the log.
@@ -111,12 +102,12 @@ async fn cut_off(
     region: &[usize],
     writers: &Writers,
     outcome: &mut Outcome,
-) {
+) -> Result<(), ClusterError> {
     let term = context.shared.endpoints.highest_term().await;
     let received = snapshots_received(context.cluster, region);
     context.report(format_args!("region {} is cut off", REGIONS[1]));
     writers.begin();
-    regions::set_links(context.cluster, region, true);
+    context.cluster.network()?.set_cut(REGIONS[1], None, true)?;
     tokio::time::sleep(context.plan.duration / 5).await;
     let (during, gap) = (writers.latencies(), writers.longest_gap());
     let written = during.len();
@@ -125,7 +116,7 @@ async fn cut_off(
         let text = format!("no write for {gap:?} although the leader had a majority");
         outcome.violations.push(text);
     }
-    regions::set_links(context.cluster, region, false);
+    context.cluster.network()?.set_cut(REGIONS[1], None, false)?;
     let (elapsed, late) = until_current(&context.shared.endpoints, region).await;
     if let Some(late) = late {
         let text = format!("{CATCH_UP_TIMEOUT:?} after a region returned, {late}");
@@ -145,6 +136,7 @@ async fn cut_off(
         let text = format!("{elections} elections although the leader had a majority");
         outcome.violations.push(text);
     }
+    Ok(())
 }
 
 /// How many snapshots members have received from leaders.
@@ -176,12 +168,15 @@ async fn until_current(endpoints: &Endpoints, region: &[usize]) -> (Duration, Op
 }
 
 /// Cuts off the leader's region again and again. It is never connected for a whole calm period.
-async fn flap(context: &mut ScenarioContext<'_>, preferred: &[usize], outcome: &mut Outcome) {
+async fn flap(
+    context: &mut ScenarioContext<'_>,
+    outcome: &mut Outcome,
+) -> Result<(), ClusterError> {
     let term = context.shared.endpoints.highest_term().await;
     for _ in 0..FLAPS {
-        regions::set_links(context.cluster, preferred, true);
+        context.cluster.network()?.set_cut(REGIONS[0], None, true)?;
         tokio::time::sleep(FLAP).await;
-        regions::set_links(context.cluster, preferred, false);
+        context.cluster.network()?.set_cut(REGIONS[0], None, false)?;
         tokio::time::sleep(FLAP).await;
     }
     let elections = context.shared.endpoints.highest_term().await.saturating_sub(term);
@@ -192,6 +187,7 @@ async fn flap(context: &mut ScenarioContext<'_>, preferred: &[usize], outcome: &
     outcome
         .figures
         .push(format!("{elections} elections while the leader's region was cut off {FLAPS} times"));
+    Ok(())
 }
 
 /// Reads the age of the state of members for some time.

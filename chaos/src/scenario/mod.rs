@@ -46,9 +46,9 @@ pub enum Scenario {
     Processes,
     /// Network faults between members: partitions in both or one direction, between two members, slow links
     Network,
-    /// The region that leads fails as a whole, and leadership returns to it; needs at least three members
+    /// The region that leads fails as a whole, and leadership returns to it; needs root and at least three members
     Regions,
-    /// The age of local reads, and writes while regions fail that do not lead; needs at least three members
+    /// The age of local reads, and writes while regions fail that do not lead; needs root and at least three members
     Distance,
     /// Power failures that lose unflushed data
     PowerLoss,
@@ -175,8 +175,8 @@ impl Scenario {
             program: plan.program.clone(),
             members: plan.members,
             keep: plan.keep.clone(),
-            links: matches!(self, Self::Mixed | Self::Network | Self::Regions | Self::Distance),
-            regions: matches!(self, Self::Regions | Self::Distance),
+            links: matches!(self, Self::Mixed | Self::Network),
+            regions: self.needs_bed(),
             interposer: matches!(self, Self::Mixed | Self::PowerLoss | Self::Disks | Self::Clocks)
                 && plan.product == Product::Meridian,
             lying_disks: plan.lying_disks,
@@ -185,6 +185,11 @@ impl Scenario {
             last_has_no_keys: self == Self::PlainText,
             volume_bytes: (self == Self::FullDisk).then_some(full_disk::VOLUME_BYTES),
         }
+    }
+
+    /// Whether the scenario must run in the sandbox of the test bed.
+    pub fn needs_bed(self) -> bool {
+        matches!(self, Self::Regions | Self::Distance)
     }
 
     /// Whether a run without an election is invalid.

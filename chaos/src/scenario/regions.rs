@@ -23,12 +23,13 @@ use tonic::Code;
 use tonic::transport::Channel;
 
 use super::{Outcome, ScenarioContext};
+use crate::bed::Quality;
 use crate::cluster::endpoints::Endpoints;
-use crate::cluster::links::LinkState;
 use crate::cluster::{Cluster, ClusterError, REGIONS, region};
 
-/// The delay between two regions in one direction.
-const DELAY: Duration = Duration::from_millis(30);
+/// The link between two regions.
+const NEAR: Quality =
+    Quality { round_trip: Duration::from_millis(60), mbit: None, loss_percent: 0.0 };
 /// The calm period of the policy: leadership returns after it. With a longer one, the controller would not move leadership a
 /// hundred times in an hour.
 const CALM_SECONDS: u32 = 2;
@@ -49,7 +50,7 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
     let failing: Vec<usize> =
         (0..members).filter(|member| region(*member, members) == REGIONS[0]).collect();
     let outside: Vec<usize> = (0..members).filter(|member| !failing.contains(member)).collect();
-    set_links(context.cluster, &failing, false);
+    set_distances(context.cluster)?;
     set_policy(&context.shared.endpoints, members, CALM_SECONDS).await?;
     let writers = Writers::start(&context.shared.endpoints, &outside, WRITERS);
     let (mut failovers, mut failbacks, mut failed) = (vec![], vec![], 0);
@@ -75,7 +76,7 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
                 context.cluster.kill(*i);
             }
         } else {
-            set_links(context.cluster, &failing, true);
+            context.cluster.network()?.set_cut(REGIONS[0], None, true)?;
         }
         tokio::time::sleep(duration).await;
         let gap = writers.longest_gap();
@@ -85,7 +86,7 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
             }
         } else {
             failovers.push(gap);
-            set_links(context.cluster, &failing, false);
+            context.cluster.network()?.set_cut(REGIONS[0], None, false)?;
         }
         // Writes that were waiting for the failed leader are part of the failover.
         writers.take_failed();
@@ -121,17 +122,12 @@ pub(super) fn percentile(sorted: &[Duration], percent: usize) -> Duration {
     value.copied().unwrap_or_default()
 }
 
-/// Sets the distance between all regions, and whether the failing one is cut off.
-pub(super) fn set_links(cluster: &Cluster, failing: &[usize], cut: bool) {
-    let Some(links) = &cluster.links else { return };
-    let members = cluster.len();
-    let pairs = (0..members).flat_map(|from| (0..members).map(move |to| (from, to)));
-    let distant = pairs.filter(|(from, to)| region(*from, members) != region(*to, members));
-    let (apart, others): (Vec<_>, Vec<_>) =
-        distant.partition(|(from, to)| failing.contains(from) != failing.contains(to));
-    let state = |cut| LinkState { cut, delay: DELAY, bytes_per_second: 0 };
-    links.set_states(apart, state(cut));
-    links.set_states(others, state(false));
+/// Puts all regions at the same distance from each other.
+pub(super) fn set_distances(cluster: &Cluster) -> Result<(), ClusterError> {
+    for region in REGIONS {
+        cluster.network()?.set_quality(region, None, NEAR)?;
+    }
+    Ok(())
 }
 
 /// Sets the policy. Leadership returns to the first region after `calm_seconds`.
