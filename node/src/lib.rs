@@ -39,5 +39,5 @@ mod service_level;
 pub use meridian_member::{
     admission, audience, authn, context, directory, epoch, flag_usage, growth, host, instances,
     journal, keyring, metering, metrics, pipeline, request, request_counts, sealing, secrets,
-    settings, shares, status, survey, telemetry, threads, tls, turns, version,
+    settings, shares, stale, status, survey, telemetry, threads, tls, turns, version,
 };

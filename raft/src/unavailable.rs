@@ -125,7 +125,7 @@ impl Unavailable {
                 "try again; clients find the leader automatically"
             }
             Self::TimedOut(Delay::Read) => {
-                "a majority of the voting members must be up and able to reach each other; serializable reads work without one"
+                "a majority of the voting members must be up and able to reach each other; without one, members serve serializable reads for --max-rules-age"
             }
             Self::TimedOut(_) | Self::OutcomeUnknown => {
                 "the write may have taken effect: read before writing again, or send a request id"

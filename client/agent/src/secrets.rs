@@ -145,12 +145,14 @@ impl Secrets {
         self.refusal.note(answered.as_ref().map(drop));
         let response = answered?;
         self.is_silent.store(false, Ordering::Relaxed);
+        // A member that is cut off has the same mark as an agent without members.
+        let is_stale = response.headers().get("meridian-source").is_some_and(|it| it != "member");
         let (status, body) = (response.status(), response.into_body());
         if let Some(name) = kept_as {
             self.keep(name, if status == StatusCode::OK { body.clone() } else { Bytes::new() })
                 .await;
         }
-        Ok((status, body, "member"))
+        Ok((status, body, if is_stale { "memory" } else { "member" }))
     }
 
     /// Waits for the answer of a member. `None` if that takes too long. The request then continues, or slow members would never

@@ -178,7 +178,8 @@ pub(super) struct GetArgs {
     /// Show values without keys
     #[arg(long, conflicts_with_all = ["keys_only", "count_only"])]
     print_value_only: bool,
-    /// Read the local data of the member: faster and possible without a leader, but maybe outdated
+    /// Read the local data of the member: faster, but maybe outdated. Works without a leader; with authentication, only
+    /// for the --max-rules-age of the member
     #[arg(long)]
     serializable: bool,
     /// As --serializable, if the member lacks at most the writes of this time, for example 5s; otherwise it asks the leader

@@ -6,6 +6,7 @@ use meridian_client::{ClusterStatusResponse, GrowthForecast, MissingForProductio
 use serde_json::{Value, json};
 
 use super::out::{Out, size};
+use super::rules_age::RulesAges;
 use super::time::rfc3339_ms;
 use super::upgrade;
 
@@ -19,6 +20,7 @@ pub(super) struct Readiness<'a> {
     upgrade: Option<&'a UpgradeStatus>,
     audit_trail_bytes: u64,
     full: Option<&'a GrowthForecast>,
+    rules_ages: RulesAges<'a>,
 }
 
 impl<'a> Readiness<'a> {
@@ -27,6 +29,7 @@ impl<'a> Readiness<'a> {
         for answer in answers.filter(|answer| answer.upgrade.is_some()) {
             let member = answer.member.as_ref();
             all.members += 1;
+            all.rules_ages.add(answer);
             for found in &answer.missing {
                 let name = member.map_or("", |member| member.name.as_str());
                 match all.missing.iter_mut().find(|(known, _)| *known == found) {
@@ -71,10 +74,12 @@ impl<'a> Readiness<'a> {
         fields.insert("upgrade".into(), json!(self.upgrade.map(upgrade::to_json)));
         fields.insert("audit_trail_bytes".into(), json!(self.audit_trail_bytes));
         fields.insert("full".into(), json!(full));
+        fields.insert("max_rules_age_ms".into(), self.rules_ages.to_json());
         json
     }
 
     pub(super) fn print(&self, out: &mut Out) -> io::Result<()> {
+        self.rules_ages.print(out)?;
         if self.audit_trail_bytes > 0 {
             let size = size(self.audit_trail_bytes);
             out.line("")?;

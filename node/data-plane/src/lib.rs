@@ -20,5 +20,5 @@ pub mod members;
 
 use meridian_member::{
     audience, authn, context, directory, epoch, host, instances, metering, metrics, pipeline,
-    request, secrets, settings, shares, status, telemetry, threads, tls, turns, version,
+    request, secrets, settings, shares, stale, status, telemetry, threads, tls, turns, version,
 };

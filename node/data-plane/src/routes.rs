@@ -110,11 +110,11 @@ impl DataPlane {
 
     /// The dispatcher of all gRPC services of the client port: `KV` and `routes`.
     pub fn grpc(&self, routes: Routes) -> Grpc {
-        let Pipeline { settings, authn, leadership, .. } = &*self.pipeline;
+        let Pipeline { settings, leadership, .. } = &*self.pipeline;
         let kv =
             bounded!(self.pipeline, KvServer::new(etcd::kv::Kv::new(Arc::clone(&self.pipeline))));
         let leader = Leader::new(leadership.clone(), settings.election_timeout());
-        Grpc::new(kv, routes, Arc::clone(authn), leader, settings)
+        Grpc::new(kv, routes, Arc::clone(&self.pipeline), leader, settings)
     }
 
     /// Authenticates the callers of HTTP paths.

@@ -19,6 +19,7 @@
 //!   meridian-masks: flags  the document has feature flags: those with such secrets are withheld, instead of an error
 //!   meridian-flags: 0.2    with it: the program knows all tests of conditions of that version
 //!   meridian-filter: true  return only the keys of ranges and watches that the caller may see
+//!   meridian-allow-stale: true  a member that is cut off may answer from its last data
 //!   meridian-max-staleness-ms  a read of keys or documents may miss only writes of this time before the answer
 //! ```
 //!
@@ -44,6 +45,7 @@ use tonic::metadata::{MetadataMap, MetadataValue};
 use crate::authn::Requester;
 use crate::pipeline::{Consistency, Pipeline};
 use crate::request::RequestContext;
+use crate::stale;
 use crate::status::{EtcdError, RequestError};
 
 /// The name of the tenant.
@@ -83,7 +85,7 @@ pub const STALENESS_KEY: &str = "meridian-staleness-ms";
 pub fn consistency(headers: &HeaderMap, serializable: bool) -> Result<Consistency, RequestError> {
     match find_header(headers, STALENESS_MAX_KEY) {
         None if serializable => Ok(Consistency::Serializable),
-        None => Ok(Consistency::Linearizable),
+        None => Ok(Consistency::newest(stale::is_allowed(headers))),
         Some(text) => {
             let text = text.to_str().ok();
             let ms = text.and_then(|text| text.parse().ok());
@@ -99,20 +101,19 @@ pub fn add_staleness(
     consistency: Consistency,
     current_at: Option<CurrentAt>,
 ) {
-    if consistency == Consistency::Linearizable {
+    if consistency.asks_leader() {
         return;
     }
     let value = match current_at {
-        Some(at) => MetadataValue::from(staleness_ms(at)),
+        Some(at) => MetadataValue::from(staleness_ms(at.age())),
         None => MetadataValue::from_static("unknown"),
     };
     metadata.insert(STALENESS_KEY, value);
 }
 
-/// The maximum age of data that was current at a time, in milliseconds, rounded up.
-pub fn staleness_ms(current_at: CurrentAt) -> u64 {
-    let age = current_at.age().as_millis();
-    u64::try_from(age).unwrap_or(u64::MAX).saturating_add(1)
+/// The maximum age of data in milliseconds, rounded up.
+pub fn staleness_ms(age: Duration) -> u64 {
+    u64::try_from(age.as_millis()).unwrap_or(u64::MAX).saturating_add(1)
 }
 
 /// Whether a request asks only for the keys that its caller may see.
@@ -198,6 +199,7 @@ impl Pipeline {
             deadline: now + requested.map_or(own, |requested| requested.min(own)),
             callers_deadline: requested.and_then(|requested| now.checked_add(requested)),
             require_leader,
+            allows_stale: false,
             client_api_version,
             is_counted_by_client: find_header(headers, COUNTS_KEY).is_some(),
             reason: text_header(headers, REASON_KEY),
@@ -208,21 +210,6 @@ impl Pipeline {
             is_urgent: is_urgent(headers),
             fixed_ms: None,
         })
-    }
-
-    /// Reads the context of a request that a learner does not serve.
-    pub fn voters_context<T>(&self, request: &Request<T>) -> Result<RequestContext, RequestError> {
-        self.voters_unary_context(request.metadata().as_ref(), request.extensions())
-    }
-
-    fn voters_unary_context(
-        &self,
-        headers: &HeaderMap,
-        extensions: &Extensions,
-    ) -> Result<RequestContext, RequestError> {
-        let ctx = self.unary_context(headers, extensions)?;
-        self.reject_on_learner()?;
-        Ok(ctx)
     }
 
     /// Answers a request that only reads, from the newest state.
@@ -242,7 +229,7 @@ impl Pipeline {
         request: &Request<T>,
         write: impl FeatureWrite + 'static,
     ) -> Result<Revision, RequestError> {
-        let ctx = self.voters_context(request)?;
+        let ctx = self.context(request)?;
         Ok(self.write(&ctx, Intent::feature(write)).await?.revision)
     }
 

@@ -6,6 +6,7 @@
 //!     identity       ids of the cluster and the member; written once, JSON
 //!     origin         the cluster that the data was restored from    (archive)
 //!     joining        the member has not caught up yet               (joining.rs)
+//!     last-contact, issuer-keys   for a start without the cluster   (background/last_contact)
 //!     replaced       another cluster has replaced that of this member  (run/replaced.rs)
 //!     second-cluster its cluster was founded on the hosts of an earlier one  (run/second_cluster.rs)
 //!     found-cluster  the permission to found a cluster, until it is used  (run/join.rs)
@@ -52,8 +53,8 @@ use serde::{Deserialize, Serialize};
 
 /// The format of a new identity file, which all versions read.
 const FORMAT: u32 = 1;
-/// The newest format. It has the same fields, and says that the records are at level 5: see [`exclude_earlier_versions`].
-const NEWEST_FORMAT: u32 = 3;
+/// The newest format. It has the same fields, and says that the records are at level 6: see [`exclude_earlier_versions`].
+const NEWEST_FORMAT: u32 = 4;
 /// A valid identity file has a few hundred bytes.
 const IDENTITY_BYTES_MAX: u64 = 64 << 10;
 

@@ -22,6 +22,7 @@ pub mod pipeline;
 pub mod request;
 pub mod sealing;
 pub mod secrets;
+pub mod stale;
 pub mod status;
 
 pub mod audience;

@@ -34,6 +34,8 @@ pub struct RequestContext {
     pub callers_deadline: Option<Instant>,
     /// Whether the request fails at once if there is no leader (metadata `hasleader`).
     pub require_leader: bool,
+    /// Whether a member that is cut off may answer with its last secrets. Set by the services.
+    pub allows_stale: bool,
     /// The version that the client library reports (metadata `client-api-version`). It is not verified.
     pub client_api_version: Option<Box<str>>,
     /// Whether the client reports its requests itself (metadata `meridian-counts`).

@@ -75,9 +75,6 @@ pub enum EtcdError {
         "malformed grpc-timeout: it must be one to eight digits and one of the units H, M, S, m, u, n"
     )]
     InvalidTimeout,
-    /// Only voting members serve this request.
-    #[error("etcdserver: rpc not supported for learner")]
-    NotSupportedForLearner,
     /// This member was added to the cluster and has not caught up. On this text etcd's clients try the next endpoint,
     /// for reads and for writes.
     #[error("etcdserver: rpc not supported for learner")]
@@ -114,6 +111,18 @@ pub enum EtcdError {
     )]
     TooStale {
         /// The maximum age of the data; `None` if unknown.
+        age: Option<Duration>,
+        age_max: Duration,
+    },
+    /// This member has no contact with a majority, and may no longer use its access rules.
+    #[error(
+        "meridian: this member has been cut off from its cluster for {}, and --max-rules-age lets it serve with its last \
+         access rules for {}",
+        whole_seconds(*.age),
+        whole_seconds(Some(*.age_max))
+    )]
+    CutOff {
+        /// The maximum age of the rules; `None` if unknown.
         age: Option<Duration>,
         age_max: Duration,
     },
@@ -275,6 +284,14 @@ fn age_text(age: Option<Duration>) -> String {
     }
 }
 
+/// An age that can be hours.
+fn whole_seconds(age: Option<Duration>) -> String {
+    match age {
+        Some(age) => humantime::format_duration(Duration::from_secs(age.as_secs())).to_string(),
+        None => age_text(None),
+    }
+}
+
 impl EtcdError {
     fn grpc_code(&self) -> Code {
         match self {
@@ -293,8 +310,7 @@ impl EtcdError {
             | Self::CompressedMessageTooLarge { .. }
             | Self::Overloaded
             | Self::TooManyRequests { .. } => Code::ResourceExhausted,
-            Self::NotSupportedForLearner
-            | Self::Joining
+            Self::Joining
             | Self::NotAdmitted { .. }
             | Self::PeerUrlsExist
             | Self::MemberIdExists
@@ -316,6 +332,7 @@ impl EtcdError {
             | Self::NoCluster { .. }
             | Self::Sealed
             | Self::TooStale { .. }
+            | Self::CutOff { .. }
             | Self::OldEpoch { .. } => Code::Unavailable,
             Self::Contended { .. } => Code::Aborted,
             Self::DeadlineExceeded => Code::DeadlineExceeded,
@@ -335,11 +352,11 @@ impl EtcdError {
     fn stable_code(&self) -> &'static str {
         match self {
             Self::InvalidClientApiVersion => "INVALID_CLIENT_API_VERSION",
-            Self::NotSupportedForLearner => "NOT_SUPPORTED_FOR_LEARNER",
             Self::Joining | Self::NotCaughtUp | Self::NotAdmitted { .. } => "MEMBER_JOINING",
             Self::Sealed => "MEMBER_SEALED",
             Self::OldEpoch { .. } => "OLD_EPOCH",
             Self::TooStale { .. } => "TOO_STALE",
+            Self::CutOff { .. } => "MEMBER_CUT_OFF",
             Self::InvalidStaleness => "INVALID_STALENESS",
             Self::InvalidTimeout => "INVALID_TIMEOUT",
             Self::NoLeader | Self::NoCluster { .. } => "NO_LEADER",
@@ -390,9 +407,6 @@ impl EtcdError {
         Some(match self {
             Self::Overloaded => "this member is overloaded; wait and try again".into(),
             Self::TooManyRequests { what } => format!("{what}; slow down and try again"),
-            Self::NotSupportedForLearner => {
-                "use a voting member, or read with `serializable`".into()
-            }
             Self::MessageTooLarge { .. } | Self::CompressedMessageTooLarge { .. } => {
                 "split the request, or raise --max-request-bytes on every member".into()
             }
@@ -404,6 +418,11 @@ impl EtcdError {
             Self::Sealed => "open it with `meridian keys unseal`, or use another endpoint".into(),
             Self::OldEpoch { .. } => "stop this member, or remove it from the endpoints".into(),
             Self::TooStale { .. } => "use another member, or allow older data".into(),
+            Self::CutOff { .. } => {
+                "use another member, or restore the connection to a majority of the voters. With a higher --max-rules-age, a \
+                 member serves longer without learning of revocations"
+                    .into()
+            }
             Self::Contended { .. } => "try again, or split it into smaller changes".into(),
             Self::PeerUrlsExist => {
                 "`meridian member list` shows the member with this URL. If it is lost, remove it first with `meridian member remove`"

@@ -14,6 +14,7 @@
 //!   level       gives a new cluster its level of the record formats
 //!   upgrade     raises the level some days after an upgrade
 //!   departed    deletes the published records of removed members
+//!   hosts       keeps the records of the hosts
 //!   growth      measures how fast data and audit trails grow (on every member; proposes nothing)
 //!   journal     replicates the audit journal of this member (on every member)
 //!   encryption  shares the keyring, and encrypts existing data (on every member)
@@ -28,7 +29,9 @@ pub mod departed;
 pub mod encryption;
 pub mod growth;
 pub mod halt;
+pub mod hosts;
 pub mod journal;
+pub mod last_contact;
 pub mod level;
 pub mod muted;
 pub mod placement;
@@ -80,6 +83,7 @@ pub fn start(
     spawn(Box::pin(level::raise(Arc::clone(pipeline))));
     spawn(Box::pin(upgrade::finish_when_due(Arc::clone(pipeline))));
     spawn(Box::pin(departed::forget(Arc::clone(pipeline))));
+    spawn(Box::pin(hosts::keep(Arc::clone(pipeline))));
     spawn(Box::pin(people::add_newcomers(Arc::clone(pipeline))));
     spawn(Box::pin(growth::measure(Arc::clone(pipeline))));
     spawn(Box::pin(journal::send(Arc::clone(pipeline))));

@@ -97,7 +97,7 @@ impl Member {
 
     async fn start_parts(mut settings: Settings, on_fault: OnFault) -> Result<Self, Failure> {
         let directory = create_certificate(&mut settings)?;
-        let settings = Arc::new(settings);
+        let mut settings = Arc::new(settings);
         let certificates = PortCertificates::load(&settings);
         let certificates = certificates.map_err(|error| settings_error(&error))?;
         let fetch = Fetch::from_settings(&settings);
@@ -116,6 +116,7 @@ impl Member {
         };
         let identity = find_identity(&settings, &directory, &peers, &sockets, &certificates);
         let identity = Box::pin(identity).await?;
+        super::inherited::apply(Arc::make_mut(&mut settings))?;
         let ids = identity.ids;
         let keyring = open_keyring(&settings, &directory, ids, &sockets, &certificates).await?;
         directory.use_seal(keyring.seal());
@@ -224,6 +225,7 @@ impl Member {
         self.spawn(publish(pipeline(), urls, data_dir.clone(), published));
         self.spawn(administrator::run(pipeline(), data_dir));
         self.spawn(assurance::run(pipeline()));
+        self.spawn(background::last_contact::run(pipeline(), self.wal.clone()));
         self.spawn(background::encryption::run(pipeline(), self.wal.clone()));
         self.spawn(self.own_files().watch_place());
         self.spawn(self.own_files().verify_regularly());
@@ -251,12 +253,14 @@ impl Member {
         self.directory.path()
     }
 
-    /// Returns when the member serves clients: the cluster has committed its record.
+    /// Returns when the member serves clients: the cluster has committed its record, or it is cut
+    /// off and serves its last data.
     pub async fn ready(&self) {
         let mut ready = self.ready.clone();
-        if ready.wait_for(|ready| *ready).await.is_err() {
-            // The member was stopped before it became ready.
-            pending::<()>().await;
+        tokio::select! {
+            // Fails if the member was stopped before it became ready.
+            Ok(_) = ready.wait_for(|ready| *ready) => {}
+            () = self.pipeline.assurance.until(|contact| contact == assurance::Contact::Stale) => {}
         }
     }
 
@@ -450,7 +454,7 @@ async fn start_replica(
     sockets: PeerSockets,
     on_fault: OnFault,
 ) -> Result<ReplicatedData, Failure> {
-    let StartIdentity { ids, start, provenance, other_peer_urls } = identity;
+    let StartIdentity { ids, start, provenance, other_peer_urls, remembered_urls } = identity;
     let known_urls = other_peer_urls.iter().cloned().collect();
     let peers = RecoveryPeers {
         ids,
@@ -467,6 +471,7 @@ async fn start_replica(
     raft.name.clone_from(&settings.name);
     raft.location = settings.location();
     raft.known_urls = known_urls;
+    raft.remembered_urls = remembered_urls;
     raft.provenance = provenance;
     raft.recovering = recovering;
     raft.heartbeat_interval_ms = settings.raft.heartbeat_interval;
@@ -599,6 +604,7 @@ async fn publish(
     // In a new cluster this raises the level before the first client request.
     level::raise_once(&pipeline).await;
     administrator::wait_until_created(&pipeline).await;
+    pipeline.try_update_hosts().await;
     pipeline.joining.complete();
     let unmarked = task::spawn_blocking(move || joining::unmark(&data_dir)).await;
     if let Ok(Err(error)) = unmarked {

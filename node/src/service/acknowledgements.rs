@@ -123,7 +123,6 @@ impl Acknowledgements {
     /// Returns whether an alert has changed.
     async fn receive(&self, name: &str, request: Request) -> Result<bool, Problem> {
         self.pipeline.reject_while_joining()?;
-        self.pipeline.reject_on_learner()?;
         let (head, body) = request.into_parts();
         let from = source(&head.extensions);
         let attempt = Attempt { tenant: TenantId::SYSTEM, user: ACCOUNT, generation: 0, from };

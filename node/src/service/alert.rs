@@ -91,7 +91,7 @@ impl AlertService for Alerts {
             ends_ms: starts_ms.saturating_add(duration_ms),
             comment: message.comment.as_str().into(),
         };
-        let ctx = self.pipeline.voters_context(&request)?.at(now_ms);
+        let ctx = self.pipeline.context(&request)?.at(now_ms);
         let created = self.pipeline.write_answered(&ctx, silence).await?;
         let (id, revision) = (created.content.to_string(), created.revision);
         Ok(Response::new(CreateSilenceResponse { id, revision }))
@@ -140,7 +140,7 @@ impl AlertService for Alerts {
         };
         let now_ms = unix_ms();
         let id = test.id(now_ms).to_string();
-        let ctx = self.pipeline.voters_context(&request)?.at(now_ms);
+        let ctx = self.pipeline.context(&request)?.at(now_ms);
         let revision = self.pipeline.write(&ctx, Intent::feature(test)).await?.revision;
         Ok(Response::new(TestReceiverResponse { id, revision }))
     }

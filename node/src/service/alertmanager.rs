@@ -52,7 +52,6 @@ impl Receiver {
             head.headers.insert(TENANT_KEY, tenant);
         }
         let (ctx, login) = self.callers.context(&head, TOKEN_HEADER).await?;
-        self.pipeline.reject_on_learner()?;
         let body = rest::read_body(body).await?;
         let parsed = parse(&body).map_err(rejected)?;
         let answer = self.store(&ctx, parsed).await.map_err(Problem::from);

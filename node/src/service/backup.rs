@@ -59,7 +59,6 @@ impl Backup {
         ctx: &RequestContext,
         request: impl FnOnce(u64) -> backup::Request,
     ) -> Result<(u64, i64), RequestError> {
-        self.pipeline.reject_on_learner()?;
         // Checks the permission, too.
         self.state(ctx).await?;
         let index = self.backups.request(ctx, request).await?;
@@ -153,7 +152,6 @@ impl BackupService for Backup {
 
     async fn set(&self, request: Request<SetBackupRequest>) -> Answer<SetBackupResponse> {
         let ctx = self.context(&request)?;
-        self.pipeline.reject_on_learner()?;
         let request = request.into_inner();
         let checked = check_setting(request.location.as_deref(), &request.recipients);
         let (location, recipients) = checked.map_err(rejection)?;

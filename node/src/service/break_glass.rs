@@ -53,7 +53,7 @@ impl BreakGlass {
         &self,
         request: Request<MakeSharesRequest>,
     ) -> Result<MakeSharesResponse, RequestError> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let MakeSharesRequest { needed, made } = request.into_inner();
         let (Ok(needed), Ok(made)) = (u8::try_from(needed), u8::try_from(made)) else {
             return Err(Rejection::InvalidShares.into());
@@ -78,7 +78,7 @@ impl BreakGlass {
     }
 
     async fn open(&self, request: Request<OpenRequest>) -> Result<OpenResponse, RequestError> {
-        let mut ctx = self.pipeline.voters_context(&request)?;
+        let mut ctx = self.pipeline.context(&request)?;
         // Other credentials are ignored: invalid ones would only cause a rejection.
         ctx.requester = crate::authn::Requester::Anonymous;
         let from = source(request.extensions());
@@ -157,7 +157,7 @@ impl BreakGlassService for BreakGlass {
     }
 
     async fn show_shares(&self, request: Request<ShowSharesRequest>) -> Answer<ShowSharesResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         self.pipeline.barrier(&ctx).await?;
         let tenant = self.pipeline.known_tenant(&ctx)?;
         // Requires the same permission as the trust settings.

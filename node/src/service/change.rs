@@ -72,7 +72,6 @@ impl Changes {
         ctx: RequestContext,
         operation: ChangeOperation,
     ) -> Result<Revision, RequestError> {
-        self.pipeline.reject_on_learner()?;
         let intent = Intent::feature(ConfigIntent { operation });
         Ok(self.pipeline.write(&ctx, intent).await?.revision)
     }
@@ -85,7 +84,6 @@ impl Changes {
         declined: Option<Box<str>>,
         text: String,
     ) -> Result<Revision, RequestError> {
-        self.pipeline.reject_on_learner()?;
         let remark = AddRemark { change: parse_id(change)?, declined, text: text.into() };
         let ctx = ctx.with_remark(&remark.text);
         Ok(self.pipeline.write(&ctx, Intent::feature(remark)).await?.revision)
@@ -98,7 +96,6 @@ impl Changes {
         change: &mut ReceivedChange,
         operation: fn(ChangeSet) -> ChangeOperation,
     ) -> Result<(Applied, Vec<String>), RequestError> {
-        self.pipeline.reject_on_learner()?;
         // During an upgrade, earlier versions could not read it. Only the next `meridian apply` misses it.
         if self.pipeline.store.cluster().level() < level::CHANGE_OWNERS {
             change.set.owner = "".into();
@@ -494,7 +491,7 @@ impl ChangeService for Changes {
         request: Request<v1::ReviewExceptionRequest>,
     ) -> Answer<v1::ReviewExceptionResponse> {
         let v1::ReviewExceptionRequest { id, text } = request.get_ref();
-        let ctx = self.pipeline.voters_context(&request)?.with_remark(text);
+        let ctx = self.pipeline.context(&request)?.with_remark(text);
         let review = ReviewException { change: parse_id(id)?, text: text.as_str().into() };
         let revision = self.pipeline.write(&ctx, Intent::feature(review)).await?.revision;
         Ok(Response::new(v1::ReviewExceptionResponse { revision }))

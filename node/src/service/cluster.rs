@@ -22,9 +22,9 @@ use meridian_domain::view::ClusterView;
 use meridian_proto::api::v1::cluster_service_server::ClusterService;
 use meridian_proto::api::v1::{
     ActivateClusterRequest, ActivateClusterResponse, AddMemberRequest, AddMemberResponse,
-    ClusterMember, ClusterOverviewRequest, ClusterOverviewResponse, ClusterStatusRequest,
-    ClusterStatusResponse, FinishUpgradeRequest, FinishUpgradeResponse, GrowthForecast, Position,
-    Role, StateDigest,
+    ClusterHost, ClusterMember, ClusterOverviewRequest, ClusterOverviewResponse,
+    ClusterStatusRequest, ClusterStatusResponse, FinishUpgradeRequest, FinishUpgradeResponse,
+    GrowthForecast, Position, Role, StateDigest,
 };
 use meridian_raft::{Location, NewMember, Peer, Unavailable, identity};
 use meridian_runtime::task;
@@ -118,9 +118,11 @@ impl LocalStatus {
             uptime_seconds: self.began.elapsed().as_secs(),
             errors,
             members,
+            hosts: hosts(&self.pipeline),
             epoch: cluster.epoch().number,
             muted: cluster.is_muted(),
-            staleness_ms: self.pipeline.replica.current_at().map(staleness_ms),
+            staleness_ms: self.pipeline.data_age().map(staleness_ms),
+            max_rules_age_ms: self.pipeline.settings.max_rules_age().as_millis() as u64,
             disk_full: status.full_disks.contains(&status.id),
             clock_ahead_ms: status.clock.ahead_ms,
             clock_differs: status.clock.is_suspicious(),
@@ -148,6 +150,23 @@ fn status_from_files(pipeline: &Pipeline) -> ClusterStatusResponse {
         full,
         ..ClusterStatusResponse::default()
     }
+}
+
+/// The records of the hosts, with a removal that the leader has not recorded yet.
+fn hosts(pipeline: &Pipeline) -> Vec<ClusterHost> {
+    let stored = pipeline.store.cluster().hosts();
+    let current = pipeline.current_hosts(&stored).filter(|_| stored.version > 0);
+    let records = current.map_or_else(|| stored.records.clone(), |hosts| hosts.records);
+    let hosts = records.into_iter().map(|host| ClusterHost {
+        retired: host.is_retired(),
+        member_id_hex: format!("{:x}", host.member),
+        name: host.name,
+        peer_urls: host.peer_urls,
+        region: host.region,
+        zone: host.zone,
+        learner: host.is_learner,
+    });
+    hosts.collect()
 }
 
 fn cluster_member(
@@ -263,7 +282,7 @@ impl ClusterService for Cluster {
     }
 
     async fn add_member(&self, request: Request<AddMemberRequest>) -> Answer<AddMemberResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let change = Operation::MemberChange;
         self.pipeline.permit_operation(&ctx, change).await?;
         let AddMemberRequest { peer_urls, learner, region, zone, name } = request.into_inner();

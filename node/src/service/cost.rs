@@ -213,7 +213,6 @@ impl CostService for Costs {
         let mut ctx = self.pipeline.context(&request)?;
         ctx.tenant = TenantName::new(TenantName::DEFAULT)?;
         let correction = wire::correction(&request.into_inner(), unix_ms())?;
-        self.pipeline.reject_on_learner()?;
         let revision = self.pipeline.write(&ctx, Intent::feature(correction)).await?.revision;
         Ok(Response::new(CorrectCostResponse { revision }))
     }

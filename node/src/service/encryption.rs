@@ -126,7 +126,6 @@ impl Encryption {
 
     /// Checks that the caller may change the slots, and makes sure that this member has the newest ones.
     async fn prepare_change(&self, ctx: &RequestContext) -> Result<SharedKeyring, RequestError> {
-        self.pipeline.reject_on_learner()?;
         let read = ReadSharedKeyring { for_change: true };
         let read = self.pipeline.read(ctx, &read, Consistency::Linearizable);
         let shared = read.await?.content;
@@ -351,7 +350,6 @@ impl EncryptionService for Encryption {
         request: Request<RotateStorageKeysRequest>,
     ) -> Answer<RotateStorageKeysResponse> {
         let ctx = self.context(&request)?;
-        self.pipeline.reject_on_learner()?;
         let change = RotateStorageKeys { unix_ms: unix_ms() };
         let revision = self.pipeline.write(&ctx, Intent::feature(change)).await?.revision;
         Ok(Response::new(RotateStorageKeysResponse { revision }))

@@ -32,7 +32,7 @@ use tokio::time::Instant;
 
 use crate::authn::Requester;
 use crate::keyring::Locked;
-use crate::pipeline::{Consistency, Pipeline};
+use crate::pipeline::{Consistency, Pipeline, RequestContext};
 use crate::service::scrape;
 use crate::status::RequestError;
 use crate::version;
@@ -67,7 +67,9 @@ pub fn router(state: HttpState) -> Router {
 pub enum Check {
     /// There is no alarm `CORRUPT`, and the state of this member matches the other members.
     DataCorruption,
-    /// This member answers serializable reads.
+    /// This member can read its own state. Ignores the age of its rules: a restart does not help.
+    OwnState,
+    /// This member answers serializable reads of clients.
     SerializableRead,
     /// This member answers linearizable reads, which need a quorum.
     LinearizableRead,
@@ -80,7 +82,7 @@ pub enum Check {
 }
 
 impl Check {
-    const LIVE: &[Self] = &[Self::SerializableRead];
+    const LIVE: &[Self] = &[Self::OwnState];
     const READY: &[Self] = &[
         Self::DataCorruption,
         Self::SerializableRead,
@@ -94,7 +96,7 @@ impl Check {
     pub fn name(self) -> &'static str {
         match self {
             Self::DataCorruption => "data_corruption",
-            Self::SerializableRead => "serializable_read",
+            Self::OwnState | Self::SerializableRead => "serializable_read",
             Self::LinearizableRead => "linearizable_read",
             Self::NonLearner => "non_learner",
             Self::DiskSpace => "disk_space",
@@ -114,13 +116,14 @@ impl HttpState {
                 }
                 Ok(())
             }
-            Check::SerializableRead => self.read(Consistency::Serializable).await,
+            Check::OwnState => self.read(Consistency::Serializable).await,
+            Check::SerializableRead => self.read_as_client().await,
             Check::LinearizableRead if !self.pipeline.joining.is_complete() => {
                 Err("member has not caught up with the cluster".into())
             }
             Check::LinearizableRead => self.read(Consistency::Linearizable).await,
-            Check::NonLearner => {
-                self.pipeline.reject_on_learner().map_err(|_| "member is learner".into())
+            Check::NonLearner if self.pipeline.replica.status().is_learner => {
+                Err("member is learner".into())
             }
             Check::DiskSpace if self.wal.is_displaced() => {
                 Err(Unavailable::DirectoryLost.hint().into())
@@ -132,7 +135,7 @@ impl HttpState {
             Check::SecretKeys if self.awaits_keys() => {
                 Err("the keys for secrets are not open yet".into())
             }
-            Check::DiskSpace | Check::SecretKeys => Ok(()),
+            Check::NonLearner | Check::DiskSpace | Check::SecretKeys => Ok(()),
         }
     }
 
@@ -144,14 +147,28 @@ impl HttpState {
             && self.pipeline.store.cluster().level() >= level::ENCRYPTION
     }
 
-    async fn read(&self, consistency: Consistency) -> Result<(), String> {
-        let Ok(tenant) = TenantName::new(TenantName::DEFAULT) else {
-            return Ok(());
-        };
+    fn context(&self) -> Result<RequestContext, String> {
+        let tenant = TenantName::new(TenantName::DEFAULT).map_err(|error| error.to_string())?;
         let mut ctx = self.pipeline.system_context(tenant);
         ctx.deadline = Instant::now() + CHECK_TIMEOUT;
+        Ok(ctx)
+    }
+
+    /// A serializable read, with what only clients need for it.
+    async fn read_as_client(&self) -> Result<(), String> {
+        if !self.pipeline.joining.is_complete() && self.pipeline.is_cut_off() {
+            return Err("member has not caught up with the cluster".into());
+        }
+        if self.pipeline.journal.is_blocked() {
+            return Err("the audit journal accepts no records; see --audit-journal-bytes".into());
+        }
+        self.pipeline.check_rules(&self.context()?).await.map_err(|error| error.to_string())?;
+        self.read(Consistency::Serializable).await
+    }
+
+    async fn read(&self, consistency: Consistency) -> Result<(), String> {
         self.pipeline
-            .read(&ctx, &query::Alarms, consistency)
+            .read(&self.context()?, &query::Alarms, consistency)
             .await
             .map(drop)
             .map_err(|error: RequestError| error.to_string())
@@ -188,9 +205,12 @@ impl HttpState {
         if !serializable && self.pipeline.journal.is_blocked() {
             return Some("AUDIT JOURNAL FULL".into());
         }
-        let consistency =
-            if serializable { Consistency::Serializable } else { Consistency::Linearizable };
-        self.read(consistency).await.err().map(|error| format!("RANGE ERROR:{error}"))
+        let read = if serializable {
+            self.read_as_client().await
+        } else {
+            self.read(Consistency::Linearizable).await
+        };
+        read.err().map(|error| format!("RANGE ERROR:{error}"))
     }
 }
 

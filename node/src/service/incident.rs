@@ -118,7 +118,7 @@ impl IncidentService for Incidents {
     }
 
     async fn halt(&self, request: Request<SetHaltRequest>) -> Answer<SetHaltResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let SetHaltRequest { cluster, reason } = request.into_inner();
         let scope = wire::scope(cluster);
         let intent = Intent::feature(SetHalt { scope, reason: reason.into() });
@@ -127,7 +127,7 @@ impl IncidentService for Incidents {
     }
 
     async fn resume(&self, request: Request<ResumeRequest>) -> Answer<ResumeResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let ResumeRequest { cluster, reason } = request.into_inner();
         let scope = wire::scope(cluster);
         let intent = Intent::feature(Resume { scope, reason: reason.into() });
@@ -139,7 +139,7 @@ impl IncidentService for Incidents {
         &self,
         request: Request<EmergencyFreezeRequest>,
     ) -> Answer<EmergencyFreezeResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let message = request.into_inner();
         let seconds = match message.seconds {
             0 => SECONDS_DEFAULT,
@@ -160,7 +160,7 @@ impl IncidentService for Incidents {
     }
 
     async fn open(&self, request: Request<OpenIncidentRequest>) -> Answer<OpenIncidentResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let message = request.into_inner();
         let policy = wire::policy(&message.policy, &message.environment);
         let severity = wire::severity(message.severity);

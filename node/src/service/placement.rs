@@ -68,7 +68,6 @@ impl Placements {
     /// Returns the revision.
     async fn write<T>(&self, request: &Request<T>, intent: Intent) -> Result<i64, RequestError> {
         let ctx = self.context(request)?;
-        self.pipeline.reject_on_learner()?;
         Ok(self.pipeline.write(&ctx, intent).await?.revision)
     }
 

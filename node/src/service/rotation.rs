@@ -213,7 +213,7 @@ impl RotationService for Rotations {
         &self,
         request: Request<CreateAccountRequest>,
     ) -> Answer<CreateAccountResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let message = request.get_ref();
         let ttl_seconds = match message.ttl_seconds {
             0 => ACCOUNT_TTL_SECONDS,

@@ -45,7 +45,7 @@ impl RunService for Runs {
     }
 
     async fn start(&self, request: Request<StartRunRequest>) -> Answer<StartRunResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let message = request.into_inner();
         let kind = wire::kind(&message.kind)?;
         let source = incident::source(&message.document, &message.environment)?;

@@ -155,8 +155,7 @@ fn update_cluster_metrics(pipeline: &Pipeline) {
     CLUSTER_VERSION.with_label_values(&[minor]).set(1);
     BUILD.with_label_values(&[version::MERIDIAN, version::commit()]).set(1);
     QUOTA.set(pipeline.settings.quota_bytes().map_or(0, |bytes| bytes as i64));
-    let current_at = pipeline.replica.current_at();
-    STALENESS.set(current_at.map_or(-1.0, |at| at.age().as_secs_f64()));
+    STALENESS.set(pipeline.data_age().map_or(-1.0, |age| age.as_secs_f64()));
     ALARMS.reset();
     DISK_FULL.set(i64::from(status.full_disks.contains(&status.id)));
     for (member, kind) in all_alarms(pipeline) {

@@ -49,6 +49,7 @@ use crate::request::RequestContext;
 use crate::secrets::keys::stored_tenant_keys;
 use crate::secrets::tokens::{GivenTokens, TokenMode};
 use crate::service::description::describe_secret;
+use crate::stale;
 use crate::status::RequestError;
 
 /// The length of a random value if the request contains none.
@@ -199,12 +200,13 @@ fn purpose(purpose: Purpose) -> &'static str {
 #[meridian_macros::async_service]
 impl SecretService for Secrets {
     async fn put(&self, request: Request<PutSecretRequest>) -> Answer<PutSecretResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         Ok(Response::new(self.store(&ctx, request.get_ref()).await?))
     }
 
     async fn get(&self, request: Request<GetSecretRequest>) -> Answer<GetSecretResponse> {
-        let ctx = self.pipeline.context(&request)?;
+        let mut ctx = self.pipeline.context(&request)?;
+        ctx.allows_stale = stale::is_allowed_for_start(request.metadata().as_ref());
         let request = request.get_ref();
         let selector = wire::selector(request.version, &request.label).map_err(rejected)?;
         let read = ReadValue { name: name(&request.name)?, selector };
@@ -240,7 +242,7 @@ impl SecretService for Secrets {
     }
 
     async fn rotate(&self, request: Request<RotateSecretRequest>) -> Answer<RotateSecretResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let request = request.get_ref();
         let (name, value) = (name(&request.name)?, random_text(request.length)?);
         // Only an existing secret is rotated, so that a misspelt name does not create one.
@@ -277,7 +279,7 @@ impl SecretService for Secrets {
         &self,
         request: Request<RollbackSecretRequest>,
     ) -> Answer<RollbackSecretResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let request = request.get_ref();
         let name = name(&request.name)?;
         let version = match request.version {
@@ -303,7 +305,7 @@ impl SecretService for Secrets {
     }
 
     async fn delete(&self, request: Request<DeleteSecretRequest>) -> Answer<DeleteSecretResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let name = name(&request.get_ref().name)?;
         let revision = self.write(&ctx, &name, SecretOperation::Delete).await?;
         Ok(Response::new(DeleteSecretResponse {
@@ -326,7 +328,7 @@ impl SecretService for Secrets {
         &self,
         request: Request<UndeleteSecretRequest>,
     ) -> Answer<UndeleteSecretResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let name = name(&request.get_ref().name)?;
         let written = self.pipeline.write_secret(&ctx, &name, SecretOperation::Restore).await?;
         let (version, revision) = (written.content, written.revision);
@@ -341,7 +343,7 @@ impl SecretService for Secrets {
         &self,
         request: Request<DestroySecretRequest>,
     ) -> Answer<DestroySecretResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let name = name(&request.get_ref().name)?;
         let revision = self.write(&ctx, &name, SecretOperation::Destroy).await?;
         Ok(Response::new(DestroySecretResponse {
@@ -351,7 +353,7 @@ impl SecretService for Secrets {
     }
 
     async fn tokenize(&self, request: Request<TokenizeRequest>) -> Answer<TokenizeResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let TokenizeRequest { name: of, mode, values } = request.into_inner();
         let (name, mode) = (kind(&of)?, token_mode(&mode)?);
         let (tokens, key) = self.pipeline.tokenize(&ctx, &name, mode, &values).await?;
@@ -372,7 +374,7 @@ impl SecretService for Secrets {
     }
 
     async fn retokenize(&self, request: Request<RetokenizeRequest>) -> Answer<RetokenizeResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let RetokenizeRequest { name, mode, tokens, key } = request.into_inner();
         let given = given_tokens(&name, &mode, tokens, key)?;
         let (tokens, key) = self.pipeline.retokenize(&ctx, &given).await?;
@@ -410,7 +412,7 @@ impl SecretService for Secrets {
         &self,
         request: Request<CleanHistoryRequest>,
     ) -> Answer<CleanHistoryResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let name = name(&request.get_ref().name)?;
         let cleaned = self.pipeline.clean_history(&ctx, &name).await?;
         Ok(Response::new(CleanHistoryResponse {
@@ -424,7 +426,7 @@ impl SecretService for Secrets {
         &self,
         request: Request<DestroyTokenKeyRequest>,
     ) -> Answer<DestroyTokenKeyResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let key = KeyNumber(request.get_ref().key);
         self.pipeline.destroy_token_key(&ctx, key).await?;
         let revision = self.pipeline.applied_revision(&ctx);
@@ -489,7 +491,7 @@ impl SecretService for Secrets {
         &self,
         request: Request<RotateSecretKeysRequest>,
     ) -> Answer<RotateSecretKeysResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         if request.get_ref().tokens {
             let key = self.pipeline.rotate_token_key(&ctx).await?;
             return Ok(Response::new(RotateSecretKeysResponse {
@@ -511,7 +513,7 @@ impl SecretService for Secrets {
         &self,
         request: Request<LockSecretKeysRequest>,
     ) -> Answer<LockSecretKeysResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let keys: Result<Vec<Key>, _> = request.get_ref().keys.iter().map(tenant_key).collect();
         self.pipeline.lock_tenant_keys(&ctx, keys?).await?;
         let revision = self.pipeline.applied_revision(&ctx);
@@ -532,7 +534,7 @@ impl SecretService for Secrets {
         &self,
         request: Request<RestoreSecretsRequest>,
     ) -> Answer<RestoreSecretsResponse> {
-        let mut ctx = self.pipeline.voters_context(&request)?;
+        let mut ctx = self.pipeline.context(&request)?;
         ctx.tenant = TenantName::new(TenantName::DEFAULT)?;
         let RestoreSecretsRequest { tenant, rows } = request.into_inner();
         let rows = rows.into_iter().map(|row| SecretRow {
@@ -555,7 +557,7 @@ impl SecretService for Secrets {
         &self,
         request: Request<DestroySecretKeysRequest>,
     ) -> Answer<DestroySecretKeysResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let revision = self.destroy_keys_of(&ctx, &request.get_ref().tenant, false).await?;
         let system = self.pipeline.system_context(ctx.tenant.clone());
         let list = List::default();
@@ -580,7 +582,7 @@ impl SecretService for Secrets {
         &self,
         request: Request<PurgeSecretKeysRequest>,
     ) -> Answer<PurgeSecretKeysResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let revision = self.destroy_keys_of(&ctx, &request.get_ref().tenant, true).await?;
         Ok(Response::new(PurgeSecretKeysResponse { revision }))
     }

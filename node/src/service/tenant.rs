@@ -64,7 +64,6 @@ impl Tenants {
     }
 
     async fn write(&self, ctx: &RequestContext, intent: Intent) -> Result<Applied, RequestError> {
-        self.pipeline.reject_on_learner()?;
         self.pipeline.write(ctx, intent).await
     }
 
@@ -182,7 +181,6 @@ impl Tenants {
         request: &SwapTenantsRequest,
         intent: Intent,
     ) -> Result<(), RequestError> {
-        self.pipeline.reject_on_learner()?;
         let first = self.tenant_named(&TenantName::new(&request.name)?)?;
         let second = self.tenant_named(&TenantName::new(&request.other)?)?;
         super::exchange::check_unprotected([&first, &second])?;

@@ -22,7 +22,6 @@ async fn etcdctl_adds_a_learner_promotes_it_and_removes_another() {
         let put = put(&format!("k{n}"), "v");
         cluster.kv(n % 3).await.put(put).await.unwrap();
     }
-    // A learner cannot answer these requests.
     let voters = cluster.endpoints();
     let new = cluster.add_member();
     let (name, url) = (cluster.members[new].name.clone(), cluster.members[new].peer_url.clone());
@@ -43,7 +42,7 @@ async fn etcdctl_adds_a_learner_promotes_it_and_removes_another() {
     let flags = [&flags[..], &["--initial-cluster", &initial]].concat();
     cluster.run(new, &flags);
 
-    // A learner answers serializable reads and rejects other requests.
+    // A learner answers serializable reads and forwards other requests.
     let serializable_read = || RangeRequest { serializable: true, ..get("k49") };
     until("the learner has caught up", || async {
         let channel = cluster.connect(new).await.ok()?;
@@ -52,11 +51,9 @@ async fn etcdctl_adds_a_learner_promotes_it_and_removes_another() {
         (read.get_ref().count == 1).then_some(())
     })
     .await;
-    let error = cluster.kv(new).await.put(put("k", "v")).await.unwrap_err();
-    assert_eq!(
-        (error.code(), error.message()),
-        (Code::FailedPrecondition, "etcdserver: rpc not supported for learner")
-    );
+    cluster.kv(new).await.put(put("k49", "forwarded")).await.unwrap();
+    let read = cluster.kv(0).await.range(get("k49")).await.unwrap();
+    assert_eq!(read.get_ref().kvs[0].value, "forwarded");
     let status = cluster.status(new).await.unwrap();
     assert!(status.is_learner);
     let id = format!("{:x}", status.header.unwrap().member_id);

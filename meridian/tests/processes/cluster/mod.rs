@@ -4,6 +4,7 @@ mod alerts;
 mod compaction;
 mod connections;
 mod ctl;
+mod cut_off;
 mod elections;
 mod fairness;
 mod founding;

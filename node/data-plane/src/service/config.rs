@@ -45,11 +45,12 @@ use crate::secrets::recipient::{Recipient, has_earlier_engine};
 use crate::service::Answer;
 use crate::service::audience::group::{DOCUMENTS_MAX, GroupObservation, Requested};
 use crate::service::audience::observation::{
-    Observation, ObservingCaller, Participant, WatchParameters,
+    Observation, ObservingCaller, Participant, WatchParameters, reject_going_back,
 };
 use crate::service::audience::secret::ObservedSecret;
 use crate::service::etcd::lock_queue::LockQueue;
 use crate::service::instances::process_of;
+use crate::stale;
 use crate::status::RequestError;
 
 pub struct Configuration {
@@ -173,16 +174,19 @@ impl ConfigService for Configuration {
         let (metadata, _, request) = request.into_parts();
         let headers = metadata.into_headers();
         let query = config_result(wire::get(&request))?;
-        let consistency = consistency(&headers, request.serializable)?;
+        let consistency = match consistency(&headers, request.serializable)? {
+            Consistency::Linearizable => Consistency::newest(stale::is_allowed_for_start(&headers)),
+            chosen => chosen,
+        };
         let pipeline = &self.lock_queue.pipeline;
         // Only a document of the past needs more than a few rows.
         let read = LongRead(&query);
         let mut dated = pipeline.read_with_date(&ctx, &read, consistency).await?;
         let has_secrets = dated.answer.content.secrets.is_some();
-        if has_secrets && consistency != Consistency::Linearizable {
-            // Secrets are never read from outdated data: the credential may have been replaced.
-            let latest = pipeline.read_with_date(&ctx, &read, Consistency::Linearizable);
-            dated = latest.await?;
+        if has_secrets && !consistency.asks_leader() {
+            // Secrets are read from the newest data: the credential may have been replaced.
+            pipeline.catch_up(&ctx).await?;
+            dated = pipeline.read_with_date(&ctx, &read, consistency).await?;
         }
         let DatedAnswer { answer, current_at } = dated;
         let mut found = answer.content;
@@ -294,8 +298,9 @@ impl ConfigService for Configuration {
         query.flat_names |= has_flat_names;
         // One read barrier at the start. Later reads check the current access rules again.
         let mut confirmed = true;
-        pipeline.barrier(&ctx).await?;
+        pipeline.catch_up(&ctx).await?;
         let tenant = pipeline.tenant_confirming(&ctx, &mut confirmed).await?;
+        reject_going_back(pipeline, request.known_revision, tenant.view().revision())?;
         match pipeline.read(&ctx, &query, Consistency::Serializable).await {
             Ok(answer) => {
                 if let Some(secrets) = &answer.content.secrets {
@@ -338,7 +343,7 @@ impl ConfigService for Configuration {
         let documents = followed_documents(&request)?;
         // As for one document.
         let mut confirmed = true;
-        pipeline.barrier(&ctx).await?;
+        pipeline.catch_up(&ctx).await?;
         let tenant = pipeline.tenant_confirming(&ctx, &mut confirmed).await?;
         // Others must not use up the rate limit of the tenant.
         if pipeline.is_known(&tenant, &ctx) {

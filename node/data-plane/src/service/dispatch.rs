@@ -42,22 +42,23 @@ use tonic::{Code, Status};
 use tower::{Service, ServiceExt};
 use tracing::Instrument;
 
-use crate::authn::Authn;
 use crate::authn::credentials::{Peer, PresentedToken, TOKEN_KEY};
 use crate::context::{TENANT_KEY, callers_timeout, needs_leader};
 use crate::epoch::EpochHeaders;
 use crate::metering::Metering;
 use crate::metering::call::{self, Received, Sent};
 use crate::metrics;
+use crate::pipeline::Pipeline;
 use crate::service::etcd::kv::Kv;
 use crate::service::flags::port::FlagsPort;
 use crate::service::flags::{Evaluations, ofrep_failure};
 use crate::service::gate::{Accepted, Gate, Refused};
-use crate::service::leader::Leader;
+use crate::service::leader::{Leader, end_with};
 use crate::service::pages::{self, PageRules, Sender};
-use crate::service::{gateway, rest};
+use crate::service::{cut_off, gateway, probe, rest};
 use crate::settings::Settings;
 use crate::shares::{Place, Shares};
+use crate::stale;
 use crate::status::{EtcdError, RequestError};
 use crate::telemetry::continue_trace;
 
@@ -122,7 +123,7 @@ pub struct Grpc {
     kv: KvServer<Kv>,
     services: axum::Router,
     calls: Arc<Calls>,
-    authn: Arc<Authn>,
+    pipeline: Arc<Pipeline>,
     leader: Leader,
     message_bytes: usize,
     /// The request whose response is counted. `None` for calls within another request.
@@ -195,7 +196,7 @@ impl Grpc {
     pub fn new(
         kv: KvServer<Kv>,
         services: Routes,
-        authn: Arc<Authn>,
+        pipeline: Arc<Pipeline>,
         leader: Leader,
         settings: &Settings,
     ) -> Self {
@@ -212,7 +213,7 @@ impl Grpc {
                 open: AtomicUsize::new(0),
                 streams: Shares::new(STREAMS_MAX),
             }),
-            authn,
+            pipeline,
             leader,
             message_bytes: settings.message_bytes(),
             metered: None,
@@ -227,7 +228,7 @@ impl Grpc {
     }
 
     /// Serves one call.
-    pub async fn serve<B>(mut self, request: Request<B>) -> Response<Body>
+    pub async fn serve<B>(mut self, mut request: Request<B>) -> Response<Body>
     where
         B: http_body::Body<Data = Bytes> + Send + 'static,
         B::Error: Into<axum::BoxError> + Send,
@@ -262,17 +263,19 @@ impl Grpc {
             }
         }
         let needs_leader = needs_leader(request.headers());
-        if needs_leader && !self.leader.is_known() {
-            return call.count(refuse(RequestError::from(EtcdError::NoLeader).into_status()));
+        if needs_leader
+            && let Err(error) = cut_off::admit(&self.pipeline, &mut request, self.leader.is_known())
+        {
+            return call.count(refuse(error.into_status()));
         }
         let ends_without_leader = needs_leader && !call.method.is_unary();
-        let span = tracing::debug_span!("call", path);
+        let span = tracing::debug_span!("call", path = request.uri().path());
         continue_trace(&span, request.headers());
         // Services authenticate callers synchronously, so the keys of JWT issuers must be fetched before.
         if let Some(PresentedToken::Jwt(text)) = PresentedToken::in_headers(request.headers()) {
             let named = request.headers().get(TENANT_KEY);
             let named = named.and_then(|name| name.to_str().ok());
-            Box::pin(self.authn.fetch_issuer_keys(&text, named)).await;
+            Box::pin(self.pipeline.authn.fetch_issuer_keys(&text, named)).await;
         }
         if request.uri().path().starts_with(KV) {
             let Ok(mut response) = self.kv.call(request).instrument(span).await;
@@ -282,10 +285,13 @@ impl Grpc {
             }
             return call.count(response);
         }
+        let allows_stale = stale::is_allowed(request.headers());
         let request = request.map(Body::new);
         let Ok(mut response) = Box::pin(self.services.oneshot(request).instrument(span)).await;
         replace_size_error(response.headers_mut(), self.message_bytes);
-        if ends_without_leader {
+        if ends_without_leader && stale::is_marked() {
+            response = end_with(response, cut_off::end_of_stream(self.pipeline, allows_stale));
+        } else if ends_without_leader {
             response = self.leader.guard(response);
         }
         call.count(response)
@@ -360,6 +366,7 @@ impl Dispatcher {
                 None => Ok(Accepted::unlimited()),
             };
             let origin = find_header(request.headers(), "origin").cloned();
+            let is_probe = probe::is_probe(request.headers());
             let http = (!is_grpc).then(|| request.uri().clone());
             // Boxed, so that refusals need little memory: thousands of them are read from a connection at once.
             let work: Option<BoxFuture<'static, _>> = match entered {
@@ -380,6 +387,9 @@ impl Dispatcher {
                 let mut response =
                     answered.unwrap_or_else(|Refused| dispatcher.refusal(http, origin));
                 dispatcher.epoch.add(response.headers_mut());
+                if let Some(grpc) = dispatcher.grpc.as_ref().filter(|_| is_probe) {
+                    probe::describe(&grpc.pipeline, response.headers_mut());
+                }
                 response
             }
         })
@@ -392,7 +402,14 @@ impl Dispatcher {
     ) -> Result<Response<Body>, Refused> {
         let metered = self.metering.begin();
         let answer = pin!(metered.answer(self.answer(request, &accepted, &metered)));
-        accepted.run(answer).await
+        stale::scope(async {
+            let mut response = accepted.run(answer).await?;
+            if let Some(grpc) = self.grpc.as_ref().filter(|_| stale::is_marked()) {
+                cut_off::add_marks(&grpc.pipeline, response.headers_mut());
+            }
+            Ok(response)
+        })
+        .await
     }
 
     async fn answer(

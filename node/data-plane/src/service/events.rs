@@ -222,7 +222,7 @@ impl Feed {
     async fn next(&mut self) -> Result<StateResponse, RequestError> {
         loop {
             let is_in_doubt =
-                self.notifiers.first().is_some_and(ChangeNotifier::has_outdated_rules);
+                self.notifiers.first().map_or(Ok(false), ChangeNotifier::has_outdated_rules)?;
             if !is_in_doubt {
                 self.check_permissions()?;
                 self.changed.retain(|topic| self.visible.contains(topic));

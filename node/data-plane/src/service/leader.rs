@@ -61,20 +61,28 @@ impl Leader {
 
     /// Wraps the response of a stream, so that the stream ends with the error `NoLeader` when the leader is lost.
     pub fn guard(self, response: Response<Body>) -> Response<Body> {
-        response.map(|body| {
-            let lost = Box::pin(self.wait_until_lost());
-            Body::new(LeaderBoundBody { open: Some((body, lost)) })
+        end_with(response, async move {
+            self.wait_until_lost().await;
+            EtcdError::NoLeader.into()
         })
     }
 }
 
+/// Wraps the response of a stream, so that the stream ends with the error of a future.
+pub fn end_with(
+    response: Response<Body>,
+    end: impl Future<Output = RequestError> + Send + 'static,
+) -> Response<Body> {
+    response.map(|body| Body::new(LeaderBoundBody { open: Some((body, Box::pin(end))) }))
+}
+
 /// The body of a stream that requires a leader.
 struct LeaderBoundBody<F> {
-    /// The stream, and a future that completes when the leader is lost. `None` after the stream has ended.
+    /// The stream, and a future that completes when it must end. `None` after the stream has ended.
     open: Option<(Body, Pin<Box<F>>)>,
 }
 
-impl<F: Future<Output = ()>> http_body::Body for LeaderBoundBody<F> {
+impl<F: Future<Output = RequestError>> http_body::Body for LeaderBoundBody<F> {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -85,12 +93,12 @@ impl<F: Future<Output = ()>> http_body::Body for LeaderBoundBody<F> {
         let Some((body, lost)) = &mut self.open else {
             return Poll::Ready(None);
         };
-        if lost.as_mut().poll(cx).is_pending() {
+        let Poll::Ready(error) = lost.as_mut().poll(cx) else {
             return Pin::new(body).poll_frame(cx);
-        }
+        };
         self.open = None;
         let mut trailers = HeaderMap::new();
-        let status = RequestError::from(EtcdError::NoLeader).into_status();
+        let status = error.into_status();
         // This fails only if the message of the status is not valid in a header.
         let _ = status.add_header(&mut trailers);
         Poll::Ready(Some(Ok(Frame::trailers(trailers))))

@@ -8,6 +8,7 @@
 //! [`audience`] for documents, [`spring`] for Spring Cloud Config, [`flags`] for OpenFeature and flagd, [`instances`] for reports.
 
 pub mod caller;
+mod cut_off;
 pub mod dispatch;
 pub mod gate;
 pub mod gateway;
@@ -16,6 +17,7 @@ mod heartbeat;
 pub mod leader;
 pub mod logins;
 pub mod pages;
+mod probe;
 pub mod rest;
 
 pub mod audience;

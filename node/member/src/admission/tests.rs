@@ -18,6 +18,7 @@ fn ctx() -> RequestContext {
         deadline: tokio::time::Instant::now() + Duration::from_mins(1),
         callers_deadline: None,
         require_leader: false,
+        allows_stale: false,
         client_api_version: None,
         is_counted_by_client: false,
         reason: Box::default(),

@@ -213,7 +213,7 @@ impl Pipeline {
         presented: PresentedToken,
         from: Option<Address>,
     ) -> Result<LoggedIn, RequestError> {
-        self.barrier(ctx).await?;
+        self.catch_up(ctx).await?;
         let tenant = self.known_tenant(ctx)?;
         let view = tenant.view();
         if !self.authn.is_enabled(&view)? {

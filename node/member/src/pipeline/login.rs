@@ -88,7 +88,7 @@ impl Pipeline {
         if !jwt::looks_like_jwt(password.as_bytes()) && self.authn.passwords.is_full(id) {
             return Err(refusal_of(PasswordError::Full));
         }
-        self.barrier(ctx).await?;
+        self.catch_up(ctx).await?;
         let tenant = self.store.tenant_named(ctx.tenant.as_str());
         let (user, policy) = match &tenant {
             Some(tenant) => {

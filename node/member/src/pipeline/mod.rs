@@ -21,6 +21,7 @@ mod counting;
 mod halt;
 mod header;
 mod heavy;
+mod hosts;
 pub mod joining;
 mod level;
 mod login;
@@ -28,7 +29,6 @@ mod memory_cap;
 pub mod people;
 mod permit;
 mod read;
-mod role;
 mod write;
 
 use std::sync::Arc;
@@ -52,7 +52,6 @@ pub use self::heavy::LongWork;
 pub use self::joining::{Joining, Phase};
 pub use self::login::LoggedIn;
 pub use self::read::{Consistency, DatedAnswer};
-use self::role::Role;
 use crate::admission::Admission;
 use crate::admission::quota::Quota;
 use crate::audience::Audience;
@@ -113,7 +112,6 @@ pub struct Pipeline {
     pub assurance: Assurance,
     /// The current leader and term.
     pub leadership: watch::Receiver<MemberState>,
-    pub(crate) role: Role,
     /// Whether this member has caught up with the cluster.
     pub joining: Joining,
     keyring: Arc<KeyringHandle>,
@@ -146,8 +144,7 @@ impl Pipeline {
             journal: Arc::default(),
             policies: Policies::default(),
             ciphers: TenantCiphers::default(),
-            assurance: Assurance::default(),
-            role: Role::default(),
+            assurance: Assurance::new(settings.max_rules_age()),
             joining: Joining::default(),
             keyring,
             settings,
@@ -189,7 +186,7 @@ impl Pipeline {
             return Ok(tenant);
         }
         if !*is_confirmed {
-            self.barrier(ctx).await?;
+            self.catch_up(ctx).await?;
             *is_confirmed = true;
         }
         self.known_tenant(ctx)
@@ -239,6 +236,7 @@ impl Pipeline {
             deadline: Instant::now() + self.settings.request_timeout(),
             callers_deadline: None,
             require_leader: false,
+            allows_stale: false,
             client_api_version: None,
             is_counted_by_client: false,
             reason: "".into(),

@@ -27,7 +27,7 @@ impl Pipeline {
         action: Action<'_>,
     ) -> Result<(), RequestError> {
         let permitted = match self.permits(tenant, &ctx.requester, action) {
-            Err(rejection) if rejection.is_about_rights() => match self.barrier(ctx).await {
+            Err(rejection) if rejection.is_about_rights() => match self.catch_up(ctx).await {
                 Ok(()) => self.permits(tenant, &ctx.requester, action),
                 Err(_) => Err(rejection),
             },

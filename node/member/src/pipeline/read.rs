@@ -22,6 +22,7 @@ use super::allowance::Allowance;
 use super::heavy::{LongWork, next_attempt};
 use crate::metering::RequestKind;
 use crate::request::RequestContext;
+use crate::stale;
 use crate::status::{EtcdError, RequestError};
 use crate::threads::block_in_place;
 
@@ -30,11 +31,25 @@ use crate::threads::block_in_place;
 pub enum Consistency {
     /// It sees every write that was acknowledged before it began.
     Linearizable,
+    /// Linearizable, unless this member is cut off: see [`Pipeline::catch_up`].
+    Available,
     /// It sees what this member has applied.
     Serializable,
     /// It sees what this member has applied, and every write that was acknowledged longer ago than this before the answer.
     /// If this member does not know whether it has all of them, the read is linearizable.
     Bounded(Duration),
+}
+
+impl Consistency {
+    /// The consistency of a read of the newest state.
+    pub fn newest(allows_stale: bool) -> Self {
+        if allows_stale { Self::Available } else { Self::Linearizable }
+    }
+
+    /// Whether a member that has contact with its cluster always passes a read barrier.
+    pub fn asks_leader(self) -> bool {
+        matches!(self, Self::Linearizable | Self::Available)
+    }
 }
 
 /// The maximum time that is kept free before the deadline of a caller, so that the caller receives the reason for a
@@ -99,7 +114,7 @@ impl Pipeline {
         let mut answered = self.answer_in_turn(&tenant, ctx, read).await;
         let is_denied = matches!(&answered, Err(RequestError::Rejection(r)) if r.is_about_rights());
         // This member may have old rules. If no leader can confirm that, they apply.
-        if is_denied && !is_confirmed && self.barrier(ctx).await.is_ok() {
+        if is_denied && !is_confirmed && self.catch_up(ctx).await.is_ok() {
             answered = self.answer_in_turn(&tenant, ctx, read).await;
         }
         let action = Action::Read(read.request());
@@ -167,16 +182,26 @@ impl Pipeline {
         if !is_light {
             move_to_own_task().await;
         }
-        let mut is_confirmed = false;
-        if consistency == Consistency::Linearizable
-            || self.is_incomplete_for(ctx)
-            || self.needs_confirmation(ctx)?
-        {
+
+        let mut is_confirmed = true;
+        if consistency == Consistency::Linearizable || self.is_incomplete_for(ctx) {
             self.barrier(ctx).await?;
-            is_confirmed = true;
-        } else if let Consistency::Bounded(age_max) = consistency {
-            is_confirmed = self.limit_staleness(ctx, age_max).await?;
+        } else if consistency == Consistency::Available || self.needs_confirmation(ctx)? {
+            self.catch_up(ctx).await?;
+        } else {
+            is_confirmed = false;
+            if self.is_cut_off() {
+                stale::mark();
+            }
         }
+
+        // The caller's limit also applies if the member may use older rules.
+        if let Consistency::Bounded(age_max) = consistency
+            && (!is_confirmed || self.is_cut_off())
+        {
+            is_confirmed |= self.limit_staleness(ctx, age_max).await?;
+        }
+
         let tenant = self.tenant_confirming(ctx, &mut is_confirmed).await?;
         if self.is_known(&tenant, ctx) {
             self.count(&tenant, RequestKind::Read)?;
@@ -191,9 +216,12 @@ impl Pipeline {
         ctx: &RequestContext,
         age_max: Duration,
     ) -> Result<bool, RequestError> {
-        let age = || self.replica.current_at().map(CurrentAt::age);
+        let age = || self.data_age();
         if age().is_some_and(|age| age <= age_max) {
             return Ok(false);
+        }
+        if self.is_cut_off() && self.leadership.borrow().leader.is_none() {
+            return Err(EtcdError::TooStale { age: age(), age_max }.into());
         }
         let left = ctx.deadline.saturating_duration_since(Instant::now());
         let kept = REPORT_TIME_MAX.min(left / 10);

@@ -227,13 +227,14 @@ impl Pipeline {
         self.write_answered(ctx, write).await
     }
 
-    /// Reads a value. The read is linearizable, and recorded before it returns.
+    /// Reads a value. The read is linearizable unless the context allows a stale one, and recorded
+    /// before it returns.
     pub async fn read_secret(
         &self,
         ctx: &RequestContext,
         read: &ReadValue,
     ) -> Result<(AppliedSecret, SecretBytes), RequestError> {
-        let answer = self.read(ctx, read, Consistency::Linearizable).await?;
+        let answer = self.read(ctx, read, Consistency::newest(ctx.allows_stale)).await?;
         self.reveal_stored(ctx, answer.content).await
     }
 
@@ -243,7 +244,8 @@ impl Pipeline {
         ctx: &RequestContext,
         read: ReadValue,
     ) -> Result<(AppliedSecret, SecretBytes), RequestError> {
-        let answer = self.read(ctx, &ReadDropped(read), Consistency::Linearizable).await?;
+        let answer =
+            self.read(ctx, &ReadDropped(read), Consistency::newest(ctx.allows_stale)).await?;
         self.reveal_stored(ctx, answer.content).await
     }
 
@@ -266,7 +268,7 @@ impl Pipeline {
         read: ReadValue,
     ) -> Result<(AppliedSecret, String), RequestError> {
         let read = ReadMasked(read);
-        let answer = self.read(ctx, &read, Consistency::Linearizable).await?;
+        let answer = self.read(ctx, &read, Consistency::newest(ctx.allows_stale)).await?;
         let (stored, mask) = answer.content;
         if mask == Mask::Full {
             return Ok((stored.secret, mask.apply("")));

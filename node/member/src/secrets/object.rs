@@ -27,7 +27,6 @@ impl Pipeline {
         mut write: ObjectWrite,
         plain: &[PlainKey],
     ) -> Result<(u64, ObjectRecord), RequestError> {
-        self.reject_on_learner()?;
         let tenant = self.tenant(ctx).await?;
         // Checked before the keys of the tenant are created.
         self.permit(ctx, &tenant, Action::Prepare(&write.required_for_object())).await?;

@@ -177,6 +177,12 @@ pub fn check(settings: &Settings) -> Result<(), SettingsError> {
             "--finish-upgrade-after: {after:?} is neither a duration such as 7d nor `never`"
         )));
     }
+    if super::audit::duration(&settings.max_rules_age).is_none() {
+        return Err(SettingsError::Invalid(format!(
+            "--max-rules-age: {:?} is neither a duration such as 24h nor 0",
+            settings.max_rules_age
+        )));
+    }
     if settings.name.is_empty() || settings.name.contains([',', '=']) {
         return Err(SettingsError::Invalid(format!(
             "--name: {:?} is empty or contains `,` or `=`",

@@ -77,6 +77,8 @@ pub struct Settings {
     pub region: String,
     /// The zone within the region; free text.
     pub zone: String,
+    /// How long a member that is cut off serves with its last access rules, as a duration.
+    pub max_rules_age: String,
     /// `development`, or `production`: TLS and authentication are required.
     pub mode: String,
     /// The client port.
@@ -243,6 +245,8 @@ pub struct Cluster {
     pub initial_cluster_token: String,
     /// Whether to reject membership changes that would leave too few running members.
     pub strict_reconfig_check: bool,
+    /// Whether a peer URL stands for changing hosts, such as pods.
+    pub transient_hosts: bool,
     /// Maximum number of learners.
     pub max_learners: usize,
     /// The time after which an upgrade finishes by itself, or `never`.
@@ -331,6 +335,7 @@ impl Default for Settings {
             wal_segment_bytes: meridian_storage::wal::Settings::default().segment_bytes,
             region: String::new(),
             zone: String::new(),
+            max_rules_age: "0".into(),
             mode: mode::DEVELOPMENT.into(),
             client: Client::default(),
             peer: Peer::default(),
@@ -394,6 +399,7 @@ impl Default for Cluster {
             join_file: None,
             initial_cluster_token: "meridian-cluster".into(),
             strict_reconfig_check: true,
+            transient_hosts: false,
             max_learners: 8,
             finish_upgrade_after: "7d".into(),
         }
@@ -640,6 +646,11 @@ impl Settings {
             0 => Some(2 << 30),
             bytes => u64::try_from(bytes).ok(),
         }
+    }
+
+    /// How long after its last contact with the cluster this member serves; zero: not at all.
+    pub fn max_rules_age(&self) -> Duration {
+        audit::duration(&self.max_rules_age).unwrap_or_default()
     }
 
     /// How long after the upgrade of the last member the level rises; `None` if only an operator raises it.

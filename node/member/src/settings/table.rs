@@ -49,6 +49,11 @@ pub const SETTINGS: &[Setting] = &[
     setting("region", "region", "Region of this member, for placement policies and nearby reads"),
     setting("zone", "zone", "Zone of this member within its region"),
     setting(
+        "max-rules-age",
+        "max-rules-age",
+        "How long a member that is cut off serves its last data with its last access rules, such as 24h; 0: not at all",
+    ),
+    setting(
         "mode",
         "mode",
         "Mode of operation: development | production (requires TLS on both ports, mutual TLS between members, and authentication)",
@@ -237,6 +242,11 @@ pub const SETTINGS: &[Setting] = &[
         "cluster.strict-reconfig-check",
         "strict-reconfig-check",
         "Reject membership changes that would leave too few running members",
+    ),
+    setting(
+        "cluster.transient-hosts",
+        "transient-hosts",
+        "For pods, on all members: a removed host may join again without `member add`, and a replacement may run in another region or zone",
     ),
     with_alias(
         setting("cluster.max-learners", "max-learners", "Maximum number of learners"),

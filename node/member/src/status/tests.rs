@@ -16,7 +16,7 @@ fn errors_have_exactly_the_texts_and_codes_of_etcd() {
         ),
         (Unavailable::NoLeader.into(), Code::Unavailable, "etcdserver: no leader"),
         (
-            EtcdError::NotSupportedForLearner.into(),
+            EtcdError::Joining.into(),
             Code::FailedPrecondition,
             "etcdserver: rpc not supported for learner",
         ),

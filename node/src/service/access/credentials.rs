@@ -20,7 +20,7 @@ impl Access {
         &self,
         request: Request<v1::CreateUserRequest>,
     ) -> Result<Revision, RequestError> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let v1::CreateUserRequest { name, password } = request.into_inner();
         let name: Box<str> = name.into();
         let add = |password| AccessChange::UserAdd { name: name.clone(), password };
@@ -31,7 +31,7 @@ impl Access {
         &self,
         request: Request<v1::SetPasswordRequest>,
     ) -> Result<Revision, RequestError> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let v1::SetPasswordRequest { name, password } = request.into_inner();
         let name: Box<str> = name.into();
         let set = |password| AccessChange::UserPassword { name: name.clone(), password };
@@ -60,7 +60,7 @@ impl Access {
         &self,
         request: Request<v1::ChangePasswordRequest>,
     ) -> Result<Revision, RequestError> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let from = source(request.extensions());
         let v1::ChangePasswordRequest { old_password, new_password } = request.into_inner();
         self.pipeline.barrier(&ctx).await?;
@@ -94,7 +94,7 @@ impl Access {
         &self,
         request: Request<v1::IssueTokenRequest>,
     ) -> Result<v1::IssueTokenResponse, RequestError> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let request_data = request.into_inner();
         let mut token_record = changes::new_token(request_data)?;
         let tenant = self.pipeline.tenant(&ctx).await?;

@@ -34,7 +34,7 @@ impl Access {
         request: &Request<v1::SetTrustRequest>,
     ) -> Result<Revision, RequestError> {
         let (trust, given) = wire::trust_with_rules_of(request.get_ref().trust.clone())?;
-        let mut ctx = self.pipeline.voters_context(request)?;
+        let mut ctx = self.pipeline.context(request)?;
         let tenant = self.pipeline.tenant(&ctx).await?;
         let change = AccessChange::TrustWithRulesSet(trust.clone(), given.clone());
         // Others must not make the member send requests, or learn which issuers are stored.

@@ -35,7 +35,7 @@ use meridian_proto::api::v1::{
 };
 use tonic::{Request, Response};
 
-use crate::pipeline::Pipeline;
+use crate::pipeline::{Consistency, Pipeline};
 
 pub struct Access {
     pipeline: Arc<Pipeline>,
@@ -307,8 +307,9 @@ impl AccessService for Access {
     }
 
     async fn who_am_i(&self, request: Request<WhoAmIRequest>) -> Answer<WhoAmIResponse> {
-        let tenant = self.pipeline.context(&request)?.tenant.to_string();
-        let me = self.pipeline.read_for(&request, query::WhoAmI).await?;
+        let ctx = self.pipeline.context(&request)?;
+        let tenant = ctx.tenant.to_string();
+        let me = self.pipeline.read(&ctx, &query::WhoAmI, Consistency::Available).await?.content;
         let Some(identity) = me.identity else {
             let anonymous =
                 WhoAmIResponse { tenant, actor: "anonymous".into(), ..WhoAmIResponse::default() };

@@ -34,7 +34,7 @@ impl Access {
         request: &Request<T>,
         change: AccessChange,
     ) -> Result<Revision, RequestError> {
-        let ctx = self.pipeline.voters_context(request)?;
+        let ctx = self.pipeline.context(request)?;
         self.change_as(&ctx, change).await
     }
 

@@ -250,7 +250,7 @@ impl AuditService for Trails {
         &self,
         request: Request<api::AuditPruneRequest>,
     ) -> Answer<api::AuditPruneResponse> {
-        let mut ctx = self.pipeline.voters_context(&request)?;
+        let mut ctx = self.pipeline.context(&request)?;
         let api::AuditPruneRequest { before, cluster } = request.into_inner();
         if cluster {
             ctx.tenant = TenantName::new(TenantName::DEFAULT)?;

@@ -83,7 +83,7 @@ impl Experiments {
         experiment: &str,
         operation: Operation,
     ) -> Result<i64, RequestError> {
-        let ctx = self.pipeline.voters_context(request)?;
+        let ctx = self.pipeline.context(request)?;
         let change = ChangeExperiment {
             name: name(experiment)?,
             operation,

@@ -57,7 +57,7 @@ impl Rollouts {
         operation: Operation,
         seen_ms: u64,
     ) -> Result<i64, RequestError> {
-        let ctx = self.pipeline.voters_context(request)?;
+        let ctx = self.pipeline.context(request)?;
         let change = change_id(change)?;
         let follows_ms = match operation {
             Operation::Resume | Operation::Approve if seen_ms != 0 => Some(seen_ms),
@@ -162,7 +162,7 @@ impl Rollouts {
 #[meridian_macros::async_service]
 impl RolloutService for Rollouts {
     async fn start(&self, request: Request<StartRolloutRequest>) -> Answer<StartRolloutResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let message = request.get_ref();
         let stored = self.stored_plan(&ctx, &message.plan_name).await?;
         let start = StartRollout {

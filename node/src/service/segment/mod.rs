@@ -57,7 +57,7 @@ impl Segments {
         let found = self.pipeline.read(ctx, keys, Consistency::Serializable);
         let found = match found.await {
             Err(RequestError::Rejection(rejection)) if is_missing(&rejection) => {
-                let found = self.pipeline.read(ctx, keys, Consistency::Linearizable);
+                let found = self.pipeline.read(ctx, keys, Consistency::Available);
                 found.await
             }
             found => found,
@@ -137,7 +137,7 @@ impl SegmentService for Segments {
         &self,
         request: Request<EditSegmentKeysRequest>,
     ) -> Answer<EditSegmentKeysResponse> {
-        let mut ctx = self.pipeline.voters_context(&request)?;
+        let mut ctx = self.pipeline.context(&request)?;
         // The request makes several writes, and repeating them has the same result.
         ctx.request_id = None;
         let request = wire::edit(request.into_inner())?;

@@ -118,7 +118,7 @@ impl SubjectService for Subjects {
     }
 
     async fn erase(&self, request: Request<EraseSubjectRequest>) -> Answer<EraseSubjectResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let subject = &request.get_ref().subject;
         let erased = match self.pipeline.erase_subject(&ctx, subject).await {
             Err(error) if is_missing(&error) => {
@@ -184,7 +184,7 @@ impl SubjectService for Subjects {
         &self,
         request: Request<ErasureCertificateRequest>,
     ) -> Answer<ErasureCertificateResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let ErasureCertificateRequest { number, purge } = *request.get_ref();
         let mut found = self.read_erasures(&ctx, Some(number)).await?;
         if purge {

@@ -43,7 +43,7 @@ impl Subjects {
         &self,
         request: &Request<ShredTenantRequest>,
     ) -> Result<ShredTenantResponse, RequestError> {
-        let ctx = self.pipeline.voters_context(request)?;
+        let ctx = self.pipeline.context(request)?;
         let message = request.get_ref();
         let write = Intent::feature(RequestShred {
             wait_seconds: message.wait_seconds.unwrap_or(WAIT_SECONDS_DEFAULT),
@@ -57,7 +57,7 @@ impl Subjects {
         &self,
         request: &Request<ConfirmShredRequest>,
     ) -> Result<ConfirmShredResponse, RequestError> {
-        let ctx = self.pipeline.voters_context(request)?;
+        let ctx = self.pipeline.context(request)?;
         let message = request.get_ref();
         let now_ms = unix_ms();
         let ctx = ctx.at(now_ms);

@@ -95,7 +95,6 @@ impl Vault {
                 let id = token.get("accessor").and_then(Json::as_str).filter(|id| !id.is_empty());
                 // Clients also send this for the tokens of logins when they end.
                 if let Some(id) = id {
-                    self.pipeline.reject_on_learner()?;
                     let change = AccessChange::TokenRevoke { id: id.into() };
                     self.pipeline.write(ctx, Intent::Access(change)).await?;
                 }
@@ -150,7 +149,7 @@ impl Vault {
 
     /// The token of the caller. The accessor of an API token is its public part.
     async fn token(&self, ctx: &RequestContext, head: &Parts) -> Result<Json, Problem> {
-        let me = self.pipeline.read(ctx, &WhoAmI, Consistency::Linearizable).await?.content;
+        let me = self.pipeline.read(ctx, &WhoAmI, Consistency::Available).await?.content;
         let tenant = self.pipeline.known_tenant(ctx)?;
         let view = tenant.view();
         let identity = me.identity.as_ref();

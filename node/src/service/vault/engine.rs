@@ -152,7 +152,7 @@ impl Vault {
             environment: target.environment.clone(),
             version: (version > 0).then(|| u32::try_from(version).unwrap_or(u32::MAX)),
         };
-        Ok(self.pipeline.read(ctx, &read, Consistency::Linearizable).await?.content)
+        Ok(self.pipeline.read(ctx, &read, Consistency::newest(ctx.allows_stale)).await?.content)
     }
 
     /// The values of exactly these versions; `None` if one of them has been replaced.
@@ -241,7 +241,8 @@ impl Vault {
     ) -> Result<Answer, Problem> {
         let Target { path, environment } = target;
         let list = ListObjects { path: path.as_str().into(), environment: environment.clone() };
-        let objects = self.pipeline.read(ctx, &list, Consistency::Linearizable).await?.content;
+        let objects =
+            self.pipeline.read(ctx, &list, Consistency::newest(ctx.allows_stale)).await?.content;
         let mut keys = BTreeSet::new();
         for rest in objects.iter().filter_map(|object| object.strip_prefix(path.as_str())) {
             let rest = rest.trim_start_matches('/');

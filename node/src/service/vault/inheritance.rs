@@ -20,7 +20,8 @@ impl Vault {
         read: &ReadInheritance,
         data: &mut Fields,
     ) -> Result<(), Problem> {
-        let found = self.pipeline.read(ctx, read, Consistency::Linearizable).await?.content;
+        let found =
+            self.pipeline.read(ctx, read, Consistency::newest(ctx.allows_stale)).await?.content;
         let mut keys = found.comparable;
         keys.retain(|one| data.contains_key(&*one.key));
         let inherited = self.values(ctx, target, &keys).await?.unwrap_or_default();
@@ -36,7 +37,8 @@ impl Vault {
         written: &[&str],
     ) -> Vec<String> {
         // The write has taken effect, so its answer must not be an error.
-        let Ok(found) = self.pipeline.read(ctx, read, Consistency::Linearizable).await else {
+        let Ok(found) = self.pipeline.read(ctx, read, Consistency::newest(ctx.allows_stale)).await
+        else {
             return vec!["it is not known which keys are inherited: read the object".into()];
         };
         let Inheritance { inherited, overridden, .. } = found.content;

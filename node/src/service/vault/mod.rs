@@ -150,7 +150,8 @@ impl Vault {
         if auth::is_login(&path) {
             return self.log_in(head, body).await;
         }
-        let (ctx, login) = self.callers.context(head, TOKEN_HEADER).await?;
+        let (mut ctx, login) = self.callers.context(head, TOKEN_HEADER).await?;
+        ctx.allows_stale = !is_write(head);
         let answer = if let Some(operation) = path.strip_prefix("auth/token/") {
             self.answer_token(&ctx, head, operation, body).await
         } else if let Some((mount, rest)) = self.mounts.find(&path) {

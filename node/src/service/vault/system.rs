@@ -9,6 +9,7 @@ use super::answer::{Answer, malformed};
 use super::{Fields, Parameters, Vault, is_write};
 use crate::authn::unix_ms;
 use crate::pipeline::Consistency;
+use crate::pipeline::assurance::Contact;
 use crate::request::RequestContext;
 use crate::status::RequestError;
 use crate::status::problem::Problem;
@@ -66,8 +67,9 @@ impl Vault {
     fn health(&self, parameters: &Parameters) -> Result<Answer, Problem> {
         let sealed = self.is_sealed();
         let has_leader = self.pipeline.leadership.borrow().leader.is_some();
+        let serves_alone = self.pipeline.contact() == Contact::Stale;
         // Every member answers reads, unless it has no leader or is still loading the data of the cluster.
-        let standby = !has_leader || !self.pipeline.joining.is_complete();
+        let standby = !(has_leader || serves_alone) || !self.pipeline.joining.is_complete();
         Ok(Answer {
             status: health_status(parameters, sealed, standby)?,
             body: json!({

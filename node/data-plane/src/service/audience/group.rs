@@ -24,9 +24,12 @@ use meridian_storage::store::view::TenantView;
 
 use crate::audience::Observer;
 use crate::audience::followed::FollowedShare;
-use crate::service::audience::observation::{ObservedDocument, ObservingCaller, WatchParameters};
+use crate::service::audience::observation::{
+    ObservedDocument, ObservingCaller, WatchParameters, reject_going_back,
+};
 use crate::service::audience::secret::ObservedSecret;
 use crate::service::etcd::notifier::ChangeNotifier;
+use crate::stale;
 use crate::status::RequestError;
 use crate::status::problem::Problem;
 
@@ -49,6 +52,8 @@ pub struct GroupObservation {
     /// Whether the client has received documents after the last revision. It uses them when the next revision arrives, also if the
     /// round ends early.
     has_changes: bool,
+    /// Whether the stream was opened while this member was cut off.
+    is_stale: bool,
     /// Its documents count for the limit of the tenant.
     _followed: FollowedShare,
 }
@@ -128,15 +133,26 @@ impl GroupObservation {
             round: None,
             has_revision: false,
             has_changes: false,
+            is_stale: stale::is_marked(),
             _followed: followed,
         })
+    }
+
+    /// The revision of all documents, and why they may be old.
+    fn end_of_round(&self, round: &Round) -> WatchDocumentsResponse {
+        let read_revision = round.view.revision();
+        let mut response = WatchDocumentsResponse { read_revision, ..Default::default() };
+        if self.is_stale {
+            (response.id, response.message) = (stale::CODE.into(), stale::NOTICE.into());
+        }
+        response
     }
 
     /// Returns the next document that has changed, or the revision after all of them.
     pub async fn next(&mut self) -> Result<WatchDocumentsResponse, RequestError> {
         let mut is_due = !self.has_revision;
         loop {
-            if self.notifier.has_outdated_rules() {
+            if self.notifier.has_outdated_rules()? {
                 self.round = None;
                 self.caller.wait_for_change(&mut self.notifier).await?;
                 is_due = true;
@@ -157,8 +173,7 @@ impl GroupObservation {
             let Some(document) = self.documents.get_mut(round.position) else {
                 if self.has_changes || !self.has_revision {
                     (self.has_changes, self.has_revision) = (false, true);
-                    let read_revision = round.view.revision();
-                    return Ok(WatchDocumentsResponse { read_revision, ..Default::default() });
+                    return Ok(self.end_of_round(&round));
                 }
                 continue;
             };
@@ -227,6 +242,9 @@ impl GroupedDocument {
                 secret.check_for_change(view, principal, caller, known).await
             }
         };
+        if let Some(known) = known.filter(|_| !matches!(checked, Ok(None))) {
+            reject_going_back(&caller.lock_queue.pipeline, known.revision, view.revision())?;
+        }
         match checked {
             Ok(state) => {
                 self.denied = None;

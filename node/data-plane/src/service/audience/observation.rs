@@ -38,7 +38,7 @@ use crate::secrets::recipient::Recipient;
 use crate::service::audience::process::Process;
 use crate::service::etcd::lock_queue::LockQueue;
 use crate::service::etcd::notifier::ChangeNotifier;
-use crate::status::RequestError;
+use crate::status::{EtcdError, RequestError};
 use crate::threads::block_in_place;
 
 /// An open watch.
@@ -155,7 +155,7 @@ impl Observation {
     pub async fn next(&mut self) -> Result<WatchConfigResponse, RequestError> {
         loop {
             let caller = Arc::clone(&self.document.caller);
-            if !self.notifier.has_outdated_rules() {
+            if !self.notifier.has_outdated_rules()? {
                 let view = caller.tenant.view();
                 let principal = caller.principal(&view)?;
                 // Boxed, because the state of a check is several times larger than that of a waiting stream.
@@ -397,6 +397,19 @@ impl ObservedDocument {
         }
         Ok(answer)
     }
+}
+
+/// Fails if this member is cut off, and the client has a later revision from another member. The
+/// client would take the older state for a restore, and follow it.
+pub fn reject_going_back(
+    pipeline: &Pipeline,
+    known: Revision,
+    own: Revision,
+) -> Result<(), RequestError> {
+    if known > own && pipeline.is_cut_off() {
+        return Err(EtcdError::NoLeader.into());
+    }
+    Ok(())
 }
 
 /// Sets the digest that the client reports.

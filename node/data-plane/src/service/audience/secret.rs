@@ -18,8 +18,10 @@ use meridian_domain::view::View as _;
 use meridian_proto::api::v1::WatchConfigResponse;
 use meridian_storage::store::view::TenantView;
 use serde_json::json;
+use tokio::time::Instant;
 
 use crate::audience::outcome::sum;
+use crate::request::RequestContext;
 use crate::service::audience::observation::ObservingCaller;
 use crate::status::RequestError;
 
@@ -91,7 +93,15 @@ impl ObservedSecret {
         let (sum, content) = if current == ERASED {
             (ERASED, json!({"value": "", "version": 0, "name": self.name}))
         } else {
-            let (secret, value) = lock_queue.pipeline.read_secret(ctx, &self.read).await?;
+            // The deadline of the request was for opening the stream.
+            let deadline = Instant::now() + lock_queue.pipeline.settings.request_timeout();
+            let ctx = RequestContext {
+                deadline,
+                callers_deadline: None,
+                allows_stale: true,
+                ..ctx.clone()
+            };
+            let (secret, value) = lock_queue.pipeline.read_secret(&ctx, &self.read).await?;
             let (value, version) = (STANDARD.encode(value.expose()), &secret.version);
             let name = secret.name.to_string();
             let content = json!({"value": value, "version": version.number, "name": name});

@@ -44,7 +44,7 @@ impl Auth {
         request: &Request<T>,
         change: AccessChange,
     ) -> Result<Option<pb::ResponseHeader>, RequestError> {
-        let ctx = self.pipeline.voters_context(request)?;
+        let ctx = self.pipeline.context(request)?;
         self.change_as(&ctx, change).await
     }
 
@@ -63,7 +63,7 @@ impl Auth {
         request: &Request<T>,
         read: R,
     ) -> Result<(R::Answer, Option<pb::ResponseHeader>), RequestError> {
-        let ctx = self.pipeline.voters_context(request)?;
+        let ctx = self.pipeline.context(request)?;
         let answer = self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?;
         let header = self.pipeline.header(answer.revision);
         Ok((answer.content, Some(header)))
@@ -142,7 +142,7 @@ impl auth_server::Auth for Auth {
         &self,
         request: Request<pb::AuthenticateRequest>,
     ) -> Answer<pb::AuthenticateResponse> {
-        let mut ctx = self.pipeline.voters_context(&request)?;
+        let mut ctx = self.pipeline.context(&request)?;
         // Ignored, because clients also send their expired token when they log in again.
         ctx.requester = crate::authn::Requester::Anonymous;
         let from = source(request.extensions());
@@ -159,7 +159,7 @@ impl auth_server::Auth for Auth {
         &self,
         request: Request<pb::AuthUserAddRequest>,
     ) -> Answer<pb::AuthUserAddResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let request = request.into_inner();
         if request.name.is_empty() {
             return Err(Rejection::UserNameEmpty.into());
@@ -210,7 +210,7 @@ impl auth_server::Auth for Auth {
         &self,
         request: Request<pb::AuthUserChangePasswordRequest>,
     ) -> Answer<pb::AuthUserChangePasswordResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let request = request.into_inner();
         let name: Box<str> = request.name.into();
         let set = |password| AccessChange::UserPassword { name: name.clone(), password };

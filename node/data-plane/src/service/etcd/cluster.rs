@@ -10,6 +10,7 @@ use meridian_domain::access::verb::Verb;
 use meridian_domain::access::{Action, Operation};
 use meridian_domain::audit::record::AuditAction;
 use meridian_domain::command::AdminCommand;
+use meridian_domain::host::HostState;
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::view::ClusterView;
@@ -45,7 +46,7 @@ impl Cluster {
         request: &Request<T>,
         operation: Operation,
     ) -> Result<RequestContext, RequestError> {
-        let ctx = self.pipeline.voters_context(request)?;
+        let ctx = self.pipeline.context(request)?;
         self.pipeline.permit_operation(&ctx, operation).await?;
         Ok(ctx)
     }
@@ -69,6 +70,24 @@ impl Cluster {
 }
 
 impl Cluster {
+    /// Removes a member, and retires its host. After a recovery, only the host may be left.
+    async fn retire(&self, id: u64, ctx: &RequestContext) -> Result<(), RequestError> {
+        let pipeline = &self.pipeline;
+        let state = pipeline.store.cluster().hosts().of_member(id).map(|host| host.state);
+        if state.is_none() {
+            pipeline.try_update_hosts().await;
+        }
+
+        match pipeline.replica.remove(id, ctx.deadline).await {
+            Ok(()) | Err(MembershipError::NotFound) if state == Some(HostState::Vacant) => {
+                pipeline.set_host_state(id, HostState::Retired).await?;
+            }
+            Ok(()) if id != pipeline.ids.member => pipeline.try_update_hosts().await,
+            result => result?,
+        }
+        Ok(())
+    }
+
     /// Deletes the published record of a removed member. An error has no consequences, because the record is not
     /// listed.
     async fn forget_member(&self, id: u64, ctx: &RequestContext) {
@@ -159,8 +178,16 @@ impl cluster_server::Cluster for Cluster {
     ) -> Answer<MemberRemoveResponse> {
         let ctx = self.authorized_context(&request, Operation::MemberChange).await?;
         let id = request.into_inner().id;
-        let removed = self.pipeline.replica.remove(id, ctx.deadline);
-        self.change(&ctx, format!("remove {id:x}"), removed).await?;
+        let removed = Box::pin(self.retire(id, &ctx));
+        let what = format!("remove {id:x}");
+        Box::pin(self.pipeline.audited_operation(
+            &ctx,
+            AuditAction::Member,
+            Verb::ClusterMember,
+            what,
+            removed,
+        ))
+        .await?;
         // A member that removed itself can no longer write.
         if id != self.pipeline.ids.member {
             self.forget_member(id, &ctx).await;
@@ -187,7 +214,7 @@ impl cluster_server::Cluster for Cluster {
     }
 
     async fn member_list(&self, request: Request<MemberListRequest>) -> Answer<MemberListResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         // Clients use this to discover members, so every authenticated caller of any tenant has the permission. Peer
         // URLs are only visible with a permission on the cluster.
         let tenant = self.pipeline.tenant(&ctx).await?;

@@ -143,7 +143,8 @@ impl Observation {
         loop {
             self.is_permitted()?;
             let (leader, read_at) = first_local(&self.tenant, &self.name)?;
-            if let Some(kv) = leader.filter(|_| !self.notifier.has_outdated_rules()) {
+            let is_outdated = self.notifier.has_outdated_rules()?;
+            if let Some(kv) = leader.filter(|_| !is_outdated) {
                 let now = (kv.create_revision, kv.mod_revision);
                 let before = self.last.replace(now);
                 if before != Some(now) {

@@ -40,7 +40,7 @@ impl Kv {
         request: &Request<T>,
         intent: Intent,
     ) -> Result<(R, i64), RequestError> {
-        let ctx = self.pipeline.voters_context(request)?;
+        let ctx = self.pipeline.context(request)?;
         let applied = self.pipeline.write(&ctx, intent).await?;
         let revision = applied.revision;
         Ok((applied.reply_as()?, revision))
@@ -140,7 +140,7 @@ impl kv_server::Kv for Kv {
     }
 
     async fn compact(&self, request: Request<CompactionRequest>) -> Answer<CompactionResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let CompactionRequest { revision, physical } = request.into_inner();
         let receipt = self.pipeline.write(&ctx, Intent::Compact { revision }).await?;
         if physical {

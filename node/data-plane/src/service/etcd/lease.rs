@@ -300,7 +300,7 @@ pub fn random_id() -> i64 {
 #[meridian_macros::async_service]
 impl lease_server::Lease for Lease {
     async fn lease_grant(&self, request: Request<LeaseGrantRequest>) -> Answer<LeaseGrantResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let LeaseGrantRequest { ttl, id } = request.into_inner();
         let intent = Intent::LeaseGrant {
             id: if id == 0 { random_id() } else { id },
@@ -318,7 +318,7 @@ impl lease_server::Lease for Lease {
         &self,
         request: Request<LeaseRevokeRequest>,
     ) -> Answer<LeaseRevokeResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let id = request.into_inner().id;
         let receipt = self.pipeline.write(&ctx, Intent::LeaseRevoke { id }).await?;
         REVOKED.inc();
@@ -334,7 +334,7 @@ impl lease_server::Lease for Lease {
         request: Request<Streaming<LeaseKeepAliveRequest>>,
     ) -> Answer<Self::LeaseKeepAliveStream> {
         self.pipeline.reject_streams_while_joining()?;
-        let mut ctx = self.pipeline.voters_context(&request)?;
+        let mut ctx = self.pipeline.context(&request)?;
         self.pipeline.authenticate_for_stream(&mut ctx);
         let (service, requests) = (self.clone(), request.into_inner());
         let over = service.clone().wait_until_unauthenticated(ctx.clone());
@@ -353,7 +353,7 @@ impl lease_server::Lease for Lease {
         &self,
         request: Request<LeaseTimeToLiveRequest>,
     ) -> Answer<LeaseTimeToLiveResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let LeaseTimeToLiveRequest { id, keys } = request.into_inner();
         let query = query::Lease { id, keys };
         let answer = self.pipeline.read(&ctx, &query, Consistency::Linearizable).await?;
@@ -375,7 +375,7 @@ impl lease_server::Lease for Lease {
         &self,
         request: Request<LeaseLeasesRequest>,
     ) -> Answer<LeaseLeasesResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let answer = self.pipeline.read(&ctx, &query::Leases, Consistency::Linearizable).await?;
         let mut ids = answer.content;
         let tenant = self.pipeline.known_tenant(&ctx)?;

@@ -77,7 +77,7 @@ pub struct QueueEntry {
 impl LockQueue {
     /// Starts a call.
     pub fn start_call<T>(&self, request: &Request<T>) -> Result<QueueCall<'_>, RequestError> {
-        let mut ctx = self.pipeline.voters_context(request)?;
+        let mut ctx = self.pipeline.context(request)?;
         self.pipeline.authenticate_for_stream(&mut ctx);
         let timeout = request.metadata().as_ref().get("grpc-timeout");
         let timeout = timeout.and_then(|value| grpc_timeout(value.as_bytes()));

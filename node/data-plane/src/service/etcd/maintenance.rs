@@ -29,11 +29,13 @@ use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
 use crate::epoch::MUTED_NOTICE;
+use crate::pipeline::assurance::Contact;
 use crate::pipeline::{Consistency, Pipeline};
 use crate::request::RequestContext;
 use crate::service::Answer;
 use crate::service::etcd::alarms::{alarm_name, all_alarms};
 use crate::service::etcd::snapshot::{Format, OutgoingSnapshot};
+use crate::stale;
 use crate::status::{EtcdError, RequestError};
 use crate::turns::{Turn, Turns};
 use crate::version;
@@ -144,7 +146,7 @@ impl Maintenance {
         &self,
         request: Request<pb::AlarmRequest>,
     ) -> Result<pb::AlarmResponse, RequestError> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let request = request.into_inner();
         let kind = kind_of(request.alarm());
         let (revision, alarms) = match request.action() {
@@ -276,6 +278,13 @@ pub fn errors(pipeline: &Pipeline, has_leader: bool) -> Vec<String> {
     let mut errors = vec![];
     if !has_leader {
         errors.push(EtcdError::NoLeader.to_string());
+    }
+    match pipeline.contact() {
+        Contact::Stale => errors.push(format!("meridian: {}", stale::NOTICE)),
+        Contact::Expired if pipeline.has_authentication() => {
+            errors.push(pipeline.cut_off_error().to_string());
+        }
+        Contact::Connected | Contact::Expired => {}
     }
     errors.extend(pipeline.store.cluster().alarms().into_iter().map(alarm_error));
     let status = pipeline.replica.status();
@@ -479,7 +488,7 @@ impl maintenance_server::Maintenance for Maintenance {
         &self,
         request: Request<pb::DowngradeRequest>,
     ) -> Answer<pb::DowngradeResponse> {
-        let ctx = self.pipeline.voters_context(&request)?;
+        let ctx = self.pipeline.context(&request)?;
         let operation = Operation::Downgrade;
         self.pipeline.permit_operation(&ctx, operation).await?;
         let request = request.into_inner();

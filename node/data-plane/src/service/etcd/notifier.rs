@@ -111,10 +111,9 @@ impl ChangeNotifier {
     }
 
     /// Whether this member may have outdated access rules. Then nothing may be sent to clients.
-    pub fn has_outdated_rules(&self) -> bool {
-        let LockQueue { pipeline, .. } = &self.lock_queue;
-        let closed = || pipeline.authn.is_enabled(&self.tenant.view());
-        pipeline.is_in_doubt() && closed().unwrap_or(true)
+    /// Fails if they have expired.
+    pub fn has_outdated_rules(&self) -> Result<bool, RequestError> {
+        self.lock_queue.pipeline.has_outdated_rules(&self.tenant)
     }
 }
 

@@ -103,7 +103,7 @@ impl Feed {
     /// Returns the flags: immediately at first, then after each change.
     async fn next(&mut self) -> Result<Arc<Flags>, Problem> {
         loop {
-            if !self.notifier.has_outdated_rules()
+            if !self.notifier.has_outdated_rules()?
                 && let Some(flags) = self.check_for_change().await?
             {
                 return Ok(flags);

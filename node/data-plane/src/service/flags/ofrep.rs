@@ -253,7 +253,7 @@ impl Flags {
         let follows_event = parameters.any(|parameter| parameter.starts_with(EVENT_PARAMETER));
         let consistency = if follows_event {
             // This member may not have applied the change that another one has reported.
-            Consistency::Linearizable
+            Consistency::Available
         } else {
             Consistency::Serializable
         };

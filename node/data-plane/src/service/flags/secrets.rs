@@ -91,8 +91,8 @@ impl CompiledSets {
         name: &SetName,
         evaluated: Evaluated<'_>,
     ) -> Result<Arc<Flags>, Problem> {
-        // Secrets are never read from outdated data: the credential may have been replaced.
-        let (flags, outcome) = self.masked(ctx, name, Consistency::Linearizable).await?;
+        // Secrets are read from the newest data: the credential may have been replaced.
+        let (flags, outcome) = self.masked(ctx, name, Consistency::Available).await?;
         let Some(outcome) = outcome else {
             return Ok(flags);
         };

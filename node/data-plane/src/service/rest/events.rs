@@ -14,6 +14,7 @@ use std::convert::Infallible;
 
 use axum::body::Body;
 use bytes::Bytes;
+use futures::StreamExt as _;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
 use meridian_document_http::event_id::EventId;
 use meridian_document_http::events::{self, HEARTBEAT};
@@ -26,6 +27,7 @@ use super::answer;
 use super::shared_events::SharedEvents;
 use crate::service::gateway::response::Messages;
 use crate::service::heartbeat;
+use crate::stale;
 use crate::status::problem::{HttpError, Problem};
 
 /// The header with the id of the last received event.
@@ -74,13 +76,20 @@ pub fn stream(
         let text = events.next().await?;
         Some((Ok::<_, Infallible>(text), events))
     });
-    let body = Body::from_stream(lines);
+    let source = stale::is_marked().then(|| Ok(stale_source()));
+    let body = Body::from_stream(futures::stream::iter(source).chain(lines));
     let mut response = answer::response(StatusCode::OK, "text/event-stream", body);
     // Disables buffering in nginx.
     let headers = response.headers_mut();
     headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
     heartbeat::add(&mut response, HEARTBEAT, events::requested_heartbeat(request));
     response
+}
+
+/// The first event of a member that is cut off. An agent without members sends the same.
+fn stale_source() -> Bytes {
+    let data = json!({"source": stale::SOURCE, "code": stale::CODE, "message": stale::NOTICE});
+    format!("event: source\ndata: {data}\n\n").into()
 }
 
 impl Events {

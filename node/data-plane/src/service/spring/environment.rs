@@ -138,7 +138,7 @@ pub async fn read(
     if labels.len() * applications.len() * profiles.len() > READS_MAX {
         return Err(SourcesError::TooManyNames);
     }
-    pipeline.barrier(ctx).await?;
+    pipeline.catch_up(ctx).await?;
     let tenant = pipeline.known_tenant(ctx)?;
     let mut found = Sources::default();
     for label in labels.iter().rev() {

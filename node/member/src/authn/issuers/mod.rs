@@ -19,14 +19,16 @@
 
 pub mod fetch;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use meridian_domain::access::trust::{Algorithm, TrustedIssuer};
+use meridian_domain::hex::hex;
 use meridian_domain::name::TenantId;
 use meridian_runtime::task;
 use parking_lot::Mutex;
+use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 
 use self::fetch::{Fetch, Fetched};
@@ -57,6 +59,9 @@ pub const WAIT_MAX: Duration = Duration::from_secs(3);
 /// Maximum number of requests that wait for the same source. Others use the cached keys.
 const WAITING_MAX: usize = 256;
 
+/// JWK sets, by a digest of their source.
+pub type KeySets = BTreeMap<String, String>;
+
 /// The cached issuer keys of a member.
 pub struct Issuers {
     fetch: Fetch,
@@ -68,6 +73,8 @@ struct Sources {
     by_source: HashMap<Source, CachedSource>,
     /// The tenants of the running fetches, at most [`FETCHES_MAX`].
     fetching: Vec<TenantId>,
+    /// See [`Issuers::fall_back_on`].
+    fallback: HashMap<String, Arc<Keys>>,
 }
 
 /// The source of an issuer's keys.
@@ -122,6 +129,16 @@ impl Source {
             "" => source,
             authorities => Self::WithAuthorities(Box::new(source), authorities.into()),
         }
+    }
+
+    /// Identifies the source in [`KeySets`].
+    fn digest(&self) -> String {
+        hex(Sha256::digest(match self {
+            Self::Inline(keys) => format!("inline {keys}"),
+            Self::Url(url) => format!("url {url}"),
+            Self::Discovered(issuer) => format!("issuer {issuer}"),
+            Self::WithAuthorities(source, pem) => format!("{} {pem}", source.digest()),
+        }))
     }
 
     /// The first URL of a fetch.
@@ -189,6 +206,24 @@ impl Issuers {
         &self.fetch
     }
 
+    /// The fetched keys that are valid now.
+    pub fn valid_key_sets(&self) -> KeySets {
+        let (sources, now) = (self.sources.lock(), Instant::now());
+        let all = sources.by_source.iter();
+        all.filter_map(|(source, state)| Some((source.digest(), state.keys(now)?.text.clone())))
+            .collect()
+    }
+
+    /// Sets the keys for sources that have no valid ones, while this member is cut off. Requests
+    /// with these keys do not wait for a fetch.
+    pub fn fall_back_on(&self, sets: Option<&KeySets>) {
+        let read = |(source, text): (&String, &String)| {
+            Some((source.clone(), Arc::new(Keys::read(text.as_bytes())?)))
+        };
+        let fallback = sets.into_iter().flatten().filter_map(read).collect();
+        self.sources.lock().fallback = fallback;
+    }
+
     /// Returns the cached keys of an issuer that a tenant trusts.
     pub fn keys(&self, tenant: TenantId, issuer: &TrustedIssuer) -> Option<Arc<Keys>> {
         let now = Instant::now();
@@ -198,11 +233,11 @@ impl Issuers {
             state.used = now;
             return match source {
                 Source::Inline(_) => state.keys.clone(),
-                _ => state.keys(now),
+                _ => state.keys(now).or_else(|| sources.fallback(&source)),
             };
         }
         let Source::Inline(text) = &source else {
-            return None;
+            return sources.fallback(&source);
         };
         let keys = Keys::read(text.as_bytes()).map(Arc::new);
         let state = sources.entry(tenant, source, now)?;
@@ -308,10 +343,14 @@ impl Issuers {
         let mut sources = self.sources.lock();
         let failed = sources.by_source.get(source).is_some_and(|state| state.failure.is_some());
         let free = sources.is_free(tenant, failed);
+        let has_fallback = sources.fallback(source).is_some_and(|keys| keys.has(kid, algorithm));
         let Some(state) = sources.entry(tenant, source.clone(), now) else {
             return (Action::UseCached, false);
         };
-        let need = state.required_action(kid, algorithm, now);
+        let need = match state.required_action(kid, algorithm, now) {
+            Action::Wait(_) if has_fallback => Action::Background,
+            need => need,
+        };
         if matches!(need, Action::UseCached) || state.fetching {
             return (need, false);
         }
@@ -341,6 +380,13 @@ impl Issuers {
 }
 
 impl Sources {
+    fn fallback(&self, source: &Source) -> Option<Arc<Keys>> {
+        if self.fallback.is_empty() {
+            return None;
+        }
+        self.fallback.get(&source.digest()).cloned()
+    }
+
     /// Whether another fetch is allowed for the tenant. `failed` tells whether the last fetch from the source failed.
     fn is_free(&self, tenant: TenantId, failed: bool) -> bool {
         let divisor = if failed { 2 } else { 1 };

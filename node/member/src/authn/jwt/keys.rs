@@ -24,7 +24,11 @@ pub const KID_BYTES_MAX: usize = 256;
 
 /// The key set of an issuer.
 #[derive(Debug, Default)]
-pub struct Keys(Vec<Key>);
+pub struct Keys {
+    keys: Vec<Key>,
+    /// The JWK set from which they were read.
+    pub text: String,
+}
 
 /// A public key.
 #[derive(Debug)]
@@ -66,7 +70,7 @@ impl Keys {
             }
             keys.push(key);
         }
-        Some(Self(keys))
+        Some(Self { keys, text: String::from_utf8_lossy(text).into() })
     }
 
     /// Whether there is a key with this id and algorithm. Without an id, any key for the algorithm matches.
@@ -86,7 +90,7 @@ impl Keys {
     }
 
     fn matching(&self, kid: Option<&str>, algorithm: Algorithm) -> impl Iterator<Item = &Key> {
-        self.0.iter().filter(move |key| {
+        self.keys.iter().filter(move |key| {
             key.kind.algorithm() == algorithm
                 && kid.is_none_or(|kid| key.kid.as_deref() == Some(kid))
         })

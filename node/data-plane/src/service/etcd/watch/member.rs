@@ -22,6 +22,7 @@ use crate::authn::{Requester, unix_ms};
 use crate::metering::RequestKind;
 use crate::pipeline::Pipeline;
 use crate::request::RequestContext;
+use crate::status::RequestError;
 
 impl Member for Arc<Pipeline> {
     fn cluster_id(&self) -> u64 {
@@ -49,10 +50,12 @@ impl Member for Arc<Pipeline> {
         Box::pin(async move {
             let ctx = pipeline.context_of(metadata.as_ref(), &extensions)?;
             let tenant = pipeline.tenant(&ctx).await?;
-            if pipeline.authn.is_enabled(&tenant.view())? {
+            let may_be_stale = !pipeline.assurance.is_strict() && !pipeline.has_leader();
+            if pipeline.authn.is_enabled(&tenant.view())? || may_be_stale {
                 // Clients do not retry a rejected watch, so this member must have the current access rules before it
                 // rejects one. Without a quorum its local rules apply.
-                let _ = pipeline.barrier(&ctx).await;
+                let _ = pipeline.catch_up(&ctx).await;
+                pipeline.has_outdated_rules(&tenant)?;
             }
             if pipeline.is_known(&tenant, &ctx) {
                 pipeline.count(&tenant, RequestKind::Read)?;
@@ -69,7 +72,7 @@ impl Member for Arc<Pipeline> {
     }
 
     fn changed_rules(&self, seen: &mut RulesState) -> Vec<Arc<Hub>> {
-        let doubt = (self.is_in_doubt(), self.assurance.doubts());
+        let doubt = self.assurance.doubts();
         if doubt != seen.doubt {
             seen.doubt = doubt;
             let tenants = self.store.tenants();
@@ -174,12 +177,13 @@ impl Source for TenantKeys {
     }
 
     fn wait_until_caught_up(&self) -> CaughtUp {
-        let pipeline = self.guard.as_ref().map(|guard| Arc::clone(&guard.pipeline));
+        let caller =
+            self.guard.as_ref().map(|guard| (Arc::clone(&guard.pipeline), guard.context()));
         Box::pin(async move {
-            if let Some(pipeline) = pipeline {
-                let deadline = tokio::time::Instant::now() + pipeline.settings.request_timeout();
+            if let Some((pipeline, mut ctx)) = caller {
+                ctx.deadline = tokio::time::Instant::now() + pipeline.settings.request_timeout();
                 // Without a quorum the local rules apply.
-                let _ = pipeline.replica.read_barrier(deadline).await;
+                let _ = pipeline.catch_up(&ctx).await;
             }
         })
     }
@@ -197,14 +201,9 @@ impl Source for TenantKeys {
         Some(Duration::from_millis(until.saturating_sub(unix_ms())))
     }
 
-    fn is_in_doubt(&self) -> bool {
-        let Some(StreamCaller { pipeline, .. }) = &self.guard else {
-            return false;
-        };
-        // Fast path for tenants without access rules.
-        let open = pipeline.authn.is_certainly_disabled(self.tenant.root().rules_revision());
-        let closed = || pipeline.authn.is_enabled(&self.tenant.view()).unwrap_or(true);
-        !open && pipeline.is_in_doubt() && closed()
+    fn has_outdated_rules(&self) -> Result<bool, RequestError> {
+        let guard = self.guard.as_ref();
+        guard.map_or(Ok(false), |guard| guard.pipeline.has_outdated_rules(&self.tenant))
     }
 
     fn revision(&self) -> Revision {

@@ -48,8 +48,8 @@ pub type CaughtUp = Pin<Box<dyn Future<Output = ()> + Send>>;
 pub struct RulesState {
     /// The last applied log index. Nothing has changed while it is the same.
     pub applied: u64,
-    /// Whether the rules of this member were in doubt, and the number of ended doubts.
-    pub doubt: (bool, u64),
+    /// The number of ended doubts about the rules of this member.
+    pub doubt: u64,
     /// The rules revisions of tenants with access rules.
     pub rules: HashMap<TenantId, u64>,
 }
@@ -84,7 +84,8 @@ pub trait Source: Send + Sync + 'static {
     /// The time until that result may change although the number stays the same; `None` is never.
     fn permissions_expire_in(&self) -> Option<Duration>;
     /// Whether the access rules of this member may be outdated. Then no events may be sent.
-    fn is_in_doubt(&self) -> bool;
+    /// Fails if they have expired.
+    fn has_outdated_rules(&self) -> Result<bool, RequestError>;
     /// The current revision for readers. The hub publishes it slightly later.
     fn revision(&self) -> Revision;
     /// The oldest revision at which a watch can start; zero if nothing was compacted.

@@ -224,8 +224,13 @@ impl<M: Member> Stream<M> {
         }
         self.check_permissions(cx);
         // The access rules may be outdated. Events wait until the member has the current rules.
-        if self.session.each().next().is_some() && self.source.is_in_doubt() {
-            return more;
+        match self.source.has_outdated_rules() {
+            Ok(true) if self.session.each().next().is_some() => return more,
+            Ok(_) => {}
+            Err(expired) => {
+                self.end = Some(expired);
+                return true;
+            }
         }
         more |= self.handle_history(cx);
         if self.fill(cx) {
@@ -307,9 +312,7 @@ impl<M: Member> Stream<M> {
         if self.shared.background.leader_losses() == self.leader_losses {
             return None;
         }
-        // With access rules, a member without contact to the cluster must not send events by possibly outdated rules.
-        let ends = self.options.needs_leader || self.source.is_in_doubt();
-        ends.then(|| EtcdError::NoLeader.into())
+        self.options.needs_leader.then(|| EtcdError::NoLeader.into())
     }
 
     /// Starts to read a slice of history, unless it was compacted.
@@ -387,7 +390,7 @@ impl<M: Member> Stream<M> {
 
     /// Sends due progress notifications to watches that are up to date. They have all changes before `current_at`.
     fn send_progress(&mut self, current_at: Option<CurrentAt>) {
-        let staleness_ms = current_at.map(staleness_ms);
+        let staleness_ms = current_at.map(|at| staleness_ms(at.age()));
         if std::mem::take(&mut self.ticked) {
             let requested: Vec<_> =
                 self.session.each().filter(|(_, _, notes)| notes & PROGRESS != 0).collect();
