@@ -32,8 +32,8 @@ pub use meridian_compliance as compliance;
 pub use meridian_configuration::change;
 pub use meridian_core::shell;
 pub use meridian_core::{
-    actor, changes, codec, command, epoch, hex, key, level, limits, name, rejection, rejections,
-    reserve, revision, stamp, swap, tenant, text, time, txn, view, words,
+    actor, changes, codec, command, epoch, hex, host, key, level, limits, name, rejection,
+    rejections, reserve, revision, stamp, swap, tenant, text, time, txn, view, words,
 };
 pub use meridian_cost as cost;
 pub use meridian_drift as drift;

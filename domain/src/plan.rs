@@ -179,6 +179,7 @@ fn plan_admin(
             check_alarms(view, true)?;
         }
         AdminCommand::MemberPublish(record) => view.cluster().check_residency(&record.region)?,
+        AdminCommand::HostsSet(_) => view.cluster().require_level(level::HOST_RECORDS)?,
         AdminCommand::AuditSwitch { .. }
         | AdminCommand::AuditPrune { .. }
         | AdminCommand::AuditSigner { .. } => view.cluster().require_level(level::AUDIT)?,

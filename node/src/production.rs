@@ -11,6 +11,7 @@ use meridian_domain::access::scope::Scope;
 use meridian_domain::access::user::{self, User};
 use meridian_domain::access::{administrators, environments};
 use meridian_domain::backup::BackupState;
+use meridian_domain::host::HostState;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::time::rfc3339;
@@ -112,6 +113,21 @@ pub const CHECKS: &[Check] = &[
         name: "join",
         find: join,
         next_step: "add them to `join`; on hosts, run `meridian init` and then each install.sh",
+    },
+    Check {
+        name: "host-region",
+        find: host_region,
+        next_step: "restart the member with its --region and --zone; to move a host, use `meridian member remove` and `member add`",
+    },
+    Check {
+        name: "vacant-hosts",
+        find: vacant_hosts,
+        next_step: "start a member on each, or retire it with `meridian member remove NAME`",
+    },
+    Check {
+        name: "retired-hosts",
+        find: retired_hosts,
+        next_step: "take them out of `join`; on hosts, run `meridian init member NAME --retire` and then each install.sh",
     },
     Check {
         name: "history-retention",
@@ -306,6 +322,38 @@ fn join(pipeline: &Pipeline) -> Option<String> {
         .collect();
     (!listed.is_empty() && !missing.is_empty())
         .then(|| format!("`join` lacks the voters at {}", missing.join(", ")))
+}
+
+fn host_region(pipeline: &Pipeline) -> Option<String> {
+    let (hosts, own) = (pipeline.store.cluster().hosts(), pipeline.settings.location());
+    let host = hosts.of_member(pipeline.ids.member)?;
+    let recorded = meridian_raft::Location { region: host.region.clone(), zone: host.zone.clone() };
+    if recorded.check(&own).is_err() {
+        return Some(format!("the settings name {own}, but the host is recorded in {recorded}"));
+    }
+
+    let has_regions =
+        hosts.records.iter().any(|it| it.state == HostState::Active && !it.region.is_empty());
+    (has_regions && own.region.is_empty()).then(|| "the member has no region, unlike others".into())
+}
+
+fn vacant_hosts(pipeline: &Pipeline) -> Option<String> {
+    let hosts = pipeline.store.cluster().hosts();
+    let vacant = hosts.records.iter().filter(|host| host.state == HostState::Vacant);
+    let names: Vec<String> =
+        vacant
+            .map(|host| {
+                if host.name.is_empty() { format!("{:x}", host.member) } else { host.name.clone() }
+            })
+            .collect();
+    (!names.is_empty()).then(|| format!("no member runs on the hosts {}", names.join(", ")))
+}
+
+fn retired_hosts(pipeline: &Pipeline) -> Option<String> {
+    let (listed, hosts) = (pipeline.settings.next_join()?, pipeline.store.cluster().hosts());
+    let retired = hosts.records.iter().filter(|host| host.is_retired() && host.is_at(&listed));
+    let urls: Vec<String> = retired.map(|host| host.peer_urls.join(",")).collect();
+    (!urls.is_empty()).then(|| format!("`join` has the retired hosts at {}", urls.join(", ")))
 }
 
 fn history_retention(pipeline: &Pipeline) -> Option<String> {

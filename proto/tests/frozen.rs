@@ -72,6 +72,21 @@ fn proposals_of_version_1() {
     });
 }
 
+fn hosts() -> meridian_domain::host::Hosts {
+    use meridian_domain::host::{Host, HostState, Hosts};
+    let host = |state| Host {
+        member: 3,
+        name: "n".into(),
+        peer_urls: vec!["u".into()],
+        region: "r".into(),
+        zone: "z".into(),
+        is_learner: true,
+        state,
+    };
+    let records = [HostState::Active, HostState::Vacant, HostState::Retired].map(host).into();
+    Hosts { version: 2, membership_index: 9, records }
+}
+
 #[test]
 fn proposals_of_version_2() {
     let origin = Origin {
@@ -134,6 +149,7 @@ fn proposals_of_version_2() {
                 reason: "the disk burnt".into(),
             })),
         ),
+        ("hosts-set", none(Command::Admin(AdminCommand::HostsSet(hosts())))),
         (
             "audit-signer",
             none(Command::Admin(AdminCommand::AuditSigner { member: 3, key: [9; 32] })),

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use meridian_core::host::Host;
 use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
 use prost::Message as _;
 use tokio::io::AsyncWriteExt as _;
@@ -160,6 +161,16 @@ impl ExistingCluster {
             JoinError::NotAdded { cluster_id: self.cluster_id, urls: peer_urls.join(",") }
         })
     }
+}
+
+/// What a retired host is told.
+pub fn retirement_notice(host: &Host) -> String {
+    let name = if host.name.is_empty() { "NAME" } else { &host.name };
+    format!(
+        "this host was retired with `meridian member remove`. Stop it, and delete its keys. Only if it should be a member again, \
+         run `meridian member add {name} --peer-urls {}`, with its --region and role",
+        host.peer_urls.join(",")
+    )
 }
 
 /// Asks members, one after the other, for the member list. Returns the first answer from a member of `cluster`.

@@ -117,6 +117,12 @@ pub fn voters(membership: &Bytes) -> Result<Vec<MemberAddress>, Malformed> {
     Ok(voters.map(address).collect())
 }
 
+/// The peer URLs of all voters and learners.
+pub fn peer_urls(membership: &Bytes) -> Result<Vec<String>, Malformed> {
+    let (_, membership) = encoding::decode_membership(membership)?;
+    Ok(membership.nodes().flat_map(|(_, address)| address.peer_urls.clone()).collect())
+}
+
 /// Whether these members are a majority of the voters, so that every committed entry is in one of their logs.
 pub fn is_majority(membership: &Bytes, members: &BTreeSet<u64>) -> Result<bool, Malformed> {
     let (_, membership) = encoding::decode_membership(membership)?;

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
+use meridian_core::host::{Host, Hosts};
 use meridian_core::level;
 use meridian_core::revision::LogId;
 use meridian_core::view::ClusterView;
@@ -32,6 +34,8 @@ pub struct Roster {
     location: Arc<Location>,
     store: Store,
     newest: Arc<ArcSwap<StoredMembership>>,
+    /// Whether a membership since the start has contained this member.
+    was_listed: Arc<AtomicBool>,
 }
 
 impl Roster {
@@ -42,11 +46,13 @@ impl Roster {
         store: Store,
         membership: StoredMembership,
     ) -> Self {
+        let is_listed = membership.membership().get_node(&identity.member_id).is_some();
         Self {
             identity,
             location: Arc::new(location),
             store,
             newest: Arc::new(ArcSwap::from_pointee(membership)),
+            was_listed: Arc::new(is_listed.into()),
         }
     }
 
@@ -79,7 +85,9 @@ impl Roster {
 
     /// Sets the newest membership.
     pub fn update(&self, membership: Arc<StoredMembership>) {
+        let is_listed = membership.membership().get_node(&self.identity.member_id).is_some();
         self.newest.store(membership);
+        self.was_listed.fetch_or(is_listed, Ordering::Release);
     }
 
     /// The newest membership.
@@ -90,6 +98,35 @@ impl Roster {
     /// The log index of the newest membership; zero if there is none.
     pub fn membership_index(&self) -> u64 {
         self.newest.load().log_id().as_ref().map_or(0, |id| to_domain(id).index)
+    }
+
+    /// The index of the membership that this member names in a handshake.
+    ///
+    /// Whoever has a later membership without this member concludes that it was removed. That is
+    /// wrong if both memberships predate its admission, so a member that is still catching up to
+    /// its admission names none.
+    pub fn index_for_handshake(&self) -> u64 {
+        let is_admitted =
+            self.was_listed.load(Ordering::Acquire) || self.is_published(self.identity.member_id);
+        if is_admitted { self.membership_index() } else { 0 }
+    }
+
+    /// The records of the hosts, as far as this member has applied the log.
+    pub fn hosts(&self) -> Arc<Hosts> {
+        self.store.cluster().hosts()
+    }
+
+    /// Whether a member was the last one of a host that is retired.
+    pub fn is_retired(&self, member: u64) -> bool {
+        self.hosts().of_member(member).is_some_and(Host::is_retired)
+    }
+
+    /// All members, and the index of their membership. `None` while that may still be undone.
+    pub fn committed_peers(&self) -> Option<(u64, Vec<Peer>)> {
+        let index = self.membership_index();
+        let is_committed = (1..=self.applied().index).contains(&index);
+        let peers = self.peers();
+        (is_committed && index == self.membership_index()).then_some((index, peers))
     }
 
     /// All members, ordered by id, with the data that they published.
@@ -168,6 +205,10 @@ impl Roster {
         // Before the cluster is created there are no known members, and all are accepted.
         if known || membership.log_id().is_none() {
             return Ok(());
+        }
+        if self.is_retired(hello.member_id) {
+            let text = format!("member {:x} was removed from the cluster", hello.member_id);
+            return Err((HelloRefusal::Removed, text));
         }
         // The other member knows a newer membership; this member may have been down when it was added.
         if hello.membership_index > self.membership_index() {
@@ -290,6 +331,37 @@ mod tests {
         let own = level::with_level("0.2.0");
         assert!(can_read(&own, level::NEWEST));
         assert!(!can_read(&own, level::NEWEST + 1));
+    }
+
+    #[test]
+    fn memberships_from_before_an_admission_prove_no_removal() {
+        let history = History::in_memory(history::Settings::default()).unwrap();
+        let mut machine = Machine::new(history, Settings::default());
+        machine.advance(LogId { term: 2, index: 20 });
+        machine.publish();
+        let membership = |index, ids: &[u64]| {
+            let member =
+                |id: &u64| MemberAddress { id: *id, name: String::new(), peer_urls: vec![] };
+            let members: Vec<_> = ids.iter().map(member).collect();
+            let encoded = initial_membership(LogId { term: 2, index }, &members).unwrap();
+            decode_stored_membership(Some(&encoded)).unwrap()
+        };
+        let roster = |member_id, index| {
+            let identity = Identity { cluster_id: 7, member_id, instance: member_id };
+            Roster::new(identity, Location::default(), machine.store(), membership(index, &[1]))
+        };
+        let (lagging, new) = (roster(1, 9), roster(2, 5));
+        let answer = || {
+            let membership_index = new.index_for_handshake();
+            let hello = Hello { cluster_id: 7, member_id: 2, membership_index, ..Hello::default() };
+            lagging.admits(&hello).map_err(|(refusal, _)| refusal)
+        };
+
+        assert_eq!(answer(), Err(HelloRefusal::UnknownMember));
+        new.update(Arc::new(membership(12, &[1, 2])));
+        assert_eq!(answer(), Ok(()));
+        lagging.update(Arc::new(membership(15, &[1])));
+        assert_eq!(answer(), Err(HelloRefusal::Removed));
     }
 
     #[test]

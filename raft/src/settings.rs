@@ -21,6 +21,8 @@ pub struct Settings {
     /// Peer URLs of other members from the operator's flags. A member may still listen at a URL that the membership no
     /// longer contains, until its next restart.
     pub known_urls: Vec<String>,
+    /// Those of `known_urls` that only the data directory remembers from the first start.
+    pub remembered_urls: Vec<String>,
     /// How this member starts if its log is empty.
     pub start: Start,
     pub provenance: Provenance,
@@ -115,6 +117,7 @@ impl Settings {
             name: String::new(),
             location: Location::default(),
             known_urls: vec![],
+            remembered_urls: vec![],
             start,
             provenance: Provenance::default(),
             recovering: false,

@@ -4,12 +4,25 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use meridian_client::audit::VerifierKey;
 
 use crate::audit::trusted_keys;
 use crate::failure::Failure;
 use crate::time::parse_past;
+
+// Where an archive is. Options that require `from` accept either of these.
+#[derive(Clone, Debug, Args)]
+#[group(id = "from", multiple = true)]
+#[command(group(ArgGroup::new("backup_key").args(["identity", "recovery_file"]).multiple(true)))]
+pub struct ArchiveLocation {
+    /// The location of the archive of backups: a folder, or s3://BUCKET/PREFIX?region=REGION
+    #[arg(long = "from", value_name = "LOCATION", requires = "backup_key")]
+    pub location: Option<String>,
+    /// The recovery file of `meridian init`, for the location, credentials and keys that no other option names; - is standard input
+    #[arg(long, value_name = "FILE")]
+    pub recovery_file: Option<PathBuf>,
+}
 
 /// How an archive is read. The option `--from` of each command names its location.
 #[derive(Clone, Debug, Default, Args)]

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::archive::ArchiveAccess;
+use super::archive::{ArchiveAccess, ArchiveLocation};
 use super::failure::Failure;
 use super::out::Out;
 use super::snapshot::{Offline, RunOffline};
@@ -17,9 +17,8 @@ use super::time::parse_past;
 
 #[derive(Debug, Args)]
 pub struct Drill {
-    /// The location of the archive of backups: a folder, or s3://BUCKET/PREFIX?region=REGION
-    #[arg(long, value_name = "LOCATION", requires = "identity")]
-    pub from: String,
+    #[command(flatten)]
+    pub from: ArchiveLocation,
     #[command(flatten)]
     pub access: ArchiveAccess,
     /// Restore the state at this time instead of the newest one: 2026-01-31T14:00:00Z, or how long ago, such as 2h
@@ -33,7 +32,7 @@ pub struct Drill {
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     pub rpo: Option<Duration>,
     /// Write the report to FILE.json and FILE.txt, which must not exist
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", requires = "from")]
     pub report: PathBuf,
     /// Open the secrets, too, with the secret of one slot of `meridian keys status`: a key file, or a file with a passphrase or with
     /// one share in each line

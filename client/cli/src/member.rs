@@ -8,6 +8,7 @@ use meridian_domain::shell;
 use serde_json::{Value, json};
 
 use super::failure::Failure;
+use super::host_records;
 use super::out::{Out, member_id};
 use super::status::client_for_members;
 
@@ -38,7 +39,7 @@ enum Verb {
         #[arg(long, default_value = "")]
         zone: String,
     },
-    /// Remove a member permanently
+    /// Remove a member and retire its host, which is then refused until `member add`
     Remove {
         /// Id or name of the member
         member: String,
@@ -90,7 +91,7 @@ impl Member {
                 added(out, name, peer_urls, region, zone, &slots, &after)?;
             }
             Verb::Remove { member } => {
-                let id = find(&client.members().await?, member)?;
+                let id = find_for_removal(client, member).await?;
                 let after = client.member_remove(id).await?;
                 changed(out, &after, id, "removed from")?;
             }
@@ -166,6 +167,19 @@ fn find(membership: &Membership, member: &str) -> Result<u64, Failure> {
                 .hint("list the members: meridian member list")
         }),
     }
+}
+
+/// As [`find`], and also the last member of a host that has not returned after a recovery.
+async fn find_for_removal(client: &Client, name: &str) -> Result<u64, Failure> {
+    let membership = client.members().await?;
+    let is_meant = |member: &Record| member.name == name || Ok(member.id) == parse_id(name);
+    if !membership.members.iter().any(is_meant)
+        && let Some(status) = host_records::status(client, membership.cluster_id).await
+        && let Some(host) = status.hosts.iter().find(|host| host.name == name && !host.retired)
+    {
+        return parse_id(&host.member_id_hex).map_err(Failure::general);
+    }
+    find(&membership, name)
 }
 
 fn status_of(member: &Record) -> &'static str {

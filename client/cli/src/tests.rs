@@ -157,6 +157,10 @@ recover plan --data-dir a --from /backups --identity key
 recover apply --from s3://b/p?region=r --identity key --credentials c --new-data-dir d --name a --leave-archive-open
 recover activate
 recover activate --replaces 7f3a2c0d5e6b1948
+drill --recovery-file f --report r
+drill --recovery-file f --from /copy --archive 7f3a/0 --report r
+tenant restore t u --recovery-file f --at 2h
+snapshot restore --recovery-file f --at 2h --data-dir d
 drill --from /backups --identity key --report r
 drill --from /backups --identity key --report r --encryption-key-file k
 backup keygen f
@@ -238,6 +242,9 @@ snapshot restore f --at 2h --data-dir d
 snapshot restore --from /backups --data-dir d
 snapshot restore --from /backups --identity key --data-dir d --at 2h --index 7
 snapshot restore --from /backups --identity key --data-dir d --revision 12
+drill --report r
+drill --from /backups --report r
+snapshot restore f --recovery-file f --data-dir d
 drill --from /backups --identity key
 drill --from /backups --identity key --report r --rto soon
 recover plan

@@ -154,6 +154,7 @@ fn describe_admin_command(command: &AdminCommand) -> Option<(AuditAction, Verb, 
         }
         // A batch consists of records itself. A record of a checkpoint would make the next checkpoint necessary.
         AdminCommand::MemberPublish(_)
+        | AdminCommand::HostsSet(_)
         | AdminCommand::AuditBatch { .. }
         | AdminCommand::AuditCheckpoint { .. }
         | AdminCommand::AuditTaken { .. } => return None,

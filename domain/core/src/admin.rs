@@ -4,6 +4,7 @@
 
 use bytes::Bytes;
 
+use crate::host::Hosts;
 use crate::key::{KeyRange, Space};
 use crate::level;
 use crate::member::{AlarmKind, MemberRecord};
@@ -33,6 +34,8 @@ pub enum AdminCommand {
     MemberPublish(MemberRecord),
     /// Remove the published record of a member that left the cluster.
     MemberForget { id: u64 },
+    /// Replace the records of the hosts. Has no effect unless their version follows the stored one.
+    HostsSet(Hosts),
     /// Enable the record formats of a level that every member supports. The level is never lowered.
     LevelRaise {
         /// The level, see [`crate::level`].
@@ -107,6 +110,7 @@ impl AdminCommand {
             | Self::AuditSigner { .. }
             | Self::AuditTaken { .. } => level::AUDIT,
             Self::TenantSwap { .. } => level::TENANT_SWAP,
+            Self::HostsSet(_) => level::HOST_RECORDS,
             Self::TenantCreate { .. }
             | Self::TenantChange { .. }
             | Self::TenantDelete { .. }
@@ -126,6 +130,7 @@ impl AdminCommand {
             | Self::Alarm { .. }
             | Self::MemberPublish(_)
             | Self::MemberForget { .. }
+            | Self::HostsSet(_)
             | Self::LevelRaise { .. }
             | Self::AuditBatch { .. }
             | Self::AuditGap { .. }
@@ -147,6 +152,7 @@ impl AdminCommand {
             | Self::TenantChange { .. }
             | Self::Alarm { .. }
             | Self::MemberForget { .. }
+            | Self::HostsSet(_)
             | Self::LevelRaise { .. }
             | Self::AuditSwitch { .. }
             // Records of denials are worth the reserved space.

@@ -210,10 +210,13 @@ features! {
 
     /// The times at which controls began and ceased to fail are stored. Older leaders would not continue them.
     CONTROL_PERIODS = 5, "verdicts of compliance controls for periods that have ended";
+
+    /// The cluster has a record for each host. Older members cannot read it.
+    HOST_RECORDS = 6, "records of hosts: until then, a removed host can join again, and a recovery forgets regions and roles";
 }
 
 /// The highest level that this program supports.
-pub const NEWEST: u32 = 5;
+pub const NEWEST: u32 = 6;
 
 /// The features that a cluster at `level` lacks.
 pub fn waiting_at(level: u32) -> impl Iterator<Item = &'static Feature> {

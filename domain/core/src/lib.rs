@@ -43,6 +43,7 @@ pub mod txn;
 
 pub mod codec;
 pub mod epoch;
+pub mod host;
 pub mod read;
 mod rows;
 pub mod view;

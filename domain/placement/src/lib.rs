@@ -5,6 +5,7 @@
 //!   rejection, suggestion   why a policy cannot keep its promise, and the nearest one that can
 //! members      the members as the leader sees them
 //!   fit        whether the members are sufficient for a policy, and what is missing
+//! hosts        the records of the hosts after a change of the members
 //! controller   the next single step from the current voters to the policy, with its reason
 //!   preview    all steps that a policy would cause, for a dry run
 //! setting      the policy and the executed steps as rows of the cluster
@@ -16,6 +17,7 @@
 
 mod controller;
 mod fit;
+mod hosts;
 mod members;
 mod policy;
 mod preview;
@@ -24,6 +26,7 @@ mod setting;
 
 pub use controller::{Decision, Limits, Reason, Situation, Step, StepHistory, next_step, spares};
 pub use fit::{Shortfall, VotingRole};
+pub use hosts::{HostKind, complete_location, follow_members};
 pub use members::{Contacts, Member};
 pub use policy::rejection::{PlacementRejection, PolicyRejection, RejectionReason};
 pub use policy::{

@@ -242,6 +242,17 @@ fn spares_vote_while_a_region_is_lost_and_give_their_votes_back_afterwards() {
 }
 
 #[test]
+fn the_policy_is_not_met_while_members_are_silent() {
+    for (silent, expected) in [("us", "0 of 2 learners"), ("n", "0 of 1 voters")] {
+        let mut cluster = europe();
+        cluster.fail(region(silent), 10..60);
+        let waits = cluster.run(12 * MINUTE).unwrap();
+        assert_eq!(waits.step, Step::Wait);
+        assert!(waits.reason.to_string().contains(expected), "{}", waits.reason);
+    }
+}
+
+#[test]
 fn a_region_that_fails_every_20_seconds_causes_no_steps() {
     let mut cluster = europe();
     for at in 0..30 {

@@ -130,6 +130,7 @@ fn is_admin_allowed_for_system(command: &AdminCommand) -> bool {
         AdminCommand::Alarm { .. }
         | AdminCommand::MemberPublish(_)
         | AdminCommand::MemberForget { .. }
+        | AdminCommand::HostsSet(_)
         | AdminCommand::LevelRaise { .. }
         | AdminCommand::AuditBatch { .. }
         | AdminCommand::AuditCheckpoint { .. }
@@ -241,6 +242,7 @@ fn admin(command: &AdminCommand) -> Requirement {
     let (verb, target) = match command {
         AdminCommand::MemberPublish(_)
         | AdminCommand::MemberForget { .. }
+        | AdminCommand::HostsSet(_)
         | AdminCommand::LevelRaise { .. }
         | AdminCommand::AuditBatch { .. }
         | AdminCommand::AuditCheckpoint { .. }

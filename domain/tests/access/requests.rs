@@ -41,6 +41,7 @@ fn intents() -> Vec<Intent> {
         Intent::Admin(AdminCommand::Alarm { member: 1, kind: AlarmKind::NoSpace, raised: true }),
         Intent::Admin(AdminCommand::MemberPublish(MemberRecord::default())),
         Intent::Admin(AdminCommand::MemberForget { id: 1 }),
+        Intent::Admin(AdminCommand::HostsSet(meridian_domain::host::Hosts::default())),
         Intent::Admin(AdminCommand::LevelRaise { level: 1, salt: [7; 32] }),
         Intent::Activate,
         Intent::Admin(AdminCommand::AuditSwitch { on: false }),
@@ -83,6 +84,7 @@ fn intents() -> Vec<Intent> {
                 | AdminCommand::Alarm { .. }
                 | AdminCommand::MemberPublish(_)
                 | AdminCommand::MemberForget { .. }
+                | AdminCommand::HostsSet(_)
                 | AdminCommand::LevelRaise { .. }
                 | AdminCommand::AuditSwitch { .. }
                 | AdminCommand::AuditBatch { .. }

@@ -50,7 +50,8 @@ pub fn read(path: &Path) -> Result<Key, KeyFileError> {
     parse(&content).ok_or_else(|| KeyFileError::NoKey { path: path.into() })
 }
 
-fn parse(content: &[u8]) -> Option<Key> {
+/// The key in the content of a key file.
+pub fn parse(content: &[u8]) -> Option<Key> {
     // Half of the digits are not a key of 32 bytes: the file was truncated.
     if content.len() == KEY_BYTES && !content.iter().all(u8::is_ascii_hexdigit) {
         return Key::from_slice(content);

@@ -9,6 +9,7 @@
 
 mod chain;
 mod keygen;
+mod options;
 mod replay;
 mod scratch;
 mod tenant;
@@ -28,6 +29,7 @@ use meridian_cli::recover::time;
 use meridian_runtime::clock::unix_ms;
 
 pub(crate) use keygen::keygen;
+pub(crate) use options::ArchiveOptions;
 pub(crate) use replay::{Replayed, replay};
 pub(crate) use scratch::Scratch;
 pub(crate) use tenant::read_tenant;
@@ -206,7 +208,10 @@ fn keys(access: &ArchiveAccess) -> Result<Keys, Failure> {
         Some(path) => {
             let text = read_identities(path)
                 .map_err(|error| Failure::io(&format!("cannot read {}", path.display()), &error))?;
-            let invalid = |error| Failure::general(format!("{}: {error}", path.display()));
+            let invalid = |error| {
+                Failure::general(format!("{}: {error}", path.display()))
+                    .hint("for the file of `meridian init`, use --recovery-file")
+            };
             identities(&text).map_err(invalid)?
         }
     };

@@ -6,7 +6,7 @@ use meridian_cli::failure::Failure;
 use meridian_cli::snapshot::spinner;
 use meridian_cli::tenant::{ReadTenant, RestoreTenant};
 
-use super::{Scratch, Source, Target, replay};
+use super::{ArchiveOptions, Scratch, Target, replay};
 
 /// Restores the whole state into a temporary directory, and passes on the tenant.
 pub(crate) fn read_tenant(args: &RestoreTenant, read: ReadTenant<'_>) -> Result<(), Failure> {
@@ -21,7 +21,8 @@ pub(crate) fn read_tenant(args: &RestoreTenant, read: ReadTenant<'_>) -> Result<
 }
 
 fn find(args: &RestoreTenant, scratch: &Scratch, read: ReadTenant<'_>) -> Result<(), Failure> {
-    let source = Source::open(&args.from, &args.access, Some(&Target::from(&args.point)))?;
+    let options = ArchiveOptions::read(&args.from, &args.access)?;
+    let source = options.open(&Target::from(&args.point))?;
     let dir = scratch.directory.path().join("replay");
     let replayed = replay(&source, &dir, &scratch.directory.seal())?;
     let Some(tenant) = replayed.machine.store().tenant_named(&args.name) else {

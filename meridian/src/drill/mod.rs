@@ -21,6 +21,7 @@ use std::time::Instant;
 
 use meridian_cli::drill::Drill;
 use meridian_cli::failure::Failure;
+use meridian_cli::init::RecoveryFile;
 use meridian_cli::out::Out;
 use meridian_cli::snapshot::spinner;
 use meridian_domain::epoch::Epoch;
@@ -33,7 +34,7 @@ use meridian_storage::machine::{self, Machine, Raise};
 use meridian_storage::snapshot;
 use meridian_storage::store::Store;
 
-use crate::archive::{Scratch, Source, Target, replay};
+use crate::archive::{ArchiveOptions, Scratch, Target, replay};
 use crate::new_cluster::{NewCluster, bump, seal};
 use crate::partial::remove;
 use content::TenantContent;
@@ -64,7 +65,8 @@ fn perform(args: &Drill, directory: &Directory, report: &mut Report) -> Result<(
     let general = |error: &dyn std::fmt::Display| Failure::general(error.to_string());
     let replay_dir = directory.path().join("replay");
     let target = args.at.map_or(Target::Newest, Target::Time);
-    let source = Source::open(&args.from, &args.access, Some(&target))?;
+    let options = ArchiveOptions::read(&args.from, &args.access)?;
+    let source = options.open(&target)?;
     report.location = Some(source.location.to_string());
     report.archive = Some(source.archive.lineage().to_string());
     let replayed = replay(&source, &replay_dir, &seal())?;
@@ -80,7 +82,7 @@ fn perform(args: &Drill, directory: &Directory, report: &mut Report) -> Result<(
     report.rpo_ms = Some(wanted_ms.saturating_sub(replayed.last.time_ms));
     let fault = |fault: Fault| general(&fault);
     report.tenants = content::read(&replayed.machine.store());
-    report.secrets = open_secrets(&replayed.machine.store(), args)?;
+    report.secrets = open_secrets(&replayed.machine.store(), args, options.recovery_file.as_ref())?;
     let before = source.archive.lineage().epoch;
     let epoch = source.highest_epoch().saturating_add(1);
     let new = NewCluster {
@@ -105,7 +107,11 @@ fn perform(args: &Drill, directory: &Directory, report: &mut Report) -> Result<(
 }
 
 /// Opens the keys of all secrets, if the drill has a key for them. Returns what is known about them; none if there are none.
-fn open_secrets(store: &Store, args: &Drill) -> Result<Option<Secrets>, Failure> {
+fn open_secrets(
+    store: &Store,
+    args: &Drill,
+    file: Option<&RecoveryFile>,
+) -> Result<Option<Secrets>, Failure> {
     let Some(stored) = StoredSecrets::of(store).filter(|stored| stored.tenants() > 0) else {
         return Ok(None);
     };
@@ -114,8 +120,13 @@ fn open_secrets(store: &Store, args: &Drill) -> Result<Option<Secrets>, Failure>
             let text = format!("{} does not open the secrets: {error}", path.display());
             Failure::general(text).hint(format!("they need {}", stored.needed()))
         })?;
+    } else if let Some(RecoveryFile { encryption, .. }) = file {
+        stored.open_with_either(&encryption.key, &encryption.passphrase).map_err(|error| {
+            let text = format!("the recovery file does not open the secrets: {error}");
+            Failure::general(text).hint(format!("they need {}", stored.needed()))
+        })?;
     }
-    let are_opened = args.encryption_key_file.is_some();
+    let are_opened = args.encryption_key_file.is_some() || file.is_some();
     Ok(Some(Secrets { tenants: stored.tenants(), needed: stored.needed(), are_opened }))
 }
 

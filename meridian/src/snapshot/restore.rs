@@ -30,6 +30,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use meridian_archive::Origin;
 use meridian_cli::failure::Failure;
+use meridian_cli::init::RecoveryFile;
 use meridian_cli::out::{Out, member_id};
 use meridian_cli::snapshot::{Restore, spinner};
 use meridian_domain::epoch::Epoch;
@@ -51,7 +52,7 @@ use sha2::{Digest, Sha256};
 
 use super::from_archive::{self, RestoredPoint};
 use super::status::snapshot_failure;
-use crate::archive::{Source, Target};
+use crate::archive::{ArchiveOptions, Source, Target};
 use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump};
 use crate::partial::{clear, remove};
 use crate::source_settings::SourceSettings;
@@ -59,6 +60,9 @@ use crate::source_settings::SourceSettings;
 /// The size of the first segment of the log, in bytes. It is written before the command ends; the member continues with
 /// segments of its own size.
 const FIRST_SEGMENT_BYTES: u32 = 8 << 20;
+
+/// Where `install.sh` of `meridian init` puts the settings.
+const INSTALLED_SETTINGS: &str = "/etc/meridian/node.toml";
 
 /// What is restored.
 enum Input<'a> {
@@ -90,17 +94,16 @@ pub(super) fn run(args: &Restore, out: &mut Out) -> Result<(), Failure> {
         let text = format!("{} already exists", args.data_dir.display());
         return Err(Failure::general(text).hint("specify a directory that does not exist"));
     }
+
+    let options = ArchiveOptions::read(&args.from, &args.access)?;
+    let voters = options.recovery_file.as_ref().map(RecoveryFile::voters).unwrap_or_default();
+    let args = &with_voters(args, &voters)?;
     let settings = settings(args)?;
-    let input = match (&args.file, &args.from) {
-        (_, Some(from)) => {
-            let target = Target::from(&args.point);
-            Input::Archive(Box::new(Source::open(from, &args.access, Some(&target))?))
-        }
-        (Some(file), None) => Input::File(file, verify(file, args.skip_hash_check)?),
-        (None, None) => {
-            return Err(Failure::usage("name a snapshot file, or an archive with --from"));
-        }
+    let input = match &args.file {
+        Some(file) => Input::File(file, verify(file, args.skip_hash_check)?),
+        None => Input::Archive(Box::new(options.open(&Target::from(&args.point))?)),
     };
+
     let mut partial = args.data_dir.as_os_str().to_owned();
     partial.push(".partial");
     let partial = PathBuf::from(partial);
@@ -119,7 +122,30 @@ pub(super) fn run(args: &Restore, out: &mut Out) -> Result<(), Failure> {
     renamed.and_then(|()| flush_folder_of(&args.data_dir)).map_err(|error| {
         Failure::io(&format!("cannot create {}", args.data_dir.display()), &error)
     })?;
-    show(args, out, &restored)
+
+    let is_installed = voters.iter().any(|(_, url)| settings.advertised_peer_urls().contains(url));
+    show(args, out, &restored, is_installed)
+}
+
+/// Takes the addresses of a named member and its peers from the voters of a recovery file, unless
+/// the options have any.
+fn with_voters(args: &Restore, voters: &[(String, String)]) -> Result<Restore, Failure> {
+    let has_addresses =
+        args.initial_cluster.is_some() || args.initial_advertise_peer_urls.is_some();
+    let Some(name) = args.name.as_ref().filter(|_| !has_addresses && !voters.is_empty()) else {
+        return Ok(args.clone());
+    };
+
+    let all: Vec<String> = voters.iter().map(|(name, url)| format!("{name}={url}")).collect();
+    let (_, own) = voters.iter().find(|(voter, _)| voter == name).ok_or_else(|| {
+        Failure::usage(format!("{name} is none of the voters in the recovery file: {}", all.join(", ")))
+            .hint("learners join with an empty data directory; for a copy on other hosts, add --initial-cluster")
+    })?;
+    Ok(Restore {
+        initial_cluster: Some(all.join(",")),
+        initial_advertise_peer_urls: Some(own.clone()),
+        ..args.clone()
+    })
 }
 
 /// Reads and verifies the whole file.
@@ -265,18 +291,26 @@ fn common_content(content: &[u8; 32], epoch: Epoch, raise: Raise) -> [u8; 32] {
     hash.finalize().into()
 }
 
-fn show(args: &Restore, out: &mut Out, restored: &Restored) -> Result<(), Failure> {
+/// `is_installed`: the member has the settings and keys of `meridian init`.
+fn show(
+    args: &Restore,
+    out: &mut Out,
+    restored: &Restored,
+    is_installed: bool,
+) -> Result<(), Failure> {
     let Restored { ids, point, source, next_epoch } = restored;
     let (member, cluster) = (member_id(ids.member), member_id(ids.cluster));
     let dir = args.data_dir.display();
+    let next_step = source.next_step(&args.data_dir).filter(|_| !is_installed);
+    let flags =
+        if is_installed { vec![format!("--config {INSTALLED_SETTINGS}")] } else { source.flags() };
     let json = {
         let dir = dir.to_string();
-        let next_step = source.next_step(&args.data_dir);
         let mut object = json!({
             "data_dir": dir,
             "member_id": member,
             "cluster_id": cluster,
-            "server_flags": source.flags(),
+            "server_flags": flags,
             "secrets": next_step,
         });
         if let (Some(point), Value::Object(object)) = (point, &mut object) {
@@ -305,23 +339,29 @@ fn show(args: &Restore, out: &mut Out, restored: &Restored) -> Result<(), Failur
                 if point.is_some() { "archive" } else { "file" }
             ))?;
         }
-        if let Some(next_step) = source.next_step(&args.data_dir) {
+        if let Some(next_step) = &next_step {
             out.line(format!("\n{next_step}."))?;
         }
         out.line(
             "\nAccess returns to the state of the backup: tokens that were revoked later are valid again, and newer ones are unknown.\n\
              After the start, check `meridian access token list`, revoke those tokens again, and issue new ones for your programs.",
         )?;
+        if is_installed {
+            out.line("\nRestore only voters, each with its own --name. Learners join with an empty data directory.")?;
+            out.line("Then run `systemctl start meridian`, or for another data directory than that of the settings:\n")?;
+            let command = format!("meridian server --config {INSTALLED_SETTINGS} --data-dir");
+            return Ok(out.line(format!("{command} {}", shell::quote(&dir.to_string())))?);
+        }
         out.line("\nThen start with these flags, and the others that the member had:\n")?;
         Ok(out.line(start_command(args, source))?)
     })
 }
 
-/// The command that starts the restored member.
+/// The command that starts the restored member. Its peers are in the data directory, and
+/// `--initial-cluster` would conflict with a `join` in its settings.
 fn start_command(args: &Restore, source: &SourceSettings) -> String {
     let flags = [
         ("name", &args.name),
-        ("initial-cluster", &args.initial_cluster),
         ("initial-cluster-token", &args.initial_cluster_token),
         ("initial-advertise-peer-urls", &args.initial_advertise_peer_urls),
     ];

@@ -38,7 +38,7 @@ for host; do [ "$host" = "$verb" ] || HOST="$SITE/$host" systemctl "$verb"; done
 "#;
 
 /// The computer of an operator, and the hosts.
-struct Site {
+pub struct Site {
     dir: tempfile::TempDir,
     /// The first three numbers of the hosts' addresses.
     network: String,
@@ -51,7 +51,7 @@ impl Drop for Site {
 }
 
 impl Site {
-    fn new() -> Self {
+    pub fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         for folder in ["bin", "backups"] {
             fs::create_dir(dir.path().join(folder)).unwrap();
@@ -71,7 +71,7 @@ impl Site {
     fn map(&self, text: &str) -> String {
         let mut text =
             text.replace("/mnt/backups", &format!("{}/backups", self.dir.path().display()));
-        for number in 1..=4 {
+        for number in 1..=6 {
             let (host, address) =
                 (format!("m{number}.example"), format!("{}.{number}", self.network));
             text = text
@@ -100,7 +100,7 @@ impl Site {
     }
 
     /// Runs commands that must succeed. Returns their output.
-    fn run(&self, commands: &str) -> String {
+    pub fn run(&self, commands: &str) -> String {
         let done = self.try_run(commands);
         let [output, errors] =
             [&done.stdout, &done.stderr].map(|text| String::from_utf8_lossy(text));
@@ -115,11 +115,11 @@ impl Site {
     }
 
     /// The same as the administrator.
-    fn run_as_root(&self, commands: &str) -> String {
+    pub fn run_as_root(&self, commands: &str) -> String {
         self.run(&format!(". meridian-setup/env\n{commands}"))
     }
 
-    fn expect_error(&self, commands: &str, code: i32, part: &str) {
+    pub fn expect_error(&self, commands: &str, code: i32, part: &str) {
         let done = self.try_run(commands);
         let errors = String::from_utf8_lossy(&done.stderr);
         assert!(
@@ -139,7 +139,12 @@ impl Site {
 
 /// The blocks of a language in a section of the document.
 fn blocks(section: &str, language: &str) -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/first-day.md");
+    blocks_of("first-day.md", section, language)
+}
+
+/// The same for any page of the manual.
+pub fn blocks_of(page: &str, section: &str, language: &str) -> Vec<String> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(page);
     let text = fs::read_to_string(path).unwrap();
     let body = text.split("\n## ").find(|body| body.starts_with(section)).unwrap();
     let begin = format!("```{language}\n");
@@ -152,7 +157,8 @@ fn second_day() -> String {
     format!("export {}", variables.join(" "))
 }
 
-const SECRET_IS_READ: &str = "until meridian secret get shop/db | grep s3cret; do sleep 0.2; done";
+pub const SECRET_IS_READ: &str =
+    "until meridian secret get shop/db | grep s3cret; do sleep 0.2; done";
 
 #[test]
 #[ignore = "with tools: libfaketime"]
@@ -269,6 +275,7 @@ fn an_expired_bootstrap_token_is_not_printed() {
 }
 
 const ONE_HOST: &str = "meridian init --member m1.example --backups /mnt/backups
+    cp meridian-setup/m1/install.sh first.sh
     ssh m1.example sudo sh < meridian-setup/m1/install.sh; meridian init finish
     . meridian-setup/env; printf s3cret | meridian secret put shop/db";
 
@@ -278,7 +285,8 @@ fn a_first_host_that_lost_its_disk_founds_no_second_cluster() {
     site.run(ONE_HOST);
     // Nobody calls it, and it is installed again with the script of the first day.
     site.run(
-        "on m1 stop; rm -r m1; ssh m1.example sudo sh < meridian-setup/m1/install.sh
+        "grep -x founds_until=0 meridian-setup/m1/install.sh
+        on m1 stop; rm -r m1; ssh m1.example sudo sh < first.sh
         until grep -E 'no permission to found|founds a new' m1/log; do sleep 0.2; done
         test ! -e m1/var/lib/meridian/identity; grep 'no permission to found' m1/log",
     );
@@ -396,6 +404,9 @@ fn invalid_answers_write_nothing() {
         ("--member a --backups backups", "backups is not valid"),
         ("--member a --backups s3://bucket", "needs --backup-credentials"),
         ("--member a.eu,a.us --backups /b", "same name"),
+        ("--member a.eu --learner a.us --backups /b", "same name"),
+        ("--learner a --backups /b", "learners need voters"),
+        ("--member a@eu/ --backups /b", "region or zone"),
         ("--member a --release r --backups /b", "either"),
         ("--release R --backups /b", "lower-case"),
         ("--member a --backups /b --rules bin/ssh", "rules: the file is invalid"),

@@ -23,6 +23,7 @@ mod emergencies;
 mod encryption;
 mod first_day;
 mod healing;
+mod hosts;
 mod live;
 mod long_computations;
 #[path = "../host/ports.rs"]

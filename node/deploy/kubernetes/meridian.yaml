@@ -184,6 +184,8 @@ spec:
           value: /etc/meridian/tls/tls.key
         - name: MERIDIAN_PEER_TRUSTED_CA_FILE
           value: /etc/meridian/tls/ca.crt
+        - name: MERIDIAN_TRANSIENT_HOSTS
+          value: "true"
         - name: MERIDIAN_TRUSTED_CA_FILE
           value: /etc/meridian/tls/ca.crt
         image: meridian:0.2.0

@@ -17,11 +17,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use meridian_domain::access::verb::Verb;
 use meridian_domain::audit::record::AuditAction;
+use meridian_domain::host::{HostState, Hosts};
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::placement::{
     Contacts, CurrentPlacement, Decision, Limits, Member, Placement, PlacementSteps, Policy,
-    RecordStep, Situation, Step, StepHistory, StepRecord, next_step, spares,
+    Reason, RecordStep, Situation, Step, StepHistory, StepRecord, next_step, spares,
 };
 use meridian_proto::api::placement as wire;
 use meridian_proto::api::v1::PlacementProgress;
@@ -50,6 +51,8 @@ pub struct Controller {
 struct Leadership {
     term: u64,
     contacts: Contacts,
+    /// Since when the hosts of voters have had no member, by the ids of their last ones.
+    vacancies: Contacts,
     history: StepHistory,
     began: Instant,
     began_unix_ms: u64,
@@ -59,6 +62,28 @@ impl Leadership {
     /// The time since 1970 by a clock that does not go backwards while this member leads.
     fn now_ms(&self) -> u64 {
         self.began_unix_ms + self.began.elapsed().as_millis() as u64
+    }
+
+    /// Whether a missing vote is about to go to a new member, so that no learner should get it.
+    fn awaits_voter(&mut self, policy: &Policy, hosts: &Hosts, peers: &[Peer]) -> bool {
+        let (now_ms, limits) = (self.now_ms(), Limits::of(policy));
+        let is_recent = |contact: Option<(bool, u64)>, limit_ms: u64| {
+            contact.is_none_or(|(_, since_ms)| now_ms.saturating_sub(since_ms) < limit_ms)
+        };
+
+        // A replacement is added a moment after the removal of the lost member.
+        let vacant =
+            hosts.records.iter().filter(|it| it.state == HostState::Vacant && !it.is_learner);
+        let mut vacant =
+            vacant.map(|host| host.member).filter(|id| peers.iter().all(|it| it.id != *id));
+        self.vacancies.update(vacant.clone().map(|id| (id, false)), now_ms);
+        let is_added_soon = vacant.any(|id| is_recent(self.vacancies.of(id), limits.calm_ms));
+
+        let mut joining = peers.iter().filter(|peer| !peer.voter && !peer.learner);
+        let is_joining =
+            joining.any(|peer| is_recent(self.contacts.of(peer.id), limits.replace_after_ms));
+        let voters = peers.iter().filter(|peer| peer.voter).count();
+        voters < policy.voter_count() && (is_added_soon || is_joining)
     }
 }
 
@@ -71,12 +96,14 @@ impl Controller {
     /// Runs until the task is aborted.
     pub async fn run(self: Arc<Self>) {
         let mut leadership: Option<Leadership> = None;
+        let mut members = vec![];
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
             let (is_leader, term) = {
                 let leadership = self.pipeline.leadership.borrow();
                 (leadership.is_leader, leadership.term)
             };
+            let spare_steps = self.spare_steps(&mut members);
             if !is_leader {
                 leadership = None;
                 self.clear();
@@ -86,7 +113,34 @@ impl Controller {
             if let Err(error) = checked {
                 tracing::debug!(%error, "could not check the placement of the members");
             }
+
+            // Without a policy there are no spares, and no history.
+            if leadership.is_some() {
+                for decision in &spare_steps {
+                    self.record(decision, None, unix_ms()).await;
+                }
+            }
         }
+    }
+
+    /// The votes that have moved with the removal of a voter since the members were `known`.
+    /// Followers keep that list as well, because the removed voter may have been the leader.
+    fn spare_steps(&self, known: &mut Vec<Peer>) -> Vec<Decision> {
+        let status = self.pipeline.replica.status();
+        let find = |id: u64| status.members.iter().find(|peer| peer.id == id);
+        if status.leader.and_then(find).is_none() || self.pipeline.replica.is_changing_votes() {
+            return vec![];
+        }
+
+        let before = std::mem::replace(known, status.members.clone());
+        let removed = before.iter().filter(|peer| peer.voter && find(peer.id).is_none());
+        let promoted =
+            before.iter().filter(|peer| peer.learner && find(peer.id).is_some_and(|now| now.voter));
+        let steps = removed.zip(promoted).map(|(removed, spare)| Decision {
+            step: Step::Replace { lost: removed.id, spare: spare.id },
+            reason: Reason::Removed { member: removed.id },
+        });
+        steps.collect()
     }
 
     /// What the controller of this member does now, for other members. Empty unless this member is the leader and there
@@ -122,6 +176,7 @@ impl Controller {
             *leadership = Some(Leadership {
                 term,
                 contacts: Contacts::default(),
+                vacancies: Contacts::default(),
                 history: StepHistory::of_records(&steps, began_unix_ms),
                 began: Instant::now(),
                 began_unix_ms,
@@ -143,7 +198,8 @@ impl Controller {
         let now_ms = leadership.now_ms();
         let answering = seen.iter().map(|member| (member.id, member.answers));
         leadership.contacts.update(answering, now_ms);
-        let peers = replica.status().members;
+        let (hosts, peers) = (self.pipeline.store.cluster().hosts(), replica.status().members);
+        let awaits_voter = leadership.awaits_voter(&placement.policy, &hosts, &peers);
         let members = seen.iter().filter_map(|seen| {
             let peer = peers.iter().find(|peer| peer.id == seen.id)?;
             Some(observed(peer, seen, &leadership.contacts, now_ms))
@@ -158,7 +214,7 @@ impl Controller {
             limits: &Limits::of(policy),
             members: &members,
             leader: self.pipeline.ids.member,
-            changing: replica.is_changing_votes(),
+            changing: replica.is_changing_votes() || awaits_voter,
             paused: placement.paused || self.pipeline.cluster_halt().is_some(),
             history: &leadership.history,
             now_ms,

@@ -146,11 +146,19 @@ pub(super) async fn watch(backups: &Backups) {
 }
 
 impl Backups {
+    /// Whether the first check of the location has ended. It has a time limit.
+    pub(super) fn has_checked(&self, setting: &Setting) -> bool {
+        self.usable.lock().as_ref().is_some_and(|(checked, ..)| checked == setting)
+    }
+
     /// Why this member cannot write backups; empty if it can. Whether the storage answers is known only to the writer.
     pub(super) fn location_problem(&self, setting: &Setting) -> String {
         let status = self.pipeline.replica.status();
         if status.fenced || status.recovering || !self.pipeline.joining.is_complete() {
             return "this member does not have the state of the cluster".into();
+        }
+        if !self.has_checked(setting) {
+            return "the location of the backups is being checked".into();
         }
         match &*self.usable.lock() {
             Some((checked, at, problem))

@@ -169,7 +169,10 @@ impl Backups {
 
     /// Why no member writes backups although they are active: the problem of this member. `None` if a member writes them.
     pub fn appointment_problem(&self, state: &BackupState) -> Option<String> {
-        if !state.setting.is_active() || state.writer.member > 0 {
+        if !state.setting.is_active()
+            || state.writer.member > 0
+            || !self.has_checked(&state.setting)
+        {
             return None;
         }
         let problem = self.location_problem(&state.setting);

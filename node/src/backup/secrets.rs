@@ -100,6 +100,18 @@ impl StoredSecrets {
                 }
             }
         };
+        self.open_with(secret)
+    }
+
+    /// As [`StoredSecrets::open`], with the content of a key file, or else with a passphrase.
+    pub fn open_with_either(&self, key: &str, passphrase: &str) -> Result<(), SecretsError> {
+        if file::parse(key.as_bytes()).is_some_and(|key| self.open_with(Secret::Key(key)).is_ok()) {
+            return Ok(());
+        }
+        self.open_with(Secret::Passphrase(Zeroizing::new(passphrase.to_owned())))
+    }
+
+    fn open_with(&self, secret: Secret) -> Result<(), SecretsError> {
         let key = secret.slot_key(&self.table)?;
         // The keyring of a member that never starts.
         let owner = Owner { cluster: 0, member: 0 };

@@ -38,6 +38,8 @@ pub struct StartIdentity {
     pub provenance: Provenance,
     /// The last known peer URLs of the other members.
     pub other_peer_urls: BTreeSet<String>,
+    /// The peer URLs of the first start that the settings do not list.
+    pub remembered_urls: Vec<String>,
 }
 
 /// Reads the identity from the data directory.
@@ -70,8 +72,12 @@ pub fn read(settings: &Settings, directory: &Directory) -> Result<StartIdentity,
     } else {
         Start::Join
     };
-    let known = known.peer_urls.into_iter().chain(check::listed_peer_urls(settings)?);
-    Ok(StartIdentity { ids, start, provenance, other_peer_urls: without_own(settings, known) })
+
+    let listed = check::listed_peer_urls(settings)?;
+    let mut remembered_urls = known.peer_urls;
+    remembered_urls.retain(|url| !listed.contains(url));
+    let other_peer_urls = without_own(settings, remembered_urls.iter().cloned().chain(listed));
+    Ok(StartIdentity { ids, start, provenance, other_peer_urls, remembered_urls })
 }
 
 /// The ids of this member in the cluster of `--initial-cluster`, and all its members.

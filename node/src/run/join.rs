@@ -294,6 +294,7 @@ async fn ask_leader(
         reason = match join::request_admission(url, tls, request).await {
             Ok(reply) if reply.member_id != 0 => {
                 tracing::info!(cluster_id = format!("{cluster_id:x}"), "joining a cluster");
+                super::inherited::store(settings, &reply)?;
                 let instance = random_id();
                 let ids = Ids { cluster: cluster_id, member: reply.member_id, instance };
                 return Ok(Attempt::Entered(ids, peer_urls));

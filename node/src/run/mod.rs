@@ -22,6 +22,7 @@
 pub mod administrator;
 pub mod boot;
 pub mod identity;
+mod inherited;
 pub(crate) mod join;
 pub mod member;
 pub mod own_files;

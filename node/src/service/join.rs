@@ -4,6 +4,7 @@
 //!   the peer port has accepted the certificate as that of a member      raft/src/replica/member_hosts.rs
 //!   the leader dials the advertised URLs      they reach this process, and its certificate is valid for them
 //!   a quorum confirms the leader
+//!   the host is not retired; the member inherits region, zone and role from its record
 //!   level, region and keys fit the cluster
 //!   an entry for these URLs has never started      it is the member's: an operator has added it, or an earlier attempt
 //!   otherwise a silent member of this name is removed, and a new entry is added; it gets its vote when it has caught up
@@ -20,13 +21,16 @@ use meridian_data_plane::service::etcd;
 use meridian_domain::access::verb::Verb;
 use meridian_domain::audit::record::AuditAction;
 use meridian_domain::command::AdminCommand;
+use meridian_domain::host::{Host, HostState, Hosts};
 use meridian_domain::intent::Intent;
+use meridian_domain::level;
 use meridian_domain::name::TenantName;
+use meridian_domain::placement::complete_location;
 use meridian_domain::view::ClusterView;
 use meridian_keyring::SlotTable;
 use meridian_keyring::slot::{Method, Slot};
 use meridian_proto::peer::{EmptyMember, JoinReply, JoinRequest};
-use meridian_raft::join::PeerAnswer;
+use meridian_raft::join::{PeerAnswer, retirement_notice};
 use meridian_raft::network::dial;
 use meridian_raft::{Location, NewMember, Peer, Unavailable, identity};
 use prost::Message as _;
@@ -81,23 +85,29 @@ impl Admissions {
         let request = JoinRequest::decode(body).map_err(|_| Unavailable::NotCapable)?;
         let member = request.member.as_ref().ok_or(Unavailable::NotCapable)?;
         let reply = match Box::pin(self.admit(member, &request, deadline)).await {
-            Ok(member_id) => JoinReply { member_id, ..JoinReply::default() },
+            Ok(Host { member, region, zone, is_learner, .. }) => JoinReply {
+                member_id: member,
+                region,
+                zone,
+                learner: Some(is_learner),
+                ..JoinReply::default()
+            },
             Err(Refusal::Later(refusal)) => JoinReply { refusal, ..JoinReply::default() },
             Err(Refusal::Final(refusal)) => {
                 tracing::warn!(member = ?member.name, refusal, "refused a member that asked to join");
-                JoinReply { member_id: 0, refusal, is_final: true }
+                JoinReply { refusal, is_final: true, ..JoinReply::default() }
             }
         };
         Ok(reply.encode_to_vec().into())
     }
 
-    /// Returns the id of the member.
+    /// Returns the id, place and role of the member.
     async fn admit(
         &self,
         member: &EmptyMember,
         request: &JoinRequest,
         deadline: Instant,
-    ) -> Result<u64, Refusal> {
+    ) -> Result<Host, Refusal> {
         let pipeline = &self.pipeline;
         // A founder first raises the level and creates the administrator.
         if !pipeline.joining.is_complete() {
@@ -109,28 +119,46 @@ impl Admissions {
         let mut ctx = pipeline.system_context(tenant);
         ctx.deadline = deadline;
         pipeline.barrier(&ctx).await?;
-        self.check_settings(request)?;
+
+        let hosts = pipeline.update_hosts().await?;
+        let record = find_record(&hosts, member)?;
+        let mut host = self.inherit(record, member, request)?;
+        // Nothing says that a host at another address is where the earlier one was.
+        let is_same_host = record.is_some_and(|record| record.is_at(&member.peer_urls));
+        self.check_settings(request, if is_same_host { &host.region } else { &request.region })?;
+
         let name = etcd::cluster::planned_name(pipeline, &ctx, member.name.clone()).await?;
         let mut earlier = pipeline.replica.status().members;
         earlier.retain(|peer| peer.any_name() == member.name || shares_url(peer, member));
         if let [peer] = earlier.as_slice()
             && is_prepared_for(peer, member)
         {
-            check_location(peer, request)?;
-            return Ok(peer.id);
+            check_location(
+                &Location { region: peer.region.clone(), zone: peer.zone.clone() },
+                &host,
+            )?;
+            return Ok(Host { member: peer.id, is_learner: peer.learner, ..host });
         }
+
         for peer in &earlier {
             self.check_lost(peer, member, &mut silences).await?;
         }
         for peer in &earlier {
             self.remove(&ctx, peer, member).await?;
         }
+
+        // The settings of a promoted learner are outdated, and must not cost the cluster a vote.
+        let replaces_voter = earlier.iter().any(|peer| peer.started && !peer.learner);
+        host.is_learner &= !replaces_voter;
+        let is_bound = record.is_some()
+            && !pipeline.settings.cluster.transient_hosts
+            && pipeline.store.cluster().level() >= level::HOST_RECORDS;
         let new = NewMember {
-            id: identity::random_id(),
+            id: host.member,
             name,
             peer_urls: member.peer_urls.clone(),
-            learner: member.learner,
-            location: Location::default(),
+            learner: host.is_learner,
+            location: if is_bound { location_of(&host) } else { Location::default() },
         };
         let (id, urls) = (new.id, member.peer_urls.join(","));
         let what = format!("add {id:x} at {urls}: {} asked to join", member.name);
@@ -140,7 +168,32 @@ impl Admissions {
             .audited_operation(&ctx, AuditAction::Member, Verb::ClusterMember, what, added)
             .await?;
         tracing::info!(member = member.name, id = format!("{id:x}"), urls, "admitted a new member");
-        Ok(id)
+        Ok(host)
+    }
+
+    /// The host of a new member: what the member says, completed from the record.
+    fn inherit(
+        &self,
+        record: Option<&Host>,
+        member: &EmptyMember,
+        request: &JoinRequest,
+    ) -> Result<Host, Refusal> {
+        let mut host = Host {
+            member: identity::random_id(),
+            region: request.region.clone(),
+            zone: request.zone.clone(),
+            is_learner: member.learner || record.is_some_and(|record| record.is_learner),
+            ..Host::default()
+        };
+
+        // Earlier versions do not read the place in the reply.
+        if let Some(record) = record.filter(|_| request.level >= level::HOST_RECORDS) {
+            complete_location(&mut host, record);
+            if record.is_at(&member.peer_urls) && !self.pipeline.settings.cluster.transient_hosts {
+                check_location(&location_of(record), &host)?;
+            }
+        }
+        Ok(host)
     }
 
     /// Checks that the advertised URLs reach the process that asks. With TLS, that proves a certificate for their hosts.
@@ -164,7 +217,7 @@ impl Admissions {
         Ok(())
     }
 
-    fn check_settings(&self, request: &JoinRequest) -> Result<(), Refusal> {
+    fn check_settings(&self, request: &JoinRequest, region: &str) -> Result<(), Refusal> {
         let cluster = self.pipeline.store.cluster();
         if request.level < cluster.level() {
             return Err(Refusal::Final(format!(
@@ -173,7 +226,7 @@ impl Admissions {
                 request.level
             )));
         }
-        cluster.check_residency(&request.region).map_err(|rejection| {
+        cluster.check_residency(region).map_err(|rejection| {
             Refusal::Final(format!("{rejection}. Start it with --region in an allowed region"))
         })?;
         let keyring = self.pipeline.keyring();
@@ -258,6 +311,9 @@ impl Admissions {
         member: &EmptyMember,
     ) -> Result<(), RequestError> {
         let (pipeline, id) = (&self.pipeline, peer.id);
+        // Without this, the removal would retire the host.
+        pipeline.set_host_state(id, HostState::Vacant).await?;
+
         let what = format!("remove {id:x}: {} returned with an empty data directory", member.name);
         let removed =
             async { pipeline.replica.remove(id, ctx.deadline).await.map_err(RequestError::from) };
@@ -279,6 +335,23 @@ impl Admissions {
     }
 }
 
+/// The record of the host at the member's URLs, or else of the host whose member it replaces.
+fn find_record<'a>(hosts: &'a Hosts, member: &EmptyMember) -> Result<Option<&'a Host>, Refusal> {
+    let at_urls = || hosts.records.iter().filter(|host| host.is_at(&member.peer_urls));
+
+    // Hosts can share a certificate or have none, so the peer port does not keep all retired ones out.
+    if let Some(retired) = at_urls().find(|host| host.is_retired()) {
+        return Err(Refusal::Later(retirement_notice(retired)));
+    }
+
+    let named = hosts.records.iter().find(|host| host.name == member.name && !host.is_retired());
+    Ok(at_urls().next().or(named))
+}
+
+fn location_of(host: &Host) -> Location {
+    Location { region: host.region.clone(), zone: host.zone.clone() }
+}
+
 fn shares_url(peer: &Peer, member: &EmptyMember) -> bool {
     peer.peer_urls.iter().any(|url| member.peer_urls.contains(url))
 }
@@ -290,13 +363,11 @@ fn is_prepared_for(peer: &Peer, member: &EmptyMember) -> bool {
     has_urls && !peer.started && !peer.voter && (peer.learner || !member.learner)
 }
 
-/// Checks that a member runs where an operator has added it for.
-fn check_location(peer: &Peer, request: &JoinRequest) -> Result<(), Refusal> {
-    let required = Location { region: peer.region.clone(), zone: peer.zone.clone() };
-    let actual = Location { region: request.region.clone(), zone: request.zone.clone() };
-    required.check(&actual).map_err(|mismatch| {
+/// Checks that a member runs where the cluster expects its host.
+fn check_location(required: &Location, host: &Host) -> Result<(), Refusal> {
+    required.check(&location_of(host)).map_err(|mismatch| {
         Refusal::Final(format!(
-            "it {mismatch}. Start it with this --region and --zone, or remove it with `meridian member remove`"
+            "it {mismatch}. Start it with this --region and --zone, or move it with `meridian member remove` and `member add`"
         ))
     })
 }

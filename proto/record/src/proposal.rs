@@ -4,6 +4,7 @@ use bytes::Bytes;
 use meridian_audit::fact::Fact;
 use meridian_audit::record::Origin;
 use meridian_core::command::{AdminCommand, AlarmKind, Command, Guards, Proposal};
+use meridian_core::host::Hosts;
 use meridian_core::level;
 use meridian_core::name::TenantId;
 use meridian_core::stamp::{RequestId, Stamp};
@@ -211,6 +212,7 @@ fn write_admin(command: &AdminCommand) -> Body {
             Body::Alarm(schema::Alarm { member: *member, kind: kind.into(), raised: *raised })
         }
         AdminCommand::MemberPublish(member) => Body::MemberPublish(tenant::write_member(member)),
+        AdminCommand::HostsSet(hosts) => Body::HostsSet(hosts.encode()),
         AdminCommand::MemberForget { id } => Body::MemberForget(schema::MemberForget { id: *id }),
         AdminCommand::LevelRaise { level, salt } => {
             Body::LevelRaise(schema::LevelRaise { level: *level, salt: encode_salt(salt) })
@@ -301,6 +303,9 @@ fn read(command: Body) -> Result<Command, Unreadable> {
         Body::MemberPublish(member) => {
             Command::Admin(AdminCommand::MemberPublish(tenant::read_member(member)))
         }
+        Body::HostsSet(hosts) => Command::Admin(AdminCommand::HostsSet(
+            Hosts::decode(&hosts).ok_or(Unreadable::Invalid { what: "hosts" })?,
+        )),
         Body::MemberForget(member) => Command::Admin(AdminCommand::MemberForget { id: member.id }),
         Body::LevelRaise(raise) => Command::Admin(AdminCommand::LevelRaise {
             level: raise.level,

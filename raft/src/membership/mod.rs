@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_core::host::HostState;
 use meridian_core::revision::LogId;
 use meridian_storage::mutant;
 use openraft::ChangeMembers;
@@ -221,13 +222,8 @@ impl Changes {
                 let membership = self.roster.membership();
                 let address = membership.membership().get_node(&id);
                 let address = address.ok_or(MembershipError::NotFound)?;
-                let spare = self.spares.lock().get(&id).copied();
-                let is_ready = |spare: &u64| {
-                    let is_learner = peers.iter().any(|peer| peer.id == *spare && peer.learner);
-                    is_learner && self.is_in_sync(*spare)
-                };
-                let spare = spare.filter(is_ready);
-                self.submit(removal(&peer, address, spare), Leaving::Removed).await
+                self.submit(removal(&peer, address, self.spare_of(&peer, &peers)), Leaving::Removed)
+                    .await
             }
             Change::Update { id, peer_urls } => {
                 let membership = self.roster.membership();
@@ -248,6 +244,17 @@ impl Changes {
                 self.submit(change, Leaving::BecomeLearners).await
             }
         }
+    }
+
+    /// The learner that gets the vote of a removed member in the same change.
+    fn spare_of(&self, removed: &Peer, peers: &[Peer]) -> Option<u64> {
+        let id = self.spares.lock().get(&removed.id).copied()?;
+        let spare = peers.iter().find(|peer| peer.id == id && peer.learner)?;
+
+        // A replacement takes the vote in a moment, so it does not leave its region for that time.
+        let state = self.roster.hosts().of_member(removed.id).map(|host| host.state);
+        let is_kept = state == Some(HostState::Vacant) && spare.region != removed.region;
+        (!is_kept && self.is_in_sync(id)).then_some(id)
     }
 
     /// Waits until everything committed is applied, so that the checks see what the other members have published.

@@ -433,7 +433,7 @@ impl Peers {
     }
 
     fn hello(&self, to: u64, lane: Lane) -> peer::Hello {
-        let index = self.roster.membership_index();
+        let index = self.roster.index_for_handshake();
         let hello =
             self.roster.location().greet(dial::hello(&self.roster.identity(), to, lane, index));
         peer::Hello { process: self.process, known_index: self.recency.index_of(to), ..hello }

@@ -174,14 +174,16 @@ impl Core {
         Ok(())
     }
 
-    /// Whether this member, as the leader, has removed another one from the cluster. That member gets no further entries, so it
+    /// Whether this member knows that another one was removed from the cluster. That member gets no further entries, so it
     /// cannot serve its clients, but it may not know that yet.
     pub(super) fn has_removed(&self, member: u64) -> bool {
         let roster = self.peers.roster();
         let membership = roster.membership();
-        if membership.membership().get_node(&member).is_some() || !self.leadership.borrow().is_local
-        {
+        if membership.membership().get_node(&member).is_some() {
             return false;
+        }
+        if !self.leadership.borrow().is_local {
+            return roster.is_retired(member);
         }
         let committed = self.raft.data_metrics().borrow_watched().local_committed;
         let committed = type_config::to_domain_or_zero(committed.as_ref()).index;

@@ -255,6 +255,11 @@ impl Replica {
         Box::pin(async move { self.core.changes.change_votes(change, deadline).await })
     }
 
+    /// All members, and the index of their membership. `None` while that may still be undone.
+    pub fn committed_members(&self) -> Option<(u64, Vec<crate::Peer>)> {
+        self.core.peers.roster().committed_peers()
+    }
+
     /// Whether a change of the voters is not complete.
     pub fn is_changing_votes(&self) -> bool {
         self.core.changes.is_joint()

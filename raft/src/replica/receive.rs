@@ -298,16 +298,12 @@ fn check_certificate(
     hello: &peer::Hello,
     certificate: Option<&CertificateDer<'_>>,
 ) -> Option<(HelloRefusal, String)> {
-    if core.member_hosts.accepts(certificate?) {
-        return None;
-    }
+    let refusal = core.member_hosts.check(certificate?, hello.lane()).err()?;
     // The lists are requested on the join lane, so two members would otherwise keep asking each other.
     if let Some(tls) = core.tls.as_ref().filter(|_| hello.lane() != Lane::Join) {
         core.member_hosts.ask_others(tls);
     }
-    let text = "the certificate is not valid for the host of any known member. Add a new member first (`meridian \
-                member add`), and give it a --peer-cert-file for the host of its peer URL";
-    Some((HelloRefusal::UnknownMember, text.to_owned()))
+    Some((HelloRefusal::UnknownMember, refusal.to_string()))
 }
 
 /// The message to a member of a cluster that this one replaces, with how much of it was kept.

@@ -281,7 +281,8 @@ impl Parts {
             leadership: leadership.clone(),
         };
         let roster = self.peers.roster().clone();
-        let member_hosts = MemberHosts::new(roster.clone(), settings.known_urls.clone());
+        let member_hosts =
+            MemberHosts::new(roster.clone(), &settings.known_urls, &settings.remembered_urls);
         Core {
             lease: LeaderLease::new(raft.clone(), roster, election_timeout),
             raft,

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use meridian_audit::tree::Hash;
 use meridian_core::command::{AlarmKind, JournalPosition, MemberRecord, Reply, SinkProgress};
 use meridian_core::epoch::Epoch;
+use meridian_core::host::Hosts;
 use meridian_core::level;
 use meridian_core::limits::{TENANT_ID_MAX, TENANTS_MAX};
 use meridian_core::name::{TenantId, TenantName};
@@ -29,6 +30,7 @@ pub(super) struct Cluster {
     pub(super) next_tenant: u32,
     pub(super) alarms: BTreeSet<(u64, AlarmKind)>,
     pub(super) members: BTreeMap<u64, MemberRecord>,
+    pub(super) hosts: Arc<Hosts>,
     pub(super) membership: Option<Bytes>,
     pub(super) requests: Requests,
     /// The level of record formats that all members support.
@@ -50,6 +52,7 @@ impl Default for Cluster {
             next_tenant: TenantId::DEFAULT.0,
             alarms: BTreeSet::new(),
             members: BTreeMap::new(),
+            hosts: Arc::default(),
             membership: None,
             requests: Requests::default(),
             level: level::FIRST,
@@ -75,6 +78,7 @@ impl Cluster {
             before: *before,
         };
         let common = GlobalFacts {
+            hosts: Arc::clone(&self.hosts),
             alarms: self.alarms.iter().copied().collect(),
             members: self.members.values().cloned().collect(),
             level: self.level,
@@ -260,6 +264,15 @@ impl Machine {
         self.pending.set_fact(entry.at, facts::member_key(record.id), Some(facts::member(&record)));
         self.pending.change_cluster();
         self.cluster.members.insert(record.id, record);
+        Reply::Done
+    }
+
+    pub(super) fn set_hosts(&mut self, entry: &EntryContext<'_>, hosts: &Hosts) -> Reply {
+        if self.cluster.hosts.version.checked_add(1) == Some(hosts.version) {
+            self.pending.set_fact(entry.at, facts::hosts_key(), Some(facts::hosts(hosts)));
+            self.pending.change_cluster();
+            self.cluster.hosts = Arc::new(hosts.clone());
+        }
         Reply::Done
     }
 

@@ -113,6 +113,7 @@ impl Machine {
             }
             AdminCommand::MemberPublish(record) => self.publish_member(entry, record.clone()),
             AdminCommand::MemberForget { id } => self.forget_member(entry, *id),
+            AdminCommand::HostsSet(hosts) => self.set_hosts(entry, hosts),
             AdminCommand::LevelRaise { level, salt } => self.raise_level(entry, *level, *salt),
             AdminCommand::AuditSwitch { on } => self.switch_audit(entry, *on)?,
             AdminCommand::AuditBatch { node, incarnation, first_seq, records } => {

@@ -105,6 +105,9 @@ impl Source {
         for record in cluster.members.values() {
             all.push((facts::member_key(record.id), facts::member(record)));
         }
+        if cluster.hosts.version > 0 {
+            all.push((facts::hosts_key(), facts::hosts(&cluster.hosts)));
+        }
         if cluster.level > level::FIRST {
             all.push((facts::level_key(), facts::level(cluster.level, &cluster.salt)));
         }

@@ -78,6 +78,7 @@ impl DecodedFacts {
             }
             Fact::Level(level, salt) => (self.cluster.level, self.cluster.salt) = (level, salt),
             Fact::Epoch(epoch) => self.cluster.epoch = epoch,
+            Fact::Hosts(hosts) => self.cluster.hosts = hosts.into(),
             Fact::Journal(journal) => {
                 let name = (journal.node, journal.incarnation);
                 self.cluster.journals.insert(name, journal.last_seq);

@@ -25,6 +25,7 @@ pub fn for_new_cluster(
             | Fact::Alarm(..)
             | Fact::Request(..)
             | Fact::Journal(_) => {}
+            Fact::Hosts(hosts) => new.push((key, facts::hosts(&hosts.for_new_cluster()))),
             Fact::Digest(_)
             | Fact::NextTenant(_)
             | Fact::Tenant(_)

@@ -22,6 +22,7 @@ use meridian_access::policy::{AuthState, Policy};
 use meridian_audit::tree::Hash;
 use meridian_core::command::{AlarmKind, JournalPosition, MemberRecord, SinkProgress};
 use meridian_core::epoch::{ACTIVATED_KEY, Epoch, replaced_key};
+use meridian_core::host::Hosts;
 use meridian_core::key::Space;
 use meridian_core::name::{TenantId, TenantName};
 use meridian_core::rejection::Rejection;
@@ -254,6 +255,7 @@ pub struct ClusterFacts {
     tenants: Roots,
     alarms: Vec<(u64, AlarmKind)>,
     members: Vec<MemberRecord>,
+    hosts: Arc<Hosts>,
     level: u32,
     epoch: Epoch,
     secret: ClusterSecret,
@@ -268,6 +270,7 @@ pub struct ClusterFacts {
 pub(crate) struct GlobalFacts {
     pub(crate) alarms: Vec<(u64, AlarmKind)>,
     pub(crate) members: Vec<MemberRecord>,
+    pub(crate) hosts: Arc<Hosts>,
     pub(crate) level: u32,
     pub(crate) epoch: Epoch,
     pub(crate) secret: ClusterSecret,
@@ -304,6 +307,11 @@ impl fmt::Debug for ClusterSecret {
 }
 
 impl ClusterFacts {
+    /// The records of the hosts.
+    pub fn hosts(&self) -> Arc<Hosts> {
+        Arc::clone(&self.hosts)
+    }
+
     /// Whether an operator has recorded that this cluster replaces another one. A muted cluster may still be a copy.
     pub fn replaces(&self, cluster: u64) -> bool {
         if self.is_muted() {
@@ -332,9 +340,31 @@ impl ClusterFacts {
 
     pub(crate) fn new(tenants: &Tenants, common: GlobalFacts) -> Self {
         let tenants = tenants.roots().clone();
-        let GlobalFacts { alarms, members, level, epoch, secret, journals, signers, taken, trail } =
-            common;
-        Self { tenants, alarms, members, level, epoch, secret, journals, signers, taken, trail }
+        let GlobalFacts {
+            alarms,
+            members,
+            hosts,
+            level,
+            epoch,
+            secret,
+            journals,
+            signers,
+            taken,
+            trail,
+        } = common;
+        Self {
+            tenants,
+            alarms,
+            members,
+            hosts,
+            level,
+            epoch,
+            secret,
+            journals,
+            signers,
+            taken,
+            trail,
+        }
     }
 }
 

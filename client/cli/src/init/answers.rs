@@ -12,12 +12,18 @@ use super::member::Member;
 use super::recovery_file::{Choices, RecoveryFile, Release};
 use crate::failure::Failure;
 
+/// How a host is written on the command line.
+pub(super) const HOST: &str = "[NAME=]HOST[:PORT][@REGION[/ZONE]]";
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct Answers {
-    /// The host of a member; can be repeated. PORT is for clients (2379), and the next one for other members
-    #[arg(long = "member", value_name = "[NAME=]HOST[:PORT]", value_delimiter = ',')]
+    /// The host of a voter; can be repeated. PORT is for clients (2379), and the next one for other members
+    #[arg(long = "member", value_name = HOST, value_delimiter = ',')]
     members: Vec<Member>,
+    /// The host of a learner, which has all data but no vote, usually in a distant region; can be repeated
+    #[arg(long = "learner", value_name = HOST, value_delimiter = ',')]
+    learners: Vec<Member>,
     /// For Kubernetes instead of hosts: the name of the Helm release
     #[arg(long, value_name = "NAME")]
     release: Option<String>,
@@ -48,6 +54,7 @@ impl Answers {
         let beside = |named: Option<PathBuf>| named.map(|named| folder_of(path).join(named));
         Ok(Self {
             members: if self.members.is_empty() { file.members } else { self.members },
+            learners: if self.learners.is_empty() { file.learners } else { self.learners },
             release: self.release.or(file.release),
             namespace: self.namespace.or(file.namespace),
             backups: self.backups.or(file.backups),
@@ -64,11 +71,14 @@ impl Answers {
         }
         let is_first = self == Self::default();
         if self.members.is_empty() && self.release.is_none() {
-            let hosts = ask("Hosts of the members, usually three (empty for Kubernetes)")?;
-            let hosts = hosts.unwrap_or_default();
-            let hosts = hosts.split([' ', ',']).filter(|host| !host.is_empty());
-            let members: Result<Vec<Member>, String> = hosts.map(str::parse).collect();
-            self.members = members.map_err(Failure::usage)?;
+            self.members = ask_hosts(
+                "Hosts of the members, usually three, as HOST or HOST@REGION (empty for Kubernetes)",
+            )?;
+            if self.learners.is_empty() && self.members.iter().any(|it| !it.region.is_empty()) {
+                self.learners = ask_hosts(
+                    "Hosts of learners in distant regions, as HOST@REGION (empty for none)",
+                )?;
+            }
             if self.members.is_empty() {
                 let release = ask("Name of the Helm release [meridian]")?;
                 self.release = Some(release.unwrap_or_else(|| "meridian".into()));
@@ -91,14 +101,21 @@ impl Answers {
         Ok(self)
     }
 
+    /// Voters and learners.
+    fn hosts(&self) -> Vec<Member> {
+        let learners = self.learners.iter().map(|host| Member { is_learner: true, ..host.clone() });
+        self.members.iter().cloned().chain(learners).collect()
+    }
+
     /// Reads the named files, and checks everything.
     pub(super) fn read(self) -> Result<Choices, Failure> {
         if self.release.is_none() && self.namespace.is_some() {
             return Err(Failure::usage("--namespace needs --release"));
         }
+        let members = self.hosts();
         let namespace = self.namespace.unwrap_or_else(|| "default".into());
         let choices = Choices {
-            members: self.members,
+            members,
             chart: self.release.map(|release| Release { release, namespace }),
             location: self.backups.unwrap_or_default(),
             credentials: content(self.backup_credentials.as_deref())?,
@@ -117,8 +134,12 @@ impl Answers {
             content(path.as_deref()).map(|given| differs(given.as_ref(), kept.as_ref()))
         };
         let (chart, backups) = (file.chart.as_ref(), &file.backups);
+        let is_kept = |given: &Member| {
+            file.find_member(given).is_some_and(|known| known.has_settings_of(given))
+        };
         let differences = [
-            ("--member", !file.members.starts_with(&self.members)),
+            ("--member", !self.members.iter().all(is_kept)),
+            ("--learner", !self.hosts().iter().all(is_kept)),
             ("--release", differs(self.release.as_ref(), chart.map(|chart| &chart.release))),
             ("--namespace", differs(self.namespace.as_ref(), chart.map(|chart| &chart.namespace))),
             ("--backups", differs(self.backups.as_ref(), Some(&backups.location))),
@@ -145,6 +166,12 @@ fn content(path: Option<&Path>) -> Result<Option<String>, Failure> {
         return Err(Failure::usage(format!("{} is empty", path.display())));
     }
     Ok(Some(text))
+}
+
+fn ask_hosts(question: &str) -> Result<Vec<Member>, Failure> {
+    let typed = ask(question)?.unwrap_or_default();
+    let hosts = typed.split([' ', ',']).filter(|host| !host.is_empty());
+    hosts.map(|host| host.parse::<Member>().map_err(Failure::usage)).collect()
 }
 
 /// Asks a question. Returns `None` for an empty answer.

@@ -45,12 +45,32 @@ pub(super) fn write(
     write_certificate(&folder, file, member)?;
     let names = contents.iter().map(|(name, _)| *name).chain([KEY, CERTIFICATE]);
     let path = folder.join("install.sh");
-    // Among empty members, the one with the smallest name founds the cluster.
-    let is_founder = file.members.iter().all(|other| member.name <= other.name);
+    // Among empty members, the voter with the smallest name founds the cluster.
+    let is_founder = file.voters().iter().map(|(name, _)| name).min() == Some(&member.name);
     let founds_until = if is_founder { files::founds_until(directory) } else { 0 };
     let script = script(&folder, names, file, member)?;
     files::replace(&path, &script.replace("@FOUNDS_UNTIL@", &founds_until.to_string()))?;
     Ok(format!("ssh {} sudo sh < {}", member.host, files::word(&path)))
+}
+
+/// Fails if a new member would get the place or role from the folder of an earlier one.
+pub(super) fn check_earlier_folder(directory: &Path, member: &Member) -> Result<(), Failure> {
+    let folder = directory.join(&member.name);
+    if !folder.join(SETTINGS).exists() {
+        return Ok(());
+    }
+
+    let settings: toml::Table = files::read_toml(&folder.join(SETTINGS))?;
+    let text = |key: &str| settings.get(key).and_then(toml::Value::as_str).unwrap_or_default();
+    let is_learner = settings.get("cluster").and_then(|it| it.get("join-as-learner")?.as_bool());
+    if text("region") == member.region
+        && text("zone") == member.zone
+        && is_learner.unwrap_or(false) == member.is_learner
+    {
+        return Ok(());
+    }
+    let text = format!("{} is the folder of a member with another place or role", folder.display());
+    Err(Failure::usage(text).hint("delete it, and /etc/meridian on its host"))
 }
 
 /// Issues the certificate if it is missing, for the key in the folder if there is one.
@@ -79,10 +99,20 @@ fn settings(file: &RecoveryFile, member: &Member) -> Result<String, Failure> {
     let path = |content: &Option<String>, name: &str| {
         if content.is_some() { format!("/etc/meridian/{name}") } else { String::new() }
     };
+    let age = file.max_rules_age.clone().unwrap_or_default();
+    let regional = [("region", &member.region), ("zone", &member.zone), ("max-rules-age", &age)]
+        .map(
+            |(key, value)| {
+                if value.is_empty() { String::new() } else { format!("{key} = {}\n", json!(value)) }
+            },
+        );
+
     // Lists of texts are the same in JSON and TOML.
     Ok(format!(
         include_str!("templates/node.toml"),
         name = member.name,
+        regional = regional.concat(),
+        role = if member.is_learner { "join-as-learner = true\n" } else { "" },
         listen_client = listen_client,
         client = member.client_url(),
         listen_peer = listen_peer,

@@ -1,12 +1,15 @@
-//! A member on a host: its name and its addresses, written as `[NAME=]HOST[:PORT]`.
+//! A member on a host: its name, addresses and place, written as
+//! `[NAME=]HOST[:PORT][@REGION[/ZONE]]`. In the recovery file, ` learner` can follow.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
+use meridian_domain::placement::is_name;
 use serde::{Deserialize, Serialize};
 
 const CLIENT_PORT: u16 = 2379;
+const LEARNER: &str = " learner";
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]
@@ -16,7 +19,12 @@ pub(super) struct Member {
     /// A DNS name or an IP address, without brackets.
     pub(super) host: String,
     /// The client port. The peer port is the next one.
-    port: u16,
+    pub(super) port: u16,
+    /// Empty if not set.
+    pub(super) region: String,
+    /// Empty if not set.
+    pub(super) zone: String,
+    pub(super) is_learner: bool,
 }
 
 impl Member {
@@ -29,6 +37,35 @@ impl Member {
         } else {
             format!("{name}={address}").parse().ok()
         }
+    }
+
+    /// Whether the operator means this member with `given`; its name alone is enough.
+    pub(super) fn is_meant_by(&self, given: &Self) -> bool {
+        let is_name = given.host == self.name && given.port == CLIENT_PORT;
+        given.name == self.name && (is_name || given.peer_url() == self.peer_url())
+    }
+
+    /// Whether it has all that `given` says about place and role.
+    pub(super) fn has_settings_of(&self, given: &Self) -> bool {
+        let fits = |own: &str, given: &str| given.is_empty() || given == own;
+        fits(&self.region, &given.region)
+            && fits(&self.zone, &given.zone)
+            && (self.is_learner || !given.is_learner)
+    }
+
+    /// The command that lets the cluster admit it.
+    pub(super) fn add_command(&self) -> String {
+        let mut command =
+            format!("meridian member add {} --peer-urls {}", self.name, self.peer_url());
+        if self.is_learner {
+            command.push_str(" --learner");
+        }
+        for (flag, name) in [(" --region ", &self.region), (" --zone ", &self.zone)] {
+            if !name.is_empty() {
+                command.extend([flag, name.as_str()]);
+            }
+        }
+        command
     }
 
     pub(super) fn client_url(&self) -> String {
@@ -76,6 +113,23 @@ pub(super) fn is_label(text: &str) -> bool {
     (1..=63).contains(&text.len()) && has_ends && text.chars().all(is_allowed)
 }
 
+/// Checks the name of a region or zone.
+pub(super) fn parse_place_name(text: &str) -> Result<String, String> {
+    if is_name(text) {
+        return Ok(text.to_owned());
+    }
+    Err(format!("{text:?} is not the name of a region or zone, such as eu-west or a"))
+}
+
+/// Splits `REGION[/ZONE]`. A cluster within one region may have only zones.
+fn region_and_zone(text: &str) -> Result<(String, String), String> {
+    Ok(match text.split_once('/') {
+        Some(("", zone)) => (String::new(), parse_place_name(zone)?),
+        Some((region, zone)) => (parse_place_name(region)?, parse_place_name(zone)?),
+        None => (parse_place_name(text)?, String::new()),
+    })
+}
+
 /// Splits `HOST[:PORT]`.
 fn host_and_port(text: &str) -> Option<(String, u16)> {
     if let Ok(address) = text.parse::<SocketAddr>() {
@@ -98,11 +152,18 @@ impl FromStr for Member {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        let (text, is_learner) =
+            text.strip_suffix(LEARNER).map_or((text, false), |rest| (rest, true));
+        let (text, (region, zone)) = match text.split_once('@') {
+            Some((rest, place)) => (rest, region_and_zone(place)?),
+            None => (text, Default::default()),
+        };
+
         let (name, rest) = text.split_once('=').map_or((None, text), |(a, b)| (Some(a), b));
         let parts = host_and_port(rest).filter(|(_, port)| (1..u16::MAX).contains(port));
         let Some((host, port)) = parts else {
             return Err(format!(
-                "{text:?} is not a host such as m1.example, 10.0.0.1 or m1=m1.example:2379"
+                "{text:?} is not a host such as m1.example, 10.0.0.1, m1=m1.example:2379 or m1.example@eu-west/a"
             ));
         };
         let name = match name {
@@ -117,13 +178,19 @@ impl FromStr for Member {
                 "{name:?} cannot be the name of a member: write NAME=HOST, with lower-case letters, digits and -"
             ));
         }
-        Ok(Self { name, host, port })
+        Ok(Self { name, host, port, region, zone, is_learner })
     }
 }
 
 impl fmt::Display for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}={}", self.name, address(&self.host, self.port))
+        write!(f, "{}={}", self.name, address(&self.host, self.port))?;
+        match (self.region.as_str(), self.zone.as_str()) {
+            ("", "") => {}
+            (region, "") => write!(f, "@{region}")?,
+            (region, zone) => write!(f, "@{region}/{zone}")?,
+        }
+        f.write_str(if self.is_learner { LEARNER } else { "" })
     }
 }
 
@@ -161,6 +228,17 @@ mod tests {
                 Some(&member)
             );
             assert_eq!(whole.parse::<Member>(), Ok(member));
+        }
+    }
+
+    #[test]
+    fn place_and_role_are_written_as_they_are_read() {
+        for end in ["@eu", "@eu/a", "@/a", " learner", "@us-east/b learner"] {
+            let text = format!("a=[fd00::1]:100{end}");
+            assert_eq!(text.parse::<Member>().unwrap().to_string(), text);
+        }
+        for text in ["a@", "a@eu/", "a@eu/a/b", "a@e\"u", "@eu"] {
+            assert!(text.parse::<Member>().is_err(), "{text}");
         }
     }
 

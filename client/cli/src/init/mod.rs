@@ -24,8 +24,9 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use self::answers::Answers;
-use self::member::Member;
+use self::answers::{Answers, HOST};
+use self::member::{Member, parse_place_name};
+use self::membership::ClusterHosts;
 pub(super) use self::membership::outdated_files;
 pub use self::recovery_file::RecoveryFile;
 use crate::failure::Failure;
@@ -46,7 +47,7 @@ pub(super) struct Init {
     verb: Option<Verb>,
     #[command(flatten)]
     answers: Answers,
-    /// A TOML file with answers; its keys are the names of the options above, and `members` is a list
+    /// A TOML file with answers; its keys are the names of the options above, and `members` and `learners` are lists
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
     /// The directory for the files
@@ -63,17 +64,26 @@ enum Verb {
     ///
     /// Creates the user root, adds the passphrase that opens the keys, turns backups on, and applies the rules. It logs in with
     /// the recovery file, and connects to the members in it unless --endpoints names others. An interrupted run can be repeated;
-    /// in a cluster that is set up, the command changes nothing.
+    /// in a cluster that is set up, the command changes nothing. If all members are empty and wait, it founds the cluster.
     Finish {
         /// Maximum waiting time for the members, and for the backup
         #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, default_value = "5m")]
         wait: Duration,
     },
-    /// Write the folder of a further member
+    /// Write the folder of a further member, or of a host that is rebuilt
     Member {
         /// Its host, as for --member
-        #[arg(value_name = "[NAME=]HOST[:PORT]")]
+        #[arg(value_name = HOST)]
         host: Member,
+        /// The region of the host
+        #[arg(long, value_parser = parse_place_name, conflicts_with = "retire")]
+        region: Option<String>,
+        /// Its zone within the region
+        #[arg(long, value_parser = parse_place_name, conflicts_with = "retire")]
+        zone: Option<String>,
+        /// The member has all data, but no vote
+        #[arg(long, conflicts_with = "retire")]
+        learner: bool,
         /// Take the host out of the recovery file and of all settings, after `member remove`
         #[arg(long)]
         retire: bool,
@@ -93,10 +103,19 @@ impl Init {
         }
         match &self.verb {
             None => self.write_all(global, offline, out).await?,
-            Some(Verb::Member { host, retire: false }) => {
-                self.write_member(host, global, out).await?;
+            Some(Verb::Member { host, retire: true, .. }) => self.retire(host, global, out).await?,
+            Some(Verb::Member { host, region, zone, learner, .. }) => {
+                let member = Member {
+                    region: region.as_ref().unwrap_or(&host.region).clone(),
+                    zone: zone.as_ref().unwrap_or(&host.zone).clone(),
+                    is_learner: host.is_learner || *learner,
+                    ..host.clone()
+                };
+                if !member.has_settings_of(host) {
+                    return Err(Failure::usage(format!("--region or --zone contradicts {host}")));
+                }
+                self.write_member(&member, global, out).await?;
             }
-            Some(Verb::Member { host, retire: true }) => self.retire(host, global, out).await?,
             Some(Verb::Finish { wait }) => {
                 let file = self.read()?;
                 finish::run(&file, global, *wait, out).await?;
@@ -144,31 +163,35 @@ impl Init {
         RecoveryFile::create(&self.recovery_path(), choices, offline)
     }
 
-    /// Claims the directory, and adds the hosts that only the cluster knows to `file`. Returns those of the cluster if it answers, and
-    /// whether any was added.
+    /// Claims the directory, and corrects `file` by the cluster. Returns the hosts of the cluster
+    /// if it answers, and whether the file has changed.
     async fn catch_up(
         &self,
         file: &mut RecoveryFile,
         global: &GlobalOptions,
-    ) -> Result<(Option<Vec<Member>>, bool), Failure> {
+    ) -> Result<(Option<ClusterHosts>, bool), Failure> {
         files::claim(&self.directory, file)?;
         // Before `init finish`, the cluster has no administrator who could ask.
         if file.chart.is_some() || files::founds_until(&self.directory) != 0 {
             return Ok((None, false));
         }
         let hosts = membership::ask(file, global).await;
-        let added = membership::add_missing(file, hosts.as_deref().unwrap_or_default())?;
-        if !added.is_empty() {
+        let corrected = hosts.as_ref().map(|hosts| membership::correct(file, &hosts.members));
+        let corrected = corrected.unwrap_or_default();
+        if !corrected.is_empty() {
             let next = match file.store_members(&self.recovery_path()) {
-                Ok(()) => "It lists them now: replace all its copies",
-                Err(_) => "It cannot be changed: add them to `members` in all its copies",
+                Ok(()) => "It is corrected now: replace all its copies".into(),
+                Err(_) => format!(
+                    "It cannot be changed: write `members = {}` into all its copies",
+                    json!(file.members)
+                ),
             };
             eprintln!(
-                "warning: the recovery file lacked the members {}. {next}.",
-                added.join(", ")
+                "warning: the recovery file lacked the members {}, or their regions or roles. {next}.",
+                corrected.join(", ")
             );
         }
-        Ok((hosts, !added.is_empty()))
+        Ok((hosts, !corrected.is_empty()))
     }
 
     async fn write_all(
@@ -180,7 +203,8 @@ impl Init {
         let mut file = self.read_or_create(offline)?;
         let (directory, recovery) = (&self.directory, self.recovery_path());
         let (hosts, _) = self.catch_up(&mut file, global).await?;
-        let is_absent = |known: &&Member| hosts.as_ref().is_some_and(|it| !known.is_among(it));
+        let is_absent =
+            |known: &&Member| hosts.as_ref().is_some_and(|it| !known.is_among(&it.members));
         for Member { name, .. } in file.members.iter().filter(is_absent) {
             eprintln!(
                 "warning: {name} is no member of the cluster. If it was retired, run `meridian init member {name} --retire`."
@@ -195,7 +219,8 @@ impl Init {
             for member in &file.members {
                 steps.push(hosts::write(directory, &file, member)?);
             }
-            if hosts.is_none() {
+            // After a loss of all data, this step would found an empty cluster.
+            if files::founds_until(directory) != 0 {
                 steps.push(format!(
                     "meridian init finish --recovery-file {}",
                     files::word(&recovery)
@@ -209,9 +234,11 @@ impl Init {
         if file.chart.is_none() && files::founds_until(directory) == 0 && hosts.is_none() {
             text.push_str(
                 "\nThese scripts found no cluster. If all data is lost, first install one member with `install.sh --no-start`, and run \
-                 `meridian recover --config /etc/meridian/node.toml --recovery-file FILE` on its host.",
+                 `meridian recover --config /etc/meridian/node.toml --recovery-file FILE` on its host. Only if the cluster has never \
+                 run, continue with `meridian init finish`.",
             );
         }
+        text.push_str(&note_on_cuts(&file));
         report(out, directory, &text, &steps)
     }
 
@@ -231,20 +258,31 @@ impl Init {
         out: &mut Out,
     ) -> Result<(), Failure> {
         let mut file = self.read_of_hosts()?;
-        let (_, has_grown) = self.catch_up(&mut file, global).await?;
+        let (hosts, has_grown) = self.catch_up(&mut file, global).await?;
         let known = file.find_member(host).cloned();
         let member = known.as_ref().unwrap_or(host);
-        let mut text = format!("The folder {} has the keys of the member.", member.name);
+        let name = &member.name;
+        if !member.has_settings_of(host) {
+            let text = format!("the member has another place or role: {member}");
+            return Err(Failure::usage(text).hint(format!(
+                "to change them, first run `meridian member remove {name}` and `meridian init member {name} --retire`"
+            )));
+        }
         if known.is_none() {
             file.add_member(member)?;
+            hosts::check_earlier_folder(&self.directory, member)?;
         }
+
+        let mut text = format!("The folder {name} has the keys of the member.");
         let mut steps = vec![hosts::write(&self.directory, &file, member)?];
         if known.is_none() {
             file.store_members(&self.recovery_path())?;
-            let add =
-                format!("meridian member add {} --peer-urls {}", member.name, member.peer_url());
-            steps.insert(0, add);
             text.push_str(" The recovery file now lists it: replace all copies of that file.");
+            text.push_str(&note_on_cuts(&file));
+        }
+
+        if known.is_none() || hosts.is_some_and(|hosts| hosts.is_retired(member) == Some(true)) {
+            steps.insert(0, member.add_command());
         }
         if known.is_none() || has_grown {
             steps.extend(self.update_others(&file, member)?);
@@ -261,20 +299,29 @@ impl Init {
         let mut file = self.read_of_hosts()?;
         let (hosts, _) = self.catch_up(&mut file, global).await?;
         // An interrupted run may have taken it out of the file already.
-        let member = file
-            .find_member(host)
-            .cloned()
-            .or_else(|| self.directory.join(&host.name).is_dir().then(|| host.clone()));
+        let is_interrupted = self.directory.join(&host.name).is_dir()
+            && file.members.iter().all(|known| known.name != host.name);
+        let member = file.find_member(host).or(is_interrupted.then_some(host)).cloned();
         let member = member.ok_or_else(|| {
-            let names: Vec<&str> = file.members.iter().map(|known| known.name.as_str()).collect();
-            Failure::not_found(format!("the recovery file has no member {}", host.name))
+            let names: Vec<String> = file.members.iter().map(Member::to_string).collect();
+            Failure::not_found(format!("the recovery file has no member {}", host.host))
                 .hint(format!("its members are {}", names.join(", ")))
         })?;
-        if hosts.is_some_and(|hosts| member.is_among(&hosts)) {
+
+        let is_retired = hosts.as_ref().and_then(|hosts| hosts.is_retired(&member));
+        if is_retired == Some(false) || hosts.is_some_and(|it| member.is_among(&it.members)) {
             let failure =
                 Failure::usage(format!("{} is still a member of the cluster", member.name));
             return Err(failure.hint(format!("first run `meridian member remove {}`", member.name)));
         }
+        if is_retired.is_none() && !is_interrupted {
+            eprintln!(
+                "warning: the cluster shows no record of {}, and may admit it again. Finish any upgrade, and restart the other \
+                 members after their install.sh.",
+                member.name
+            );
+        }
+
         file.remove_member(&member)?;
         file.store_members(&self.recovery_path())?;
         let steps = self.update_others(&file, &member)?;
@@ -292,6 +339,17 @@ impl Init {
         let others = file.members.iter().filter(|other| *other != member);
         others.map(|other| hosts::write(&self.directory, file, other)).collect()
     }
+}
+
+/// Tells the operator about a setting that trades prompt revocations for availability.
+fn note_on_cuts(file: &RecoveryFile) -> String {
+    let Some(age) = &file.max_rules_age else {
+        return String::new();
+    };
+    format!(
+        "\nA region that is cut off serves reads for {age} with its last access rules, so a revocation can take that long to reach \
+         it (max-rules-age in node.toml)."
+    )
 }
 
 fn report(out: &mut Out, directory: &Path, text: &str, steps: &[String]) -> Result<(), Failure> {

@@ -9,6 +9,7 @@ use std::path::Path;
 use meridian_domain::hex::hex;
 use meridian_private_file as private_file;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::files;
 use super::member::{Member, is_label};
@@ -19,6 +20,8 @@ use crate::out::Out;
 use crate::snapshot::{Offline, RunOffline};
 
 const FORMAT: u32 = 1;
+/// How long the members of a cluster with regions serve without contact to the others.
+const MAX_RULES_AGE: &str = "24h";
 /// The chart shortens longer names, so that they would not be those of the certificate.
 const RELEASE_BYTES_MAX: usize = 40;
 const HEADER: &str = "\
@@ -35,6 +38,9 @@ pub struct RecoveryFile {
     /// The members, if they run on hosts.
     #[serde(default)]
     pub(super) members: Vec<Member>,
+    /// The setting of the members. Clusters that got their regions without `init` have none.
+    #[serde(rename = "max-rules-age")]
+    pub(super) max_rules_age: Option<String>,
     /// The text of a file for `meridian access apply`.
     pub(super) rules: Option<String>,
     pub(super) chart: Option<Release>,
@@ -95,6 +101,11 @@ pub(super) struct Choices {
 impl Choices {
     pub(super) fn check(&self) -> Result<(), Failure> {
         check_members(&self.members, self.chart.as_ref())?;
+        if self.chart.is_none() && self.members.iter().all(|member| member.is_learner) {
+            return Err(
+                Failure::usage("learners need voters").hint("name their hosts with --member")
+            );
+        }
         check_location(&self.location)?;
         // The chart can also use the identity of the pod.
         if self.location.starts_with("s3://") && self.credentials.is_none() && self.chart.is_none()
@@ -137,6 +148,7 @@ impl RecoveryFile {
         let secret = || hex(rand::random::<[u8; 16]>());
         let file = Self {
             format: FORMAT,
+            max_rules_age: has_regions(&members).then(|| MAX_RULES_AGE.into()),
             members,
             rules,
             chart,
@@ -153,16 +165,33 @@ impl RecoveryFile {
         Ok(file)
     }
 
-    /// Adds a member, in place of one with its name.
+    /// Adds a host that the operator has named.
     pub(super) fn add_member(&mut self, member: &Member) -> Result<(), Failure> {
-        self.members.retain(|known| known.name != member.name);
+        if let Some(known) = self.members.iter().find(|known| known.name == member.name) {
+            let Member { name, host, .. } = member;
+            let text = format!("{name} is the name of a member at another address: {known}");
+            return Err(Failure::usage(text).hint(format!(
+                "for a further host, choose another name: NAME={host}\n\
+                 to replace that host, first run `meridian member remove {name}` and `meridian init member {name} --retire`"
+            )));
+        }
+
+        if !member.region.is_empty() && !has_regions(&self.members) {
+            self.max_rules_age.get_or_insert_with(|| MAX_RULES_AGE.into());
+        }
         self.members.push(member.clone());
         check_members(&self.members, None)
     }
 
+    /// The names and peer URLs of the voters; empty for the chart.
+    pub fn voters(&self) -> Vec<(String, String)> {
+        let voters = self.members.iter().filter(|member| !member.is_learner);
+        voters.map(|member| (member.name.clone(), member.peer_url())).collect()
+    }
+
     /// The member that the operator means; its name alone is enough.
     pub(super) fn find_member(&self, given: &Member) -> Option<&Member> {
-        self.members.iter().find(|known| *known == given || known.name == given.host)
+        self.members.iter().find(|known| known.is_meant_by(given))
     }
 
     pub(super) fn remove_member(&mut self, member: &Member) -> Result<(), Failure> {
@@ -178,18 +207,24 @@ impl RecoveryFile {
         #[derive(Deserialize)]
         struct Listed {
             members: toml::Spanned<Vec<String>>,
+            #[serde(rename = "max-rules-age")]
+            max_rules_age: Option<String>,
         }
         let path = std::fs::canonicalize(path).map_err(|error| {
             Failure::io("cannot change the recovery file", &error)
                 .hint("name a writable copy with --recovery-file")
         })?;
-        let span = files::read_toml::<Listed>(&path)?.members.span();
+        let listed: Listed = files::read_toml(&path)?;
+        let span = listed.members.span();
         let text = files::read(&path)?;
         let (Some(before), Some(after)) = (text.get(..span.start), text.get(span.end..)) else {
             return Err(Failure::general("the recovery file has changed; repeat the command"));
         };
-        // Lists of texts are the same in JSON and TOML.
-        files::replace(&path, &format!("{before}{}{after}", serde_json::json!(self.members)))
+
+        // Texts and their lists are the same in JSON and TOML.
+        let age = self.max_rules_age.as_ref().filter(|_| listed.max_rules_age.is_none());
+        let age = age.map(|age| format!("\nmax-rules-age = {}", json!(age))).unwrap_or_default();
+        files::replace(&path, &format!("{before}{}{age}{after}", json!(self.members)))
     }
 
     /// The client URLs of the members. For the chart, that of `kubectl port-forward`.
@@ -223,6 +258,10 @@ fn backup_key(temporary: &Path, offline: RunOffline) -> Result<(String, String),
     let recipient =
         recipient.ok_or_else(|| Failure::general("the backup key has no public key"))?;
     Ok((recipient.to_owned(), identity))
+}
+
+fn has_regions(members: &[Member]) -> bool {
+    members.iter().any(|member| !member.region.is_empty())
 }
 
 fn check_members(members: &[Member], chart: Option<&Release>) -> Result<(), Failure> {

@@ -17,7 +17,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::archive::{ArchiveAccess, PointOptions};
+use super::archive::{ArchiveAccess, ArchiveLocation, PointOptions};
 use super::drill::Drill;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
@@ -54,14 +54,13 @@ enum Verb {
     Restore(Box<Restore>),
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct Restore {
     /// The file of `meridian snapshot save` or `etcdctl snapshot save`
     #[arg(required_unless_present = "from", conflicts_with = "from")]
     pub file: Option<PathBuf>,
-    /// The location of an archive of backups: a folder, or s3://BUCKET/PREFIX?region=REGION
-    #[arg(long, value_name = "LOCATION", requires = "identity")]
-    pub from: Option<String>,
+    #[command(flatten)]
+    pub from: ArchiveLocation,
     #[command(flatten)]
     pub point: PointOptions,
     #[command(flatten)]
@@ -72,7 +71,7 @@ pub struct Restore {
     /// Name of the member
     #[arg(long)]
     pub name: Option<String>,
-    /// All members of the new cluster: NAME=PEER-URL, separated by commas
+    /// All members of the new cluster: NAME=PEER-URL, separated by commas. With --name, by default the voters of the recovery file
     #[arg(long, value_name = "MEMBERS")]
     pub initial_cluster: Option<String>,
     /// A name that distinguishes the new cluster from others with the same members

@@ -25,7 +25,7 @@ use meridian_domain::secret::restore::{SecretRow, secret_rows};
 use meridian_domain::view::View;
 use serde_json::json;
 
-use crate::archive::{ArchiveAccess, PointOptions};
+use crate::archive::{ArchiveAccess, ArchiveLocation, PointOptions};
 use crate::config::ChangeOptions;
 use crate::failure::Failure;
 use crate::files::{Tree, edits_for_empty_tenant};
@@ -45,10 +45,10 @@ pub struct RestoreTenant {
     /// Name of the tenant in the archive
     pub name: String,
     /// Name of the new tenant
+    #[arg(requires = "from")]
     pub new_name: String,
-    /// The location of the archive of backups: a folder, or s3://BUCKET/PREFIX?region=REGION
-    #[arg(long, value_name = "LOCATION", requires = "identity")]
-    pub from: String,
+    #[command(flatten)]
+    pub from: ArchiveLocation,
     #[command(flatten)]
     pub point: PointOptions,
     #[command(flatten)]

@@ -95,7 +95,8 @@ pub struct Situation<'a> {
     pub members: &'a [Member],
     /// The id of the leader, which executes the steps.
     pub leader: u64,
-    /// Whether a membership change is not complete: the cluster has two sets of voters.
+    /// Whether a membership change is not complete: the cluster has two sets of voters, or the
+    /// replacement of a voter is still joining.
     pub changing: bool,
     /// Whether an operator has paused the controller.
     pub paused: bool,
@@ -180,11 +181,11 @@ pub fn spares(now: &Situation<'_>) -> BTreeMap<u64, u64> {
 
 /// What the policy lacks although no step can improve it.
 fn unmet(now: &Situation<'_>, voters: &[&Member]) -> Option<Reason> {
-    let distance = Distance::of(now, voters);
-    if distance.is_zero() {
-        return None;
-    }
     let mut shortfalls = now.policy.shortfalls(now.members).into_iter();
+    // The distance counts neither learners nor voters that have only just become silent.
+    if Distance::of(now, voters).is_zero() {
+        return shortfalls.next().map(Reason::MembersMissing);
+    }
     Some(match shortfalls.find(|missing| missing.role == VotingRole::Voter) {
         Some(shortfall) => Reason::MembersMissing(shortfall),
         None => Reason::Exposed(now.policy.survive()),

@@ -64,6 +64,10 @@ pub enum Reason {
         member: u64,
         silent_ms: u64,
     },
+    /// An operator has removed a voter.
+    Removed {
+        member: u64,
+    },
     TooFewVoters {
         voters: usize,
         placed: usize,
@@ -128,6 +132,7 @@ impl fmt::Display for Reason {
                 let silent = seconds(silent_ms);
                 write!(f, "member {member:x} has not answered for {silent} s")
             }
+            Self::Removed { member } => write!(f, "member {member:x} was removed"),
             Self::TooFewVoters { voters, placed } => {
                 write!(f, "the cluster has {voters} of {placed} voters")
             }

@@ -74,6 +74,7 @@ fn operations_of_the_cluster_itself_are_denied_to_root() {
             meridian_domain::command::MemberRecord::default(),
         )),
         Intent::Admin(AdminCommand::MemberForget { id: 1 }),
+        Intent::Admin(AdminCommand::HostsSet(meridian_domain::host::Hosts::default())),
     ];
     for intent in intents {
         let action = Action::Write(&intent);

@@ -65,9 +65,8 @@ pub(super) fn replace_member(
     let kept = exchange.kept(directory.path());
     let mut stage = exchange.stage(directory).map_err(|error| general(&error))?;
     // A muted cluster replaces no other one yet, so it must not call those hosts.
-    let voters = offline::voters(&comparison.best.membership).unwrap_or_default();
-    let former =
-        voters.into_iter().filter(|_| !args.muted).flat_map(|voter| voter.peer_urls).collect();
+    let former = offline::peer_urls(&comparison.best.membership).ok();
+    let former = former.filter(|_| !args.muted).unwrap_or_default();
     let (ids, address) =
         identity::recover(&settings, &stage, former).map_err(|error| general(&error))?;
     exchange.place_log(directory, &stage).map_err(|error| general(&error))?;

@@ -247,6 +247,46 @@ async fn only_a_silent_member_is_replaced_and_a_removed_one_stays_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_removed_host_waits_for_member_add_unless_hosts_are_transient() {
+    for flags in [&[][..], &["--transient-hosts"]] {
+        let mut cluster =
+            Cluster::start_with(2, |cluster, i| join(cluster, i, &[0, 1], flags)).await;
+        // The member that receives its own removal cannot record it.
+        meridian(&cluster, 1, "member remove m1").await;
+        assert_eq!(cluster.end(1).await, 5);
+        lose_disk(&mut cluster, 1);
+        join(&mut cluster, 1, &[0, 1], flags);
+
+        if flags.is_empty() {
+            logs(&cluster, 1, "this host was retired").await;
+            assert!(is_empty(&cluster, 1));
+            let add = format!("member add m1 --peer-urls {}", cluster.members[1].peer_url);
+            meridian(&cluster, 0, &add).await.ok();
+        }
+        assert!(cluster.ready(1).await);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn settings_that_contradict_the_record_of_a_host_are_reported_or_refused() {
+    let mut cluster =
+        Cluster::start_with(1, |cluster, i| join(cluster, i, &[0], &["--region=eu"])).await;
+    let new = cluster.add_member();
+    for region in ["--region=us", "--region=asia"] {
+        cluster.kill(new);
+        join(&mut cluster, new, &[0], &[region, "--join-as-learner"]);
+        assert!(cluster.ready(new).await);
+    }
+    let status = meridian(&cluster, 0, "status --cluster -o json").await.out;
+    assert!(status.contains("but the host is recorded in region"), "{status}");
+
+    lose_disk(&mut cluster, new);
+    join(&mut cluster, new, &[0], &["--region=asia"]);
+    assert_eq!(cluster.end(new).await, 2);
+    assert!(cluster.log(new).contains("was added for region"), "{}", cluster.log(new));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_key_file_is_refused_and_leaves_nothing() {
     let mut cluster = Cluster::prepare(2);
     let [right, wrong, missing] = ["right", "wrong", "missing"].map(|name| cluster.path(name));

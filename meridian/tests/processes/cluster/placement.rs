@@ -174,4 +174,6 @@ async fn a_lost_voter_is_replaced_and_leadership_returns() {
     let members = removed.into_inner().members;
     let voters = members.iter().filter(|member| !member.is_learner);
     assert_eq!(voters.count(), 3, "{members:?}");
+    let step = format!("replace voter {:x}", added.id);
+    until("that vote is in the history", || is_done(&cluster, &step)).await;
 }

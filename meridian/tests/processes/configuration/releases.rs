@@ -10,7 +10,7 @@
 //! ahead, so that they do not expire.
 //!
 //! `0.2.0-preview` is commit fd9253b3, at level 4. It has the content of 0.1.0, a secret, a layer with a comment, and a
-//! waiting write of a secret.
+//! waiting write of a secret. `0.2.0` is commit d11b05a8, at level 5, with the same content.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -217,13 +217,27 @@ fn the_backup_of_0_1_1_is_restored() {
 
 #[test]
 fn the_data_directory_of_the_preview_of_0_2_0_opens() {
+    opens_and_is_upgraded("0.2.0-preview.tar.gz", "from level 4 to 6");
+}
+
+#[test]
+fn the_data_directory_of_0_2_0_opens_and_its_host_gets_a_record() {
+    let mut member = opens_and_is_upgraded("0.2.0.tar.gz", "from level 5 to 6");
+    member.kill();
+    member.flags = &["--encryption", "--region", "us"];
+    member.spawn();
+    let status = member.run_ok("ann", "status");
+    assert!(status.contains("the host is recorded in region \"eu\""), "{status}");
+}
+
+fn opens_and_is_upgraded(archive: &str, upgrade: &str) -> Member {
     let mut member = member();
-    member.flags = &["--encryption"];
-    let archive = sample("0.2.0-preview.tar.gz");
+    member.flags = &["--encryption", "--region", "eu"];
+    let archive = sample(archive);
     let tar = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(member.dir.path()).status();
     assert!(tar.unwrap().success());
     member.spawn();
-    assert!(member.run_ok("ann", "upgrade status").contains("from level 4 to 5"));
+    assert!(member.run_ok("ann", "upgrade status").contains(upgrade));
     member.run_ok("ann", "upgrade finish --yes");
     member.kill();
     member.spawn();
@@ -234,11 +248,14 @@ fn the_data_directory_of_the_preview_of_0_2_0_opens() {
     assert_eq!(does("secret get checkout/db").trim_end(), "pw");
     assert!(does("config layer checkout/notes").contains("# why"));
     assert!(does("change list").contains("later"));
+    member
 }
 
 #[test]
 fn backups_of_all_releases_are_restored() {
-    for release in ["0.1.0.snapshot", "0.1.0-second.snapshot", "0.2.0-preview.snapshot"] {
+    for release in
+        ["0.1.0.snapshot", "0.1.0-second.snapshot", "0.2.0-preview.snapshot", "0.2.0.snapshot"]
+    {
         has_everything(&restore(member(), release));
     }
 }

@@ -23,7 +23,7 @@ fn an_upgrade_waits_for_the_operator() {
     std::fs::write(member.dir.path().join("notes.yaml"), "# why\nzz: 1\naa: 2\n").unwrap();
     let needs_level = "env change prod --refuse secret-replacement --propose";
     for (who, line, succeeds, expected) in [
-        ("root", "status", true, "from level 3 to 5 is not finished"),
+        ("root", "status", true, "from level 3 to 6 is not finished"),
         ("root", "upgrade status", true, "people behind tokens"),
         ("root", "upgrade status", true, "meridian:flag-editor"),
         ("root", "upgrade status", true, "comments and the order"),

@@ -12,6 +12,7 @@
 //!   08 member:8 key:32                       current or former key of a member for signing checkpoints
 //!   09 tenant:4 sink                         position of a sink in an audit trail; tenant 0 is the cluster
 //!   0a                                       epoch of the cluster
+//!   0b                                       records of the hosts (after the byte 1, their own encoding)
 //!   10 tenant:4                              tenant
 //!   11 tenant:4                              counters
 //!   12 tenant:4 lease:8                      lease
@@ -29,6 +30,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use meridian_audit::tree::Hash;
 use meridian_core::command::{AlarmKind, JournalPosition, MemberRecord, SinkProgress};
 use meridian_core::epoch::Epoch;
+use meridian_core::host::Hosts;
 use meridian_core::kv::LeaseId;
 use meridian_core::name::{TenantId, TenantName};
 use meridian_core::revision::LogId;
@@ -60,6 +62,7 @@ const JOURNAL: u8 = 0x07;
 const SIGNER: u8 = 0x08;
 const SINK_PROGRESS: u8 = 0x09;
 const EPOCH: u8 = 0x0a;
+const HOSTS: u8 = 0x0b;
 const TENANT: u8 = 0x10;
 const COUNTERS: u8 = 0x11;
 const LEASE: u8 = 0x12;
@@ -181,6 +184,7 @@ pub(super) enum Fact {
     SinkProgress(SinkProgress),
     Trail(TenantId, Head),
     Epoch(Epoch),
+    Hosts(Hosts),
 }
 
 fn key(tag: u8, parts: &[&[u8]]) -> Bytes {
@@ -250,6 +254,14 @@ pub(super) fn member(record: &MemberRecord) -> Bytes {
     })
 }
 
+pub(super) fn hosts_key() -> Bytes {
+    Bytes::from_static(&[HOSTS])
+}
+
+pub(super) fn hosts(hosts: &Hosts) -> Bytes {
+    key(VERSION, &[&hosts.encode()])
+}
+
 pub(super) fn tenant_key(id: TenantId) -> Bytes {
     key(TENANT, &[&id.0.to_be_bytes()])
 }
@@ -305,7 +317,7 @@ pub(super) fn decode(key: &[u8], value: &[u8]) -> Result<Fact, Fault> {
         |what: &str| Fault::Inconsistent { what: format!("cannot decode a fact: {what}") };
     let (tag, rest) = key.split_first().ok_or_else(|| damaged("the key is empty"))?;
     let (version, body) = value.split_first().ok_or_else(|| damaged("the value is empty"))?;
-    let known = matches!(*tag, DIGEST..=EPOCH | TENANT..=TRAIL);
+    let known = matches!(*tag, DIGEST..=HOSTS | TENANT..=TRAIL);
     if *version != VERSION || !known {
         let found = if known { u32::from(*version) } else { u32::from(*tag) << 8 };
         let path = "state facts".into();
@@ -352,6 +364,7 @@ fn parse(tag: u8, mut rest: &[u8], body: &[u8]) -> Option<Fact> {
         }
         LEVEL..=SINK_PROGRESS | TRAIL => trail::parse(tag, &mut rest, body)?,
         EPOCH => epoch::parse(body)?,
+        HOSTS => Fact::Hosts(Hosts::decode(body)?),
         _ => return None,
     };
     rest.is_empty().then_some(fact)

@@ -380,3 +380,14 @@ fn a_tenant_has_up_to_a_million_leases() {
     let beyond = grant(1_000_001);
     assert!(matches!(rejection(&beyond), Rejection::QuotaExceeded { limit: 1_000_000, .. }));
 }
+
+#[test]
+fn records_of_hosts_that_are_based_on_older_ones_have_no_effect() {
+    use meridian_core::host::Hosts;
+    let mut rig = Rig::new();
+    for (version, membership_index, stored) in [(1, 5, 5), (1, 6, 5), (3, 7, 5), (2, 8, 8)] {
+        let hosts = Hosts { version, membership_index, records: vec![] };
+        rig.run(Command::Admin(AdminCommand::HostsSet(hosts)));
+        assert_eq!(rig.machine.store().cluster().hosts().membership_index, stored);
+    }
+}

@@ -20,6 +20,11 @@ stage() {
     chmod 0640 "$staged/$1"
 }
 
+# An archive shows that a cluster has run, even if this is a copy of the first script.
+has_backups() {
+    [ -n "$backup_folder" ] && ls -d "$backup_folder"/[0-9a-f]*/[0-9]*/ > /dev/null 2>&1
+}
+
 # The unit lets a member write only to its own directories.
 allow_backup_folder() {
     mkdir -p /etc/systemd/system/meridian.service.d
@@ -47,7 +52,7 @@ main() {
     if [ -e "$settings/node.toml" ] && ! grep -q '^name *= *"@NAME@"' "$settings/node.toml"; then
         fail "$settings/node.toml is not for the member @NAME@; nothing was changed"
     fi
-    if [ ! -e "$settings/node.toml" ] && [ "$founds_until" != 0 ] && [ "$(date +%s)" -lt "$founds_until" ]; then
+    if [ ! -e "$settings/node.toml" ] && [ "$founds_until" != 0 ] && [ "$(date +%s)" -lt "$founds_until" ] && ! has_backups; then
         mkdir -p /var/lib/meridian
         touch /var/lib/meridian/found-cluster
     fi

@@ -199,6 +199,7 @@ volumeMounts:
 {{- $isNamespaced := or .Values.tls.namespaced (not .Values.tls.secretName) }}
 MERIDIAN_CONFIG: /etc/meridian/settings/node.toml
 MERIDIAN_MODE: production
+MERIDIAN_TRANSIENT_HOSTS: "true"
 MERIDIAN_DATA_DIR: /var/lib/meridian/data
 MERIDIAN_LISTEN_CLIENT_URLS: https://0.0.0.0:2379
 MERIDIAN_ADVERTISE_CLIENT_URLS: https://{{ $host }}{{ if $isNamespaced }}.{{ .Release.Namespace }}.svc{{ end }}:2379

@@ -56,6 +56,11 @@ fn every_command_creates_the_expected_audit_records() {
         ),
         (Command::Admin(AdminCommand::MemberPublish(MemberRecord::default())), true, false),
         (Command::Admin(AdminCommand::MemberForget { id: 1 }), true, true),
+        (
+            Command::Admin(AdminCommand::HostsSet(meridian_core::host::Hosts::default())),
+            true,
+            false,
+        ),
         (Command::Admin(AdminCommand::LevelRaise { level: 1, salt: [7; 32] }), true, true),
         (Command::Admin(AdminCommand::AuditSwitch { on: true }), false, true),
         (batch(1, 1, 1, &[]).command, true, false),
@@ -121,6 +126,7 @@ fn every_command_creates_the_expected_audit_records() {
                 | AdminCommand::Alarm { .. }
                 | AdminCommand::MemberPublish(_)
                 | AdminCommand::MemberForget { .. }
+                | AdminCommand::HostsSet(_)
                 | AdminCommand::LevelRaise { .. }
                 | AdminCommand::AuditSwitch { .. }
                 | AdminCommand::AuditBatch { .. }
@@ -132,7 +138,7 @@ fn every_command_creates_the_expected_audit_records() {
             ) => {}
         }
     }
-    assert_eq!(kinds.len(), 20, "every command is tested");
+    assert_eq!(kinds.len(), 21, "every command is tested");
 }
 
 #[test]

@@ -1,0 +1,37 @@
+//! The leader updates the records of the hosts after each change of the membership, and creates
+//! them at the end of an upgrade.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use meridian_domain::host::HostState;
+
+use crate::pipeline::Pipeline;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Runs until it is dropped.
+pub async fn keep(pipeline: Arc<Pipeline>) {
+    let mut changes = pipeline.leadership.clone();
+    loop {
+        if let Ok(Err(_)) = tokio::time::timeout(CHECK_INTERVAL, changes.changed()).await {
+            return;
+        }
+        if pipeline.leadership.borrow().is_leader {
+            pipeline.try_update_hosts().await;
+            end_abandoned_replacements(&pipeline).await;
+        }
+    }
+}
+
+/// A member can return after its replacement has begun and failed.
+async fn end_abandoned_replacements(pipeline: &Pipeline) {
+    let hosts = pipeline.store.cluster().hosts();
+    for member in pipeline.replica.member_progress().into_iter().filter(|member| member.answers) {
+        if hosts.of_member(member.id).is_some_and(|host| host.state == HostState::Vacant)
+            && let Err(error) = pipeline.set_host_state(member.id, HostState::Active).await
+        {
+            tracing::debug!(%error, "could not record that a member has returned");
+        }
+    }
+}
