@@ -3,9 +3,10 @@
 import time
 from pathlib import Path
 
+import balancer
 from adapter import Failed, Language, eventually, expect
-from hosts import CREDENTIAL_SECONDS, Site
-from issuer import Issuer
+from growth import GrowingSite
+from issuer import CREDENTIAL_SECONDS, Issuer
 from programs import ETCD_PASSWORD, Agent, EtcdClient, Program, Service, Spring, Truth, VaultAgent
 from traffic import Traffic
 
@@ -24,14 +25,14 @@ meridian config set shop/flags /flags/vip/requires '[{"flag": "pay", "variants":
 
 
 class Company:
-    def __init__(self, site: Site, issuer: Issuer, program: Path, tools: Path) -> None:
+    def __init__(self, site: GrowingSite, issuer: Issuer, program: Path, tools: Path) -> None:
         self.site, self.issuer, self.program, self._tools = site, issuer, program, tools
         self.truth = Truth()
         self.services: list[Service] = []
         self.programs: list[Program] = []
         self._etcd: EtcdClient | None = None
         self._lost_leases = 0
-        site.found()
+        site.found(site.hosts[:1])
         site.shell("meridian env create prod; meridian app create shop" + _FLAGS)
         site.shell("meridian access trust set --file -", issuer.trust())
         site.shell("meridian access user create etcd", ETCD_PASSWORD)
@@ -49,6 +50,7 @@ class Company:
         self._etcd = EtcdClient(self._tools, self.site, self.site.endpoints, _LEASES)
         self.programs.append(self._etcd)
         if has_vault_clients:
+            balancer.start(self.site)
             self.programs += [kind(self._tools, self.site, self.issuer) for kind in (Spring, VaultAgent)]
 
     def write(self) -> None:

@@ -7,7 +7,7 @@ from random import Random
 
 from adapter import ensure, eventually, expect
 from company import Company
-from hosts import Host
+from hosts import CLIENT_PORT, Host
 
 Event = Callable[[Company, Random], None]
 _READY = "ready to serve client requests"
@@ -48,7 +48,7 @@ def upgrade(company: Company, _: Random) -> None:
 
 
 def _certificate(host: Host) -> str:
-    return ssl.get_server_certificate(("127.0.0.1", host.port), timeout=30)
+    return ssl.get_server_certificate((host.domain, CLIENT_PORT), timeout=30)
 
 
 def renew_certificates(company: Company, _: Random) -> None:
@@ -115,7 +115,9 @@ def lose_the_majority(company: Company, random: Random) -> None:
     for service in company.services:
         expect(service.flag("vip")["value"], False, f"{service.name}: a flag whose prerequisite was switched off")
         expect(service.flag("beta")["value"], False, f"{service.name}: a flag whose rule was changed")
-    site.shell(f"meridian recover --config {survivor.settings} --yes", variables=survivor.variables)
+    site.shell(
+        f"meridian recover --config {survivor.settings} --yes", variables=survivor.variables, place=survivor.name
+    )
     site.install_all()
     for host in [survivor, *others]:
         site.wait_until_ready(host)

@@ -7,8 +7,8 @@ import time
 from base64 import urlsafe_b64encode
 from pathlib import Path
 
-from hosts import CREDENTIAL_SECONDS
-
+CREDENTIAL_SECONDS = 25
+"""How long the JWTs of programs last."""
 _ISSUER = "https://kubernetes.example"
 
 

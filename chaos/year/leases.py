@@ -9,14 +9,19 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "client/conformance"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "bed"))
 
+import network
 from adapter import Failed, eventually, expect
+from growth import REGIONS, GrowingSite
 from hosts import Host, Site
 from programs import ETCD_PASSWORD, EtcdClient
 
+_TOOLS = Path(__file__).resolve().parents[2] / "target/year"
+
 
 def hold(site: Site, host: Host, options: argparse.Namespace) -> None:
-    client = EtcdClient(site.folder, site, host.url, options.leases)
+    client = EtcdClient(_TOOLS, site, host.url, options.leases)
     try:
         eventually(180, "all leases are granted", lambda: client.state()["held"] == options.leases)
         time.sleep(options.seconds)
@@ -33,26 +38,28 @@ def hold(site: Site, host: Host, options: argparse.Namespace) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("program", type=Path, help="the program `meridian`")
+    network.add_options(parser)
     parser.add_argument("--leases", type=int, default=10_000)
     parser.add_argument("--round-trip-ms", type=int, default=100, help="between any two members")
     parser.add_argument("--seconds", type=int, default=40, help="how long the leases are kept")
-    parser.add_argument("--first-port", type=int, default=27020, help="the first of 16 ports")
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="meridian-leases-") as folder:
-        EtcdClient.install(Path(folder))
-        with contextlib.closing(
-            Site(Path(folder), options.first_port, options.program.resolve(), options.round_trip_ms / 2000)
-        ) as site:
-            try:
-                site.found()
-                site.shell("meridian access user create etcd; meridian access bind add etcd root", ETCD_PASSWORD)
-                for host in site.hosts[1:3]:
-                    site.add(host)
-                for host in site.members:
-                    hold(site, host, options)
-            except Failed as failure:
-                sys.exit(f"FAILED: {failure}")
+    if not network.is_inside():
+        EtcdClient.install(_TOOLS)
+    network.enter(options, REGIONS, network.Link(options.round_trip_ms))
+
+    with (
+        tempfile.TemporaryDirectory(prefix="meridian-leases-") as folder,
+        contextlib.closing(GrowingSite(Path(folder), options.program.resolve())) as site,
+    ):
+        try:
+            site.found(site.hosts[:1])
+            site.shell("meridian access user create etcd; meridian access bind add etcd root", ETCD_PASSWORD)
+            for host in site.hosts[1:3]:
+                site.add(host)
+            for host in site.members:
+                hold(site, host, options)
+        except Failed as failure:
+            sys.exit(f"FAILED: {failure}")
 
 
 if __name__ == "__main__":

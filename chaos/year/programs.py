@@ -5,11 +5,13 @@ import os
 import subprocess
 import time
 from abc import ABC, abstractmethod
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
+import balancer
+import network
 from adapter import Adapter, Language
 from hosts import Site
 from issuer import Issuer
@@ -67,11 +69,12 @@ def _last_json(file: Path) -> Any:
 
 
 class Service(Program):
-    """A program with an SDK: keys, a registration, a document, a secret and flags."""
+    """A program with an SDK, away from the first host: keys, a registration, a document, a secret and flags."""
 
     def __init__(self, language: Language, site: Site, issuer: Issuer) -> None:
         super().__init__()
         self.name, self.key = language.name, f"services/{language.name}"
+        language = replace(language, command=(*network.at("us"), *language.command))
         self._start = partial(Adapter, language, _variables(site, issuer, self.name), site.folder / f"{self.name}.log")
         self.adapter = self._start()
         self.adapter.do("open", id="document", application="shop", document="limits", type="any")
@@ -171,7 +174,7 @@ class Spring(Program):
         self._file, store = site.folder / "spring.json", site.folder / "authority.p12"
         site.shell(f"keytool -importcert -noprompt -file {site.authority} -keystore {store} -storepass public")
         options = {
-            "uri": f"https://127.0.0.1:{site.balancer_port}",
+            "uri": balancer.URL,
             "namespace": "prod",
             "authentication": "KUBERNETES",
             "kubernetes.role": "shop",
@@ -220,7 +223,7 @@ class VaultAgent(Program):
         login = {"type": "kubernetes", "namespace": "prod", "max_backoff": "3s"}
         template = '{{ with secret "secret/data/shop/db" }}"{{ .Data.data.password }}"{{ end }}'
         settings = {
-            "vault": {"address": f"https://127.0.0.1:{site.balancer_port}", "ca_cert": str(site.authority)},
+            "vault": {"address": balancer.URL, "ca_cert": str(site.authority)},
             "auto_auth": {"method": [login | {"config": {"role": "shop", "token_path": str(issuer.file)}}]},
             "template_config": {"static_secret_render_interval": "2s"},
             "template": [{"destination": str(self._file), "contents": template}],

@@ -4,6 +4,7 @@
 import argparse
 import contextlib
 import os
+import pickle
 import subprocess
 import sys
 import tempfile
@@ -14,22 +15,25 @@ from random import Random
 
 _CLIENTS = Path(__file__).resolve().parents[2] / "client"
 sys.path.append(str(_CLIENTS / "conformance"))
+sys.path.append(str(_CLIENTS.parent / "chaos/bed"))
 
 import events  # noqa: E402
+import network  # noqa: E402
 import processes  # noqa: E402
 from adapter import Failed, Language  # noqa: E402
 from company import Company  # noqa: E402
-from hosts import Site  # noqa: E402
+from growth import REGIONS, GrowingSite  # noqa: E402
 from issuer import Issuer  # noqa: E402
 from programs import EtcdClient, Spring, VaultAgent  # noqa: E402
 
 _LANGUAGES = ["python", "node", "go", "java", "rust"]
-_DELAY_SECONDS = 0.01
+_LINK = network.Link(round_trip_ms=20)
+_ADAPTERS = "adapters.pickle"
 
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("program", type=Path, help="the program `meridian`")
+    network.add_options(parser)
     parser.add_argument(
         "--earlier", type=Path, help="`meridian` of the last release; without it, the year has no upgrade"
     )
@@ -37,8 +41,9 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--event", action="append", choices=list(events.NAMES), help="only these events, in this order")
     parser.add_argument("--language", action="append", choices=_LANGUAGES, help="only these SDKs")
     parser.add_argument("--without-vault", action="store_true", help="leave out Spring Cloud Vault and `vault agent`")
-    parser.add_argument("--first-port", type=int, default=27000, help="the first of 16 ports")
-    parser.add_argument("--tools", type=Path, help="install the clients of other systems in this folder, and keep them")
+    parser.add_argument(
+        "--tools", type=Path, default=_CLIENTS.parent / "target/year", help="where clients are installed"
+    )
     parser.add_argument("--keep", type=Path, help="keep the data and logs in this new folder")
     return parser.parse_args()
 
@@ -58,20 +63,26 @@ def load(name: str, tools: Path) -> Language:
     return Language.load(folder / "conformance.json", tools / name)
 
 
-def live(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack) -> None:
-    tools = (options.tools or folder / "tools").resolve()
+def install(options: argparse.Namespace) -> None:
+    tools = options.tools.resolve()
     languages = [load(name, tools) for name in options.language or _LANGUAGES]
+    (tools / _ADAPTERS).write_bytes(pickle.dumps(languages))
     EtcdClient.install(tools)
     if not options.without_vault:
         Spring.install(tools)
         VaultAgent.install(tools)
+
+
+def live(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack) -> None:
+    tools = options.tools.resolve()
+    languages: list[Language] = pickle.loads((tools / _ADAPTERS).read_bytes())
     random = Random(options.seed)
     year = [events.NAMES[name] for name in options.event or []] or events.order(
         random, set() if options.earlier else {events.upgrade}
     )
 
     began = time.monotonic()
-    site = Site(folder, options.first_port, (options.earlier or options.program).resolve(), _DELAY_SECONDS)
+    site = GrowingSite(folder, (options.earlier or options.program).resolve())
     stack.callback(site.close)
     issuer = stack.enter_context(contextlib.closing(Issuer(folder)))
     company = Company(site, issuer, options.program.resolve(), tools)
@@ -94,6 +105,10 @@ def live(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack)
 
 def main() -> None:
     options = arguments()
+    if not network.is_inside():
+        install(options)
+    network.enter(options, REGIONS, _LINK)
+
     with contextlib.ExitStack() as stack:
         folder = options.keep or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="meridian-year-")))
         folder.mkdir(parents=True, exist_ok=True)
