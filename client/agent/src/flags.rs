@@ -13,6 +13,7 @@ use futures::future::{BoxFuture, Shared};
 use http::request::Parts;
 use http::{HeaderValue, Response, StatusCode, header};
 use meridian_client::config::Live;
+use meridian_client::config::live::State;
 use meridian_client::{Client, Kind};
 use meridian_document_http::response::{is_known, tag};
 use meridian_domain::flags::protocol::ErrorCode;
@@ -22,7 +23,7 @@ use meridian_http::Body;
 use meridian_runtime::clock::unix_s;
 use serde_json::json;
 
-use crate::answer::{Problem, is_unreachable, json_response};
+use crate::answer::{Problem, is_unreachable, json_response, with_source};
 use crate::refusal::{Refusal, is_refusal};
 use crate::settings::Target;
 
@@ -134,6 +135,11 @@ impl FlagSets {
             Err(problem) => return failure(&problem, flag),
         };
         let status = flags.status();
+        let source = match status.state {
+            State::FromCache => "disk",
+            _ if status.trouble.is_some() => "memory",
+            _ => "member",
+        };
         let denial = status.trouble.filter(|error| *error.kind() == Kind::Denied);
         if status.may_have_secrets
             && let Some(error) = denial.or_else(|| refusal.current())
@@ -153,7 +159,7 @@ impl FlagSets {
             if let Ok(tag) = HeaderValue::try_from(tag) {
                 response.headers_mut().insert(header::ETAG, tag);
             }
-            return response;
+            return with_source(response, source);
         };
         let result = ofrep::evaluate(&set, flag, &context, now_s);
         let status = match &result {
@@ -163,7 +169,7 @@ impl FlagSets {
             }
             Answer::Failure(_) => StatusCode::BAD_REQUEST,
         };
-        json_response(status, result.to_json())
+        with_source(json_response(status, result.to_json()), source)
     }
 }
 

@@ -199,6 +199,9 @@ enum SortProperty {
     Value,
 }
 
+/// The data of a member that has contact with its cluster is newer than this.
+const NOTABLE_AGE: Duration = Duration::from_secs(2);
+
 impl GetArgs {
     pub(super) fn op(&self) -> Result<Range, Failure> {
         if self.filtered {
@@ -233,7 +236,12 @@ impl GetArgs {
     }
 
     async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
-        let found = self.with_flags(client.range(self.keys.keys())).await?;
+        let (found, age) = self.with_flags(client.range(self.keys.keys())).with_staleness().await?;
+        if let Some(age) = age.filter(|age| *age >= NOTABLE_AGE) {
+            let age = humantime::format_duration(Duration::from_secs(age.as_secs()));
+            eprintln!("meridian: the result may be stale: the member was last current {age} ago");
+        }
+
         if found.count == 0 && self.keys.keys().is_one() && !self.count_only {
             let key = out.cell(self.keys.key.as_encoded_bytes());
             let text = format!("key \"{key}\" does not exist");

@@ -133,6 +133,8 @@ impl ServedKeys {
         };
         self.refusal.note(answered.as_ref().map(drop));
         match answered {
+            // A member that is cut off still answers these.
+            Ok(found) if request.serializable && self.is_stale(prefix) => Ok((found, "memory")),
             Ok(found) => Ok((found, "member")),
             Err(error) if is_unreachable(&error) => {
                 let found = self.recall(prefix, &request).ok_or_else(|| failure(&error))?;
@@ -142,11 +144,16 @@ impl ServedKeys {
         }
     }
 
+    /// Whether no member has current keys for the map of a prefix.
+    fn is_stale(&self, prefix: usize) -> bool {
+        let map = self.maps.get(prefix).and_then(OnceLock::get);
+        map.and_then(|map| map.status().trouble).is_some_and(|error| is_unreachable(&error))
+    }
+
     /// Answers a read from the map of a prefix, if that is stale only because no member answers.
     fn recall(&self, prefix: usize, request: &RangeRequest) -> Option<RangeResponse> {
         let map = self.maps.get(prefix)?.get()?;
-        let is_away = map.status().trouble.as_ref().is_some_and(is_unreachable);
-        if !is_away || self.refusal.current().is_some() {
+        if !self.is_stale(prefix) || self.refusal.current().is_some() {
             return None;
         }
         // The response names the client's epoch.

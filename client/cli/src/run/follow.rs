@@ -95,8 +95,12 @@ impl Follower<'_> {
             })
             .await
             .map_err(|error| Failure::from(error).within(&name))?;
-        if live.status().state == State::FromCache {
+
+        let status = live.status();
+        if status.state == State::FromCache {
             eprintln!("meridian: no member is reachable; {name} is from the local cache");
+        } else if let Some(reason) = status.trouble {
+            eprintln!("meridian: {name} may be stale: {}", plain(reason.message()));
         }
         Ok(live)
     }

@@ -48,13 +48,14 @@ impl Region {
         assert!(region.cluster.ready(LEARNER).await);
 
         run(region.command("auth enable --password").arg(PASSWORD)).await.ok();
-        region.token = region.issue_token().await;
+        region.token = region.issue_token("program --role root").await;
         let value = region.cluster.path("value");
         std::fs::write(&value, "s3cret").unwrap();
         let mut put = region.command("secret put shop/db/password");
         put.env("MERIDIAN_TOKEN", &region.token).stdin(std::fs::File::open(value).unwrap());
         run(&mut put).await.ok();
         for line in [
+            "app create shop",
             "config set shop/database /password ${secret:shop/db/password}",
             "flag create shop/basket",
             "kv put k v",
@@ -89,10 +90,10 @@ impl Region {
         run(self.command(line).env("MERIDIAN_USER", format!("root:{PASSWORD}"))).await
     }
 
-    async fn issue_token(&self) -> String {
+    async fn issue_token(&self, holder: &str) -> String {
         let issued =
-            self.as_root("access token issue program --role root --ttl 1h -o json").await.json();
-        issued["token"].as_str().unwrap().to_owned()
+            self.as_root(&format!("access token issue {holder} --ttl 1h -o json")).await.json();
+        issued["secret"].as_str().unwrap().to_owned()
     }
 
     async fn send(&self, request: &str, headers: &str, body: &str) -> TcpStream {
@@ -110,7 +111,7 @@ impl Region {
         receive(&mut self.send(request, "", body).await, parts).await;
     }
 
-    /// Freezes the voter, and waits until the learner has recorded its last contact after that.
+    /// Freezes the voter, and waits until the learner has noticed it and has a record.
     async fn cut(&self) {
         let mut stream = self.send(DOCUMENT, STREAM, "").await;
         assert!(!receive(&mut stream, &["s3cret"]).await.contains(STALE));
@@ -129,6 +130,7 @@ impl Region {
         }
         let started = self.as_root("run shop/database -- printenv PASSWORD").await;
         assert_eq!(started.ok(), "s3cret\n");
+        assert!(started.err.contains("may be stale"), "{started:?}");
     }
 
     async fn expect_refusals(&self) {
@@ -180,8 +182,10 @@ async fn a_learner_serves_programs_until_its_rules_are_too_old() {
     receive(&mut stream, &[STALE, "event: source", "s3cret"]).await;
     region.cluster.signal(VOTER, Signal::CONT);
     receive(&mut stream, &["event: end", r#""retry":true"#]).await;
+    let auditor = region.issue_token("auditor --role meridian:auditor").await;
     until("the read is on the audit trail", || async {
-        region.as_root("audit search -o json").await.out.contains("during the cut").then_some(())
+        let found = run(region.command("audit search -o json --token").arg(&auditor)).await;
+        found.out.contains("during the cut").then_some(())
     })
     .await;
 }

@@ -78,6 +78,13 @@ impl HomeTenants {
         found.is_trusted_by_default(id)
     }
 
+    /// Returns the issuers of all tenants.
+    pub fn all_issuers(&self, store: &Store) -> Vec<(TenantId, Arc<TrustedIssuer>)> {
+        let mut found = self.index.lock();
+        found.refresh(store);
+        found.issuers.values().flatten().cloned().collect()
+    }
+
     /// Returns the issuer configurations for a JWT from `tenant` and from `default`, with the tenant of each.
     pub fn issuers(
         &self,

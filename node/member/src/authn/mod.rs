@@ -295,6 +295,13 @@ impl Authn {
         join_all(ready).await;
     }
 
+    /// Fetches the keys of trusted issuers in the background, before a caller needs them.
+    pub fn prefetch_issuer_keys(&self) {
+        for (tenant, issuer) in self.homes.all_issuers(&self.store) {
+            self.issuers.prefetch(tenant, &issuer);
+        }
+    }
+
     /// Returns a key of the cluster, if it exists.
     pub fn key(&self, name: &str) -> Result<Option<SecretKey>, Rejection> {
         match self.view(TenantId::DEFAULT) {

@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use super::Pipeline;
 use super::allowance::Allowance;
 use super::heavy::{LongWork, next_attempt};
+use crate::authn::Requester;
 use crate::metering::RequestKind;
 use crate::request::RequestContext;
 use crate::stale;
@@ -190,7 +191,7 @@ impl Pipeline {
             self.catch_up(ctx).await?;
         } else {
             is_confirmed = false;
-            if self.is_cut_off() {
+            if self.is_cut_off() && !matches!(ctx.requester, Requester::Cluster) {
                 stale::mark();
             }
         }

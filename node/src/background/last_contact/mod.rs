@@ -20,6 +20,7 @@ use std::time::Duration;
 use meridian_domain::access::key;
 use meridian_runtime::task;
 use meridian_storage::wal::Wal;
+use tokio::time::Instant;
 
 use self::record::{LastContact, Moment};
 use crate::authn::issuers::KeySets;
@@ -33,6 +34,9 @@ const KEYS_FILE: &str = "issuer-keys";
 const INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// The log flushes its commit index within this time. If it has not, a record is only unusable.
 const FLUSH_TIME: Duration = Duration::from_millis(500);
+
+/// How long stored keys of issuers are kept after a start or a cut.
+const REFETCH_TIME: Duration = Duration::from_mins(5);
 
 /// Runs until the task is dropped.
 pub async fn run(pipeline: Arc<Pipeline>, wal: Wal) {
@@ -67,7 +71,7 @@ fn load(pipeline: &Pipeline, wal: &Wal) -> KeySets {
 async fn record_cuts(pipeline: &Pipeline, wal: &Wal, mut keys: KeySets) {
     loop {
         pipeline.assurance.until(|contact| contact == Contact::Expired).await;
-        if let Err(error) = record(pipeline, wal, &mut keys).await {
+        if let Err(error) = record(pipeline, wal, &mut keys, KeySets::new()).await {
             tracing::debug!(%error, "cannot record the last contact with the cluster");
         }
         pipeline.assurance.until(|contact| contact != Contact::Expired).await;
@@ -76,7 +80,7 @@ async fn record_cuts(pipeline: &Pipeline, wal: &Wal, mut keys: KeySets) {
 
 async fn record_regularly(pipeline: &Pipeline, wal: &Wal, mut keys: KeySets) {
     let interval = INTERVAL_MAX.min(pipeline.settings.max_rules_age() / 20);
-    let mut has_failed = false;
+    let (mut has_failed, mut needed_at) = (false, Instant::now());
     loop {
         // Before its first contact, a member may be cut off without knowing it yet.
         let contact = pipeline.contact();
@@ -88,7 +92,15 @@ async fn record_regularly(pipeline: &Pipeline, wal: &Wal, mut keys: KeySets) {
             continue;
         }
 
-        let recorded = record(pipeline, wal, &mut keys).await;
+        // Keys do not expire during a cut, nor afterwards until there was time to fetch them.
+        if needs_keys {
+            needed_at = Instant::now();
+        } else {
+            pipeline.authn.prefetch_issuer_keys();
+        }
+        let kept = if needed_at.elapsed() < REFETCH_TIME { keys.clone() } else { KeySets::new() };
+
+        let recorded = record(pipeline, wal, &mut keys, kept).await;
         if let (Err(error), false) = (&recorded, has_failed) {
             tracing::warn!(%error, "cannot record the last contact with the cluster");
         }
@@ -99,8 +111,14 @@ async fn record_regularly(pipeline: &Pipeline, wal: &Wal, mut keys: KeySets) {
     }
 }
 
-/// Writes both files. `stored_keys` is the content of the second one.
-async fn record(pipeline: &Pipeline, wal: &Wal, stored_keys: &mut KeySets) -> io::Result<()> {
+/// Writes both files. `stored_keys` is the content of the second one, which becomes `keys` and
+/// the valid keys.
+async fn record(
+    pipeline: &Pipeline,
+    wal: &Wal,
+    stored_keys: &mut KeySets,
+    mut keys: KeySets,
+) -> io::Result<()> {
     // In this order, the state is at least as new as the record says.
     let (at, Some(age)) = (Moment::now(), pipeline.data_age()) else {
         return Ok(());
@@ -111,8 +129,6 @@ async fn record(pipeline: &Pipeline, wal: &Wal, stored_keys: &mut KeySets) -> io
     let (cluster, member) = (pipeline.ids.cluster, pipeline.ids.member);
     let contact = LastContact { cluster, member, applied, age, at, uncommitted };
 
-    // During a cut, keys are replaced by newer ones, but do not expire.
-    let mut keys = if pipeline.is_cut_off() { stored_keys.clone() } else { KeySets::new() };
     keys.extend(pipeline.authn.issuers.valid_key_sets());
     let changed_keys = (keys != *stored_keys).then(|| keys.clone());
 

@@ -206,6 +206,24 @@ impl Issuers {
         &self.fetch
     }
 
+    /// Starts a fetch if the keys are not fresh. Never displaces keys that callers use.
+    pub fn prefetch(&self, tenant: TenantId, issuer: &TrustedIssuer) {
+        let source = Source::of(issuer);
+        let sources = self.sources.lock();
+        let is_due = match sources.by_source.get(&source) {
+            Some(state) => {
+                let pause = if state.failure.is_some() { FRESH_MIN } else { state.fresh };
+                state.last_attempt.is_none_or(|at| at.elapsed() >= pause)
+            }
+            None => sources.by_source.len() < SOURCES_MAX,
+        };
+        drop(sources);
+
+        if is_due && source.url().is_some() {
+            self.begin_fetch(tenant, &source);
+        }
+    }
+
     /// The fetched keys that are valid now.
     pub fn valid_key_sets(&self) -> KeySets {
         let (sources, now) = (self.sources.lock(), Instant::now());
