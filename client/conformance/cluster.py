@@ -211,14 +211,22 @@ class Cluster:
     """Members that form a cluster. With several, relays connect them, so that one can be cut off."""
 
     def __init__(
-        self, program: Path, folder: Path, size: int, ports: Ports, flags: tuple[str, ...] = (), has_relays: bool = True
+        self,
+        program: Path,
+        folder: Path,
+        size: int,
+        ports: Ports,
+        flags: tuple[str, ...] = (),
+        has_relays: bool | None = None,
     ) -> None:
         self.program = program
         self.folder = folder
         self.members = [Member(program, folder, f"m{number + 1}", ports) for number in range(size)]
         self.store = Store(self.members, program)
         self._relays: dict[str, Relay] = {}
-        if size > 1 and has_relays:
+        self._ports = ports
+        self._learners: list[Member] = []
+        if size > 1 if has_relays is None else has_relays:
             for member in self.members:
                 self._relays[member.name] = Relay(ports.take(), member.peer_port)
         key = folder / "key"
@@ -242,10 +250,30 @@ class Cluster:
             member.start()
         self.wait()
 
+    def add_learner(self, *flags: str) -> Member:
+        """Starts a learner behind a relay. The store does not use it."""
+        learner = Member(self.program, self.folder, f"m{len(self.members) + 1}", self._ports)
+        relay = self._relays[learner.name] = Relay(self._ports.take(), learner.peer_port)
+        self.store.run("member", "add", learner.name, f"--peer-urls={relay.url}", "--learner")
+
+        initial = ",".join(f"{name}={one.url}" for name, one in self._relays.items())
+        learner.flags = [
+            f"--initial-advertise-peer-urls={relay.url}",
+            f"--initial-cluster={initial}",
+            "--initial-cluster-state=existing",
+            f"--encryption-key-file={self.folder / 'key'}",
+            *flags,
+        ]
+        self.members = [*self.members, learner]
+        self._learners.append(learner)
+        learner.start()
+        self.wait()
+        return learner
+
     def wait(self) -> None:
         deadline = time.monotonic() + _READY_SECONDS
         for member in self.members:
-            while not member.is_ready():
+            while not member.is_ready("?exclude=non_learner" if member in self._learners else ""):
                 if member.has_ended() or time.monotonic() > deadline:
                     raise Refused(f"{member.name} is not ready: see {member.folder}")
                 time.sleep(0.05)

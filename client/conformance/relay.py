@@ -34,6 +34,10 @@ class Relay:
         """The beginning of paths that the relay removes, as a gateway does."""
         self.answered_at = 0.0
         """When data was passed to a client for the last time."""
+        self.answers: bytearray | None = None
+        """Collects the data that clients get."""
+        self.delay_seconds = 0.0
+        """The round trip that is added."""
         self._is_down = False
         self._loses_answers = False
         self._tears = False
@@ -140,6 +144,7 @@ class Relay:
                     self.paths.append(line[1].decode())
                     data = data.replace(line[1], line[1].removeprefix(self.prefix.encode()), 1)
                 if not self._is_blocked and port not in self._ports:
+                    time.sleep(self.delay_seconds)
                     far.sendall(data)
         _close(near, far)
 
@@ -151,6 +156,8 @@ class Relay:
                     near.sendall(data[: len(data) // 2])
                     break
                 if not (self._is_blocked or self._loses_answers or port in self._ports):
+                    if self.answers is not None:
+                        self.answers.extend(data)
                     near.sendall(data)
                     self.answered_at = time.monotonic()
                 if self.limit_seconds is not None:

@@ -82,9 +82,16 @@ class Clusters:
                 secure(self._secured.store)
             return self._secured
 
-    def create(self, name: str, size: int = 1, flags: tuple[str, ...] = (), program: Path | None = None) -> Cluster:
+    def create(
+        self,
+        name: str,
+        size: int = 1,
+        flags: tuple[str, ...] = (),
+        program: Path | None = None,
+        has_relays: bool | None = None,
+    ) -> Cluster:
         """New members for one scenario."""
-        cluster = Cluster(program or self.program, self.scratch / name, size, self.ports, flags)
+        cluster = Cluster(program or self.program, self.scratch / name, size, self.ports, flags, has_relays)
         self._all.append(cluster)
         cluster.start()
         cluster.store.prepare()
@@ -150,10 +157,15 @@ class Run:
         return self._prepared(store, None)
 
     def own_cluster(
-        self, size: int = 1, value: Any = None, flags: tuple[str, ...] = (), program: Path | None = None
+        self,
+        size: int = 1,
+        value: Any = None,
+        flags: tuple[str, ...] = (),
+        program: Path | None = None,
+        has_relays: bool | None = None,
     ) -> Cluster:
         """New members, for scenarios that stop them."""
-        cluster = self.clusters.create(f"{self.application}-{len(self._own)}", size, flags, program)
+        cluster = self.clusters.create(f"{self.application}-{len(self._own)}", size, flags, program, has_relays)
         self._own.append(cluster)
         self.finally_call(cluster.close)
         self._prepared(cluster.store, value)
@@ -201,16 +213,17 @@ class Run:
         self,
         cluster: Cluster,
         *arguments: str,
-        through: Relay | None = None,
+        through: Relay | list[Relay] | None = None,
         settings: dict[str, Any] | None = None,
         http: dict[str, Any] | None = None,
     ) -> Agent:
         """An agent that serves all documents. ``settings`` and ``http`` are further keys of its file."""
+        relays = [through] if isinstance(through, Relay) else through
         command = [
             str(cluster.program),
             "agent",
             "--endpoints",
-            through.url if through else cluster.endpoints,
+            ",".join(relay.url for relay in relays) if relays else cluster.endpoints,
             *arguments,
         ]
         agent = Agent(command, self.scratch, self.clusters.ports.take(), settings or {}, http or {})

@@ -75,6 +75,7 @@ func NewClient(options Options) (*Client, error) {
 	client.process = strconv.FormatUint(max(rand.Uint64(), 1), 10)
 	client.defaults = Target{Environment: os.Getenv("MERIDIAN_ENVIRONMENT"), Region: os.Getenv("MERIDIAN_REGION"), Cache: os.Getenv("MERIDIAN_CACHE")}
 	client.members = newMembers(&client.options)
+	client.members.ranking.prefer(client.defaults.Region)
 	if _, err := client.members.credentials.current(); err != nil {
 		return nil, err
 	}
@@ -195,6 +196,7 @@ func (c *Client) Config(application string, target Target) Config {
 	target.Environment = cmp.Or(target.Environment, c.defaults.Environment)
 	target.Region = cmp.Or(target.Region, c.defaults.Region)
 	target.Cache = cmp.Or(target.Cache, c.defaults.Cache)
+	c.members.ranking.prefer(target.Region)
 	return Config{client: c, application: application, target: target}
 }
 

@@ -11,7 +11,7 @@ import (
 
 // Get reads the document once, as a value of type T. The answer includes all changes that were acknowledged before.
 func Get[T any](ctx context.Context, document Document) (*T, error) {
-	found, err := document.fetch(ctx)
+	found, _, err := document.fetch(ctx, false)
 	if err != nil {
 		return nil, err
 	}
@@ -47,10 +47,10 @@ func (t Target) labels() string {
 }
 
 // fetch reads the committed document.
-func (d Document) fetch(ctx context.Context) (*content, error) {
-	found, err := d.config.client.members.do(ctx, request{method: http.MethodGet, path: d.path()})
+func (d Document) fetch(ctx context.Context, allowsStale bool) (*content, source, error) {
+	found, err := d.config.client.members.do(ctx, request{method: http.MethodGet, path: d.path(), allowsStale: allowsStale})
 	if err != nil {
-		return nil, err
+		return nil, source{}, err
 	}
 	number := func(name string) int64 {
 		value, _ := strconv.ParseInt(found.headers.Get(name), 10, 64)
@@ -66,5 +66,5 @@ func (d Document) fetch(ctx context.Context) (*content, error) {
 	if binary := found.headers.Get("Meridian-Binary"); binary != "" && json.Unmarshal([]byte(binary), &result.binary) != nil {
 		result.binary = nil
 	}
-	return result, nil
+	return result, source{Source: found.headers.Get("Meridian-Source")}, nil
 }

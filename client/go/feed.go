@@ -210,7 +210,7 @@ func (f *feed) request(documents []followedDocument) request {
 		if id := documents[0].id; id != "" {
 			headers.Set("Last-Event-ID", id)
 		}
-		return request{method: http.MethodGet, path: documents[0].document.path(), headers: headers}
+		return request{method: http.MethodGet, path: documents[0].document.path(), headers: headers, allowsStale: true}
 	}
 	type wanted struct {
 		Application string `json:"application"`
@@ -227,7 +227,7 @@ func (f *feed) request(documents []followedDocument) request {
 	}
 	text, _ := json.Marshal(body)
 	headers.Set("Content-Type", "application/json")
-	return request{method: http.MethodPost, path: "/v1/config/watch", headers: headers, body: text}
+	return request{method: http.MethodPost, path: "/v1/config/watch", headers: headers, body: text, allowsStale: true}
 }
 
 // stream follows the documents at one member, and returns why the stream has ended.

@@ -82,7 +82,7 @@ func TestStateIsCalculatedFromTheLastHeartbeat(t *testing.T) {
 
 func TestHeartbeatsThatWaitedDuringAPauseDoNotCount(t *testing.T) {
 	var p pulse
-	s := &stream{opened: &opened{Response: &http.Response{Body: io.NopCloser(strings.NewReader("\n\n"))}}, members: &members{}}
+	s := &stream{opened: &opened{Response: &http.Response{Body: io.NopCloser(strings.NewReader("\n\n"))}}, members: &members{ranking: newRanking(1, nil)}}
 	s.pulse, s.silence, s.timer, s.lastData = &p, time.Minute, time.NewTimer(time.Hour), time.Now().Add(-time.Hour)
 	if _, err := s.Read(make([]byte, 1)); err != nil || p.isAlive() {
 		t.Errorf("an old heartbeat counts: %v", err)

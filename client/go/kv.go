@@ -74,9 +74,10 @@ func prefixRange(prefix string) keyRange {
 
 type rangeRequest struct {
 	keyRange
-	Limit     int   `json:"limit,omitempty"`
-	Revision  int64 `json:"revision,omitempty,string"`
-	CountOnly bool  `json:"count_only,omitempty"`
+	Limit       int   `json:"limit,omitempty"`
+	Revision    int64 `json:"revision,omitempty,string"`
+	CountOnly   bool  `json:"count_only,omitempty"`
+	allowsStale bool
 }
 
 type rangeResponse struct {
@@ -126,7 +127,9 @@ func (kv KV) send(ctx context.Context, call request, response any) error {
 }
 
 func (kv KV) read(ctx context.Context, wanted rangeRequest) (found rangeResponse, err error) {
-	err = kv.send(ctx, jsonRequest(http.MethodPost, "/v3/kv/range", wanted), &found)
+	call := jsonRequest(http.MethodPost, "/v3/kv/range", wanted)
+	call.allowsStale = wanted.allowsStale
+	err = kv.send(ctx, call, &found)
 	return found, err
 }
 
@@ -211,7 +214,7 @@ func (kv KV) CompareAndSwap(ctx context.Context, key string, expected int64, val
 // 500. An error is the last element.
 func (kv KV) List(ctx context.Context, prefix string, pageSize int) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		_, err := kv.scan(ctx, prefixRange(prefix), pageSize, func(entry Entry) bool { return yield(entry, nil) })
+		_, err := kv.scan(ctx, prefixRange(prefix), pageSize, false, func(entry Entry) bool { return yield(entry, nil) })
 		if err != nil {
 			yield(Entry{}, err)
 		}
@@ -219,12 +222,12 @@ func (kv KV) List(ctx context.Context, prefix string, pageSize int) iter.Seq2[En
 }
 
 // scan visits keys until there are no more or visit returns false. It returns the header of the first page.
-func (kv KV) scan(ctx context.Context, keys keyRange, pageSize int, visit func(Entry) bool) (first wireHeader, err error) {
+func (kv KV) scan(ctx context.Context, keys keyRange, pageSize int, allowsStale bool, visit func(Entry) bool) (first wireHeader, err error) {
 	if pageSize <= 0 {
 		pageSize = pageSizeDefault
 	}
 	for {
-		page, err := kv.read(ctx, rangeRequest{keyRange: keys, Limit: pageSize, Revision: first.Revision})
+		page, err := kv.read(ctx, rangeRequest{keyRange: keys, Limit: pageSize, Revision: first.Revision, allowsStale: allowsStale})
 		if err != nil {
 			return first, err
 		}

@@ -186,7 +186,7 @@ func (l *Live[T]) Refresh(ctx context.Context) error {
 	if l.follower == nil {
 		return nil
 	}
-	return l.follower.refresh(ctx)
+	return l.follower.refresh(ctx, false)
 }
 
 // Close stops following the document. The value stays.

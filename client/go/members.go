@@ -27,6 +27,9 @@ const (
 	// bodyBytesMax limits an answer. Members limit documents to less.
 	bodyBytesMax = 128 << 20
 
+	// codeCutOff is the code of a member without contact with its cluster.
+	codeCutOff = "MEMBER_CUT_OFF"
+
 	firstPause = 25 * time.Millisecond
 	longPause  = 2 * time.Second
 )
@@ -40,6 +43,8 @@ type request struct {
 	expects string
 	// isUrgent sends it although members have asked for a pause. isImpatient fails instead of waiting for the end of one.
 	isUrgent, isImpatient bool
+	// allowsStale lets a member that is cut off from its cluster answer from its own data.
+	allowsStale bool
 }
 
 func jsonRequest(method, path string, body any) request {
@@ -55,16 +60,20 @@ type answer struct {
 	body    []byte
 }
 
-// members sends requests to one member at a time, and to the next one after a failure.
+// members sends requests to the best member of its ranking.
 type members struct {
 	options     *Options
 	credentials credentials
 	epoch       epochCheck
+	ranking     *ranking
+	// probing ends when the client is closed.
+	probing    context.Context
+	stopProbes context.CancelFunc
 
-	mu        sync.Mutex
-	preferred int
-	transport *http.Transport
-	// generation is that of the credentials of the transport.
+	mu sync.Mutex
+	// transports has one for each member, so that the connections to one can be closed.
+	transports []*http.Transport
+	// generation is that of the credentials of the transports.
 	generation uint64
 	// silentSince is the start of the first request after the last answer; zero if the last request was answered.
 	silentSince time.Time
@@ -83,12 +92,41 @@ type pause struct {
 }
 
 func newMembers(options *Options) *members {
-	return &members{
+	m := &members{
 		options:     options,
 		credentials: credentials{options: options},
-		preferred:   rand.IntN(len(options.Endpoints)),
 		pauses:      make([]pause, len(options.Endpoints)),
 		quiet:       map[*stream]bool{},
+	}
+	m.ranking = newRanking(len(options.Endpoints), m.probe)
+	m.probing, m.stopProbes = context.WithCancel(context.Background())
+	return m
+}
+
+// probe asks a member for its region and state.
+func (m *members) probe(at int) {
+	ctx, cancel := context.WithTimeout(m.probing, memberProbeTimeout)
+	defer cancel()
+	transports, credentials, unusable := m.connection()
+	call, err := m.prepare(ctx, at, request{method: http.MethodGet, path: "/version", headers: http.Header{"Meridian-Probe": {"true"}}}, credentials.token)
+	if unusable != nil || err != nil {
+		// Requests report these errors.
+		m.ranking.record(at, nil)
+		return
+	}
+
+	var headers http.Header
+	if response, err := transports[at].RoundTrip(call); err == nil {
+		_, _ = io.CopyN(io.Discard, response.Body, 64<<10)
+		response.Body.Close()
+		headers = response.Header
+	}
+	m.ranking.record(at, headers)
+
+	// The connection to the best member saves the next request its handshakes.
+	m.ranking.settle(m.probing, memberProbeTimeout)
+	if m.probing.Err() != nil || m.ranking.ordered()[0] != at {
+		transports[at].CloseIdleConnections()
 	}
 }
 
@@ -96,11 +134,10 @@ func newMembers(options *Options) *members {
 func (m *members) choose(isUrgent bool) (int, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	soonest := m.pauses[m.preferred]
-	for step := range m.pauses {
-		at := (m.preferred + step) % len(m.pauses)
+	soonest := m.pauses[0]
+	for _, at := range m.ranking.ordered() {
 		if isUrgent || time.Until(m.pauses[at].until) <= 0 {
-			if m.preferred = at; m.silentSince.IsZero() {
+			if m.ranking.use(at); m.silentSince.IsZero() {
 				m.silentSince = time.Now()
 			}
 			return at, nil
@@ -121,20 +158,20 @@ func (m *members) pause(at int, why *Error, length time.Duration) {
 	if why.Status == http.StatusTooManyRequests {
 		why.retryAfter = length
 	}
+	// A member that is cut off refuses what needs a leader, and still serves the rest.
+	isBusy := why.Status == http.StatusServiceUnavailable && !m.ranking.isCutOff(at)
 	for each := range m.pauses {
-		if why.Status == http.StatusTooManyRequests || why.Status == http.StatusServiceUnavailable && each == at {
+		if why.Status == http.StatusTooManyRequests || isBusy && each == at {
 			m.pauses[each] = pause{time.Now().Add(length), why}
 		}
 	}
 }
 
-// leave lets the next request use another member, unless another request has already changed it.
+// leave lets requests use other members for some time.
 func (m *members) leave(failed int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.preferred == failed {
-		m.preferred = (failed + 1) % len(m.options.Endpoints)
-	}
+	m.ranking.fail(failed, time.Until(m.pauses[failed].until))
 	for each := range m.quiet {
 		if each.at == failed && len(m.options.Endpoints) > 1 {
 			each.cancel(errSilent)
@@ -174,7 +211,7 @@ type opened struct {
 // open sends a request to the preferred member once. Unsuccessful answers are errors. After an error that another member may not have,
 // the next request goes to that one.
 func (m *members) open(ctx context.Context, r request) (*opened, error) {
-	transport, credentials, err := m.connection()
+	transports, credentials, err := m.connection()
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +223,7 @@ func (m *members) open(ctx context.Context, r request) (*opened, error) {
 	if err != nil {
 		return nil, &Error{Code: CodeInvalidSettings, Message: err.Error(), cause: err}
 	}
-	response, err := transport.RoundTrip(call)
+	response, err := transports[at].RoundTrip(call)
 	if err != nil {
 		if !isCancelled(ctx) {
 			m.leave(at)
@@ -221,6 +258,9 @@ func (m *members) prepare(ctx context.Context, at int, r request, token string) 
 	}
 	call.Host = host
 	maps.Copy(call.Header, r.headers)
+	if r.allowsStale {
+		call.Header.Set("Meridian-Allow-Stale", "true")
+	}
 	if token != "" {
 		call.Header.Set("Authorization", "Bearer "+token)
 	}
@@ -240,6 +280,10 @@ func isMarked(headers http.Header) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return headers.Get(name) != "" })
 }
 
+func isFromCutOffMember(headers http.Header) bool {
+	return headers.Get("Meridian-Source") == "memory" && headers.Get("Meridian-Agent") == ""
+}
+
 // check returns the error of an unsuccessful response, or of one from a cluster that was replaced.
 func (m *members) check(response *opened) (err error) {
 	response.generation, _ = m.epoch.current()
@@ -247,6 +291,9 @@ func (m *members) check(response *opened) (err error) {
 		if response.generation, err = m.epoch.check(response.Header); err != nil {
 			return err
 		}
+	}
+	if isFromCutOffMember(response.Header) {
+		m.ranking.noteStale(response.at)
 	}
 	// A redirect is the answer of a proxy or a login page. The token must not follow it.
 	if response.StatusCode < 300 || response.StatusCode == http.StatusNotModified {
@@ -258,6 +305,9 @@ func (m *members) check(response *opened) (err error) {
 		return m.foreign(response)
 	}
 	m.credentials.explain(problem)
+	if problem.Code == codeCutOff {
+		m.ranking.noteStale(response.at)
+	}
 	if length := retryAfter(response.Header); length > 0 && !problem.isLasting() {
 		m.pause(response.at, problem, length)
 	}
@@ -297,6 +347,7 @@ func (m *members) attemptLimit(ctx context.Context) time.Duration {
 
 // attempt sends a request to one member and reads the answer.
 func (m *members) attempt(ctx context.Context, r request) (*answer, error) {
+	m.ranking.settle(ctx, m.attemptLimit(ctx))
 	limit := m.attemptLimit(ctx)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

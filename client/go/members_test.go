@@ -2,7 +2,6 @@ package meridian
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -21,17 +20,26 @@ func TestProxyIsOnlyForTLS(t *testing.T) {
 	}
 }
 
-func TestSilentMemberIsLeft(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+// useFirst lets all members count as healthy without probes, and prefers the first one.
+func useFirst(r *ranking) {
+	for at := range r.members {
+		r.members[at] = rankedMember{isProbed: true}
 	}
+	r.use(0)
+}
+
+func TestSilentMemberIsLeft(t *testing.T) {
+	silent := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, call *http.Request) {
+		if response.Header().Set(clusterHeader, "1"); call.Header.Get("Meridian-Probe") == "" {
+			<-call.Context().Done()
+		}
+	}))
 	defer silent.Close()
 	answering := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
 		response.Header().Set(clusterHeader, "1")
 	}))
 	defer answering.Close()
-	client, err := NewClient(Options{Endpoints: []string{"http://" + silent.Addr().String(), answering.URL}, Instance: "-"})
+	client, err := NewClient(Options{Endpoints: []string{silent.URL, answering.URL}, Instance: "-"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,17 +57,18 @@ func TestSilentMemberIsLeft(t *testing.T) {
 		}
 		return err
 	}
-	client.members.preferred = 0
+	ranking := client.members.ranking
+	useFirst(ranking)
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(20*time.Millisecond, cancel)
-	if err := get(ctx, time.Minute); err == nil || client.members.preferred != 0 {
-		t.Errorf("a cancelled request: %v, member %d", err, client.members.preferred)
+	if err := get(ctx, time.Minute); err == nil || ranking.ordered()[0] != 0 {
+		t.Errorf("a cancelled request: %v, member %d", err, ranking.ordered()[0])
 	}
 	// Too short for both members, so only the next evaluation has an answer.
-	if err := get(t.Context(), 100*time.Millisecond); err == nil || client.members.preferred != 1 {
-		t.Errorf("a request without an answer: %v, member %d", err, client.members.preferred)
+	if err := get(t.Context(), 100*time.Millisecond); err == nil || ranking.ordered()[0] != 1 {
+		t.Errorf("a request without an answer: %v, member %d", err, ranking.ordered()[0])
 	}
-	client.members.preferred = 0
+	useFirst(ranking)
 	if err := get(t.Context(), 4*time.Second); err != nil {
 		t.Errorf("the other member is not asked in time: %v", err)
 	}
@@ -95,7 +104,7 @@ func TestRefusedRequestWaitsOrFailsAtOnce(t *testing.T) {
 
 func TestUnavailableMemberIsNotAskedDuringItsPause(t *testing.T) {
 	members := newMembers(&Options{Endpoints: []string{"http://a.test", "http://b.test"}})
-	members.preferred = 0
+	useFirst(members.ranking)
 	refusal := &Error{Code: "NO_LEADER", Status: http.StatusServiceUnavailable}
 	members.pause(0, refusal, time.Minute)
 	if at, err := members.choose(false); at != 1 || err != nil {

@@ -71,15 +71,19 @@ func (f *follower) readFirst(ctx context.Context, hasAlternative bool) error {
 		ctx, cancel = context.WithTimeout(ctx, startPatience-min(f.client.members.silence(), startPatience))
 		defer cancel()
 	}
-	return f.refresh(ctx)
+	return f.refresh(ctx, true)
 }
 
 // refresh reads the document, and fails if it cannot be used.
-func (f *follower) refresh(ctx context.Context) error {
+func (f *follower) refresh(ctx context.Context, allowsStale bool) error {
 	if f.document.kind != plainKind {
-		return f.awaitStream(ctx)
+		err := f.awaitStream(ctx)
+		if trouble := f.currentStatus().Trouble; err == nil && !allowsStale && trouble != nil && asError(trouble).Code == codeCutOff {
+			return trouble
+		}
+		return err
 	}
-	found, err := f.document.fetch(ctx)
+	found, from, err := f.document.fetch(ctx, allowsStale)
 	if err != nil {
 		return err
 	}
@@ -87,8 +91,12 @@ func (f *follower) refresh(ctx context.Context) error {
 	restores := f.restores
 	f.mu.Unlock()
 	f.accept(found, restores)
-	f.read.beat(missedHeartbeats * heartbeat)
-	f.connected()
+	if state, why := from.trouble(); why != nil {
+		f.lost(why, state)
+	} else {
+		f.read.beat(missedHeartbeats * heartbeat)
+		f.connected()
+	}
 	// Also if the stream has accepted the same document, and not shown it yet.
 	f.client.show([]*follower{f})
 	if rejected := f.currentStatus().Rejected; rejected != nil {

@@ -21,21 +21,29 @@ type round struct {
 	source     source
 }
 
-// source says from where an agent has its documents. Members send none.
+// source says from where an agent, or a member that is cut off, has its documents.
 type source struct {
 	Source  string `json:"source"`
 	Code    string `json:"code"`
 	Message string `json:"message"`
 }
 
-// show gives the live values the state of their source.
-func (s source) show(f *feed) {
+// trouble returns the state of the documents, and why they may be old; nil if they are current.
+func (s source) trouble() (State, *Error) {
 	state, isAway := map[string]State{"memory": Stale, "disk": FromCache}[s.Source]
 	if !isAway {
+		return Connected, nil
+	}
+	return state, &Error{Code: cmp.Or(s.Code, CodeUnavailable), Message: cmp.Or(s.Message, "the agent or member has no contact with the cluster")}
+}
+
+// show gives the live values the state of their source.
+func (s source) show(f *feed) {
+	state, why := s.trouble()
+	if why == nil {
 		f.connected()
 		return
 	}
-	why := &Error{Code: cmp.Or(s.Code, CodeUnavailable), Message: cmp.Or(s.Message, "no member answers the agent")}
 	for _, each := range f.followers(true) {
 		each.lost(why, state)
 	}
@@ -109,7 +117,9 @@ func (r *round) complete(ctx context.Context, readRevision int64) error {
 	isFirst, isRestored := r.isFirst, feed.isKnown && r.generation != feed.generation
 	r.changes, r.isFirst = nil, false
 	feed.generation, feed.isKnown = r.generation, true
-	if isOlder := readRevision < feed.readRevision; isOlder && !isFirst {
+	// A member that is cut off can lack what another one has sent. That is no restore.
+	mayBeRestored := isFirst && (isRestored || r.source.Code != codeCutOff)
+	if isOlder := readRevision < feed.readRevision; isOlder && !mayBeRestored {
 		r.stream.leave()
 		return &Error{Code: CodeUnavailable, Message: "the member is behind an earlier answer"}
 	} else if isOlder || isRestored {

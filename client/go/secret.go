@@ -21,10 +21,13 @@ type Secret struct {
 // SecretGet reads a secret such as checkout/db/password, or checkout/db/password@prod for an environment.
 func (c *Client) SecretGet(ctx context.Context, name string) (Secret, error) {
 	call := jsonRequest(http.MethodPost, "/v1/secrets/get", map[string]string{"name": name})
-	call.expects = `"value"`
+	call.expects, call.allowsStale = `"value"`, true
 	found, err := c.members.do(ctx, call)
 	if err != nil {
 		return Secret{}, err
+	}
+	if isFromCutOffMember(found.headers) {
+		c.log().Warn("meridian: a secret may be stale: the member is cut off from its cluster", "secret", name)
 	}
 	secret, err := readSecret(name, found.body)
 	if err != nil {

@@ -2,6 +2,7 @@ package meridian
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -47,6 +48,7 @@ type stream struct {
 
 // openStream asks the preferred member once, after so many attempts have failed. The caller closes the stream.
 func (m *members) openStream(ctx context.Context, r request, failures int) (*stream, error) {
+	m.ranking.settle(ctx, memberProbeTimeout)
 	ctx, cancel := context.WithCancelCause(ctx)
 	r.headers.Set(heartbeatHeader, strconv.FormatInt(heartbeat.Milliseconds(), 10))
 	// A member that has lost the others cannot know whether something has changed.
@@ -105,6 +107,9 @@ func (s *stream) setDeadline(deadline time.Time) {
 }
 
 func (s *stream) Read(buffer []byte) (int, error) {
+	if !s.lastData.IsZero() && s.members.ranking.isOutranked(s.at) {
+		return 0, errRestart
+	}
 	s.setDeadline(time.Now().Add(s.silence - lateData))
 	count, err := s.Body.Read(buffer)
 	s.setDeadline(time.Time{})
@@ -163,7 +168,7 @@ func (r *reconnection) after(err error) (pause time.Duration, trouble error) {
 	r.workingSince = time.Time{}
 	problem := asError(err)
 	switch {
-	case err == errRestart:
+	case errors.Is(err, errRestart):
 		return 0, nil
 	case problem.Status == http.StatusUnauthorized && !r.hasNewToken:
 		r.hasNewToken = true

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// connection returns the transport for the current credentials. There is one at a time, so connections are reused.
-func (m *members) connection() (*http.Transport, snapshot, error) {
+// connection returns the transports for the current credentials. A member has one at a time, so connections are reused.
+func (m *members) connection() ([]*http.Transport, snapshot, error) {
 	current, err := m.credentials.current()
 	if err != nil {
 		return nil, current, err
@@ -22,22 +22,30 @@ func (m *members) connection() (*http.Transport, snapshot, error) {
 	if m.isClosed {
 		return nil, current, errClosed
 	}
-	if m.transport == nil || m.generation != current.generation {
-		if m.transport != nil {
-			m.transport.CloseIdleConnections()
-		}
-		m.transport = &http.Transport{
-			Proxy:               proxyOf,
-			DialContext:         m.dial,
-			TLSClientConfig:     current.tls,
-			TLSHandshakeTimeout: connectTimeout,
-			MaxIdleConnsPerHost: 8,
-			IdleConnTimeout:     30 * time.Second,
-			DisableCompression:  true,
+	if m.transports == nil || m.generation != current.generation {
+		m.closeIdle()
+		m.transports = make([]*http.Transport, len(m.options.Endpoints))
+		for at := range m.transports {
+			m.transports[at] = &http.Transport{
+				Proxy:               proxyOf,
+				DialContext:         m.dial,
+				TLSClientConfig:     current.tls,
+				TLSHandshakeTimeout: connectTimeout,
+				MaxIdleConnsPerHost: 8,
+				IdleConnTimeout:     30 * time.Second,
+				DisableCompression:  true,
+			}
 		}
 		m.generation = current.generation
 	}
-	return m.transport, current, nil
+	return m.transports, current, nil
+}
+
+// closeIdle needs the lock.
+func (m *members) closeIdle() {
+	for _, transport := range m.transports {
+		transport.CloseIdleConnections()
+	}
 }
 
 // proxyOf returns the proxy for an address with TLS, which cannot read what it passes on. Addresses of this host never have one.
@@ -52,9 +60,8 @@ func proxyOf(call *http.Request) (*url.URL, error) {
 func (m *members) close() {
 	m.mu.Lock()
 	m.isClosed = true
-	if m.transport != nil {
-		m.transport.CloseIdleConnections()
-	}
+	m.stopProbes()
+	m.closeIdle()
 	m.mu.Unlock()
 	m.connections.Wait()
 }
@@ -80,7 +87,16 @@ func (m *members) dial(ctx context.Context, network, address string) (net.Conn, 
 		}
 	}
 	dialer := net.Dialer{Timeout: connectTimeout}
+
+	// A probe can begin while the client is being closed.
+	m.mu.Lock()
+	if m.isClosed {
+		m.mu.Unlock()
+		return nil, errClosed
+	}
 	m.connections.Add(1)
+	m.mu.Unlock()
+
 	connection, err := dialer.DialContext(ctx, network, address)
 	if err != nil {
 		m.connections.Done()

@@ -104,7 +104,7 @@ func (w *watch) open(ctx context.Context) error {
 	// Only the first answer has to be quick: a large map needs longer.
 	brief, cancel := context.WithTimeout(ctx, startPatience-w.kv.client.members.silence())
 	defer cancel()
-	_, err := w.kv.read(brief, rangeRequest{keyRange: w.watched, Limit: 1})
+	_, err := w.kv.read(brief, rangeRequest{keyRange: w.watched, Limit: 1, allowsStale: true})
 	if err == nil {
 		err = w.list(ctx)
 	}
@@ -132,7 +132,9 @@ func (w *watch) tooMany() error {
 // list replaces the content of the map.
 func (w *watch) list(ctx context.Context) error {
 	entries := map[string]Entry{}
-	header, err := w.kv.scan(ctx, w.watched, 0, func(entry Entry) bool {
+	// A member that is cut off may have older keys than the map.
+	allowsStale := w.keys.Status().Revision == 0
+	header, err := w.kv.scan(ctx, w.watched, 0, allowsStale, func(entry Entry) bool {
 		entries[entry.Key] = entry
 		return len(entries) <= w.keysMax
 	})
@@ -168,6 +170,8 @@ func (w *watch) run(ctx context.Context) {
 			w.keys.setTrouble(trouble)
 			if asError(trouble).isLasting() {
 				w.tellFirst(trouble)
+			} else {
+				w.tellFirst(nil)
 			}
 		}
 		sleep(ctx, pause)

@@ -4,10 +4,11 @@ import shutil
 import socket
 import ssl
 import threading
+from collections.abc import Callable
 from pathlib import Path
 
 from adapter import expect
-from cluster import Cluster
+from cluster import Cluster, Store
 from scenario import Run, scenario
 
 
@@ -19,9 +20,12 @@ def certificates(cluster: Cluster, folder: Path) -> list[str]:
     return [f"--{flag}={folder / name}" for flag, name in names.items()]
 
 
-def secured_member(run: Run) -> tuple[Cluster, list[str], dict[str, str]]:
+def secured_member(
+    run: Run, prepare: Callable[[Store], None] = lambda _: None
+) -> tuple[Cluster, list[str], dict[str, str]]:
     """A member with TLS, its flags without those for TLS, and the variables of a client."""
     cluster = run.own_cluster()
+    prepare(cluster.store)
     [member] = cluster.members
     flags = member.flags
     first = run.scratch / "first"

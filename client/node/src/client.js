@@ -1,6 +1,7 @@
 /** The client: the entry to documents, flags, secrets and keys. */
 'use strict';
 
+const { ALLOW_STALE, isFromCutOffMember } = require('./connection/stale.js');
 const { Configuration } = require('./configuration.js');
 const { jsonOf } = require('./connection/answer.js');
 const { MeridianError } = require('./errors.js');
@@ -51,12 +52,16 @@ class Client {
    * @returns {Promise<Secret>}
    */
   async secretGet(name) {
-    const { text } = await this.#session.request({
+    const { headers, text } = await this.#session.request({
       method: 'POST',
       path: '/v1/secrets/get',
       body: { name },
+      headers: ALLOW_STALE,
       field: 'name',
     });
+    if (isFromCutOffMember(headers)) {
+      this.#session.logger.warn(`the secret ${name} may be stale: the member is cut off from its cluster`);
+    }
     return parseSecret({ text });
   }
 

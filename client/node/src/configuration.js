@@ -59,6 +59,7 @@ class Configuration {
     const committedOnly = Boolean(options.committedOnly);
     this.#session = session;
     this.#application = application;
+    session.members.prefer(region);
     this.#target = { environment, region, labels: Object.fromEntries(labels), committedOnly };
     this.#cache = cache;
   }

@@ -31,8 +31,9 @@ export async function startMember(context, answer) {
     let text = '';
     for await (const part of request) text += part;
     const asked = { path: request.url ?? '', body: text ? JSON.parse(text) : undefined, headers: request.headers };
-    member.asked.push(asked);
     response.setHeader('Meridian-Epoch', member.epoch).setHeader('Meridian-Cluster', 'c1');
+    if (request.headers['meridian-probe']) return void response.end('{}');
+    member.asked.push(asked);
     answer(asked, response);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -59,7 +59,8 @@ class _Answers(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"] or 0)) or "{}")
-        self.server.paths.append(self.path)
+        if "Meridian-Probe" not in self.headers:
+            self.server.paths.append(self.path)
         reply = self.server.replies.get(self.path, lambda _: None)(request)
         if reply is None and self.headers["Accept"] == "text/event-stream":
             self.server.streams += 1

@@ -8,6 +8,7 @@ from unittest.mock import patch
 from scripted import Reply, WithMember
 
 import meridian_config as meridian
+from meridian_config.ranking import PROBE_SECONDS
 
 _LIMITS = "/v1/config/checkout/limits"
 
@@ -61,7 +62,8 @@ class Refusals(WithMember):
         client = self.connect(self.member(), self.member(), timeout=0.6)
         with patch("meridian_config.connection.Connection.connect", side_effect=TimeoutError) as connect:
             self.assertRaises(meridian.OutcomeUnknown, client.kv.put, "a", "1")
-        self.assertLessEqual(connect.call_args_list[0].args[0], 0.3)
+        limits = [call.args[0] for call in connect.call_args_list if call.args[0] != PROBE_SECONDS]
+        self.assertLessEqual(limits[0], 0.3)
 
 
 class RepeatedWrites(WithMember):

@@ -1,8 +1,7 @@
 /**
  * Requests and streams to the members of a cluster, or to an agent.
  *
- * All of them use the same member. After a failure, the next one is used. The answer of a proxy is a failure, whatever
- * its status.
+ * All of them use the best member of the ranking. The answer of a proxy is a failure, whatever its status.
  */
 'use strict';
 
@@ -12,7 +11,9 @@ const { MeridianError, closed, unavailable } = require('../errors.js');
 const { Pauses, pause } = require('../time.js');
 const { errorOfAnswer, isFromMeridian, isMarked, retryAfterMsOf } = require('./answer.js');
 const { Cluster } = require('./cluster.js');
+const { Ranking } = require('./ranking.js');
 const { Rotation, requestedPause } = require('./rotation.js');
+const { isFromCutOffMember } = require('./stale.js');
 const { Transport } = require('./transport.js');
 
 /** @typedef {import('./answer.js').Answer} Answer */
@@ -51,6 +52,8 @@ const ATTEMPT_MS_MAX = 5_000;
 const SHORTEST_ATTEMPT_MS = 500;
 const HEARTBEAT_MS = 1_000;
 const HEARTBEATS_MISSED = 3;
+/** Ends a stream although nothing has failed. */
+const MOVED = unavailable('the stream moves to a nearer or more current member');
 
 class Members {
   /** Whether the last request found no member. Then documents are opened from the cache without waiting again. */
@@ -58,6 +61,7 @@ class Members {
   /** Whether the last stream came from a member before version 0.2. */
   lacksHeartbeats = false;
   #settings;
+  #ranking;
   #rotation;
   #transport;
   #closing = new AbortController();
@@ -67,8 +71,9 @@ class Members {
   /** @param {import('../settings.js').Settings} settings */
   constructor(settings) {
     this.#settings = settings;
-    this.#rotation = new Rotation(settings.endpoints);
     this.#transport = new Transport(settings);
+    this.#ranking = new Ranking(settings.endpoints, settings.region, this.#transport);
+    this.#rotation = new Rotation(this.#ranking);
     this.cluster = new Cluster(settings.logger);
     setMaxListeners(0, this.#closing.signal);
   }
@@ -87,6 +92,14 @@ class Members {
     const addresses = this.#settings.endpoints.map(({ name }) => name).join(', ');
     const time = timeoutMs > 0 ? ` within ${timeoutMs / 1_000} s` : '';
     return unavailable(`no member answered${time} at ${addresses}: ${problem}`);
+  }
+
+  /**
+   * Sets the region of the program, unless it has one.
+   * @param {string} region
+   */
+  prefer(region) {
+    this.#ranking.region ||= region;
   }
 
   close() {
@@ -108,6 +121,7 @@ class Members {
     let hasNewToken = false;
     let isUncertain = false;
     while (left() > 0 && !(call.cannotWait && failures >= this.size)) {
+      if (this.size > 1) await this.#ranking.settle(left() / 2);
       if (signal.aborted || this.#closing.signal.aborted) throw closed();
       const refusal = call.isUrgent ? undefined : this.#rotation.refusal();
       if (refusal) {
@@ -150,7 +164,7 @@ class Members {
    * @returns {Promise<Answer | MeridianError | undefined>}
    */
   async #attempt(call, failures, totalMs) {
-    const endpoint = this.#rotation.current;
+    const endpoint = this.#rotation.choose();
     // Leaves time to ask another member, also if the caller has little of it.
     const isDivided = this.size > 1 && totalMs >= SHORTEST_ATTEMPT_MS;
     const headMs = Math.min(isDivided ? totalMs / 2 : totalMs, this.#headMs(failures, call.attemptMs));
@@ -173,7 +187,7 @@ class Members {
     }
     const [path] = call.path.split('?');
     this.#settings.logger.debug(`${call.method} ${path} at ${endpoint.name} failed: ${error.message}`);
-    this.#rotation.leave(endpoint);
+    this.#ranking.leave(endpoint, error);
     return error;
   }
 
@@ -194,6 +208,7 @@ class Members {
   #checkAnswer(endpoint, answer, field) {
     if (isFromMeridian(answer, field)) {
       this.#checkCluster(answer.headers);
+      if (isFromCutOffMember(answer.headers)) this.#ranking.noteStale(endpoint);
       if (answer.status < 500) this.isAway = false;
       return;
     }
@@ -224,10 +239,11 @@ class Members {
    * @returns {Promise<never>}
    */
   async stream(stream) {
+    if (this.size > 1) await this.#ranking.settle();
     const refusal = this.#rotation.refusal();
     if (refusal) throw refusal;
     if (stream.signal.aborted) throw closed('the stream');
-    const open = { endpoint: this.#rotation.current, hasHeartbeats: true, abort: new AbortController() };
+    const open = { endpoint: this.#rotation.choose(), hasHeartbeats: true, abort: new AbortController() };
     const { endpoint, abort } = open;
     const end = () => abort.abort();
     stream.signal.addEventListener('abort', end);
@@ -239,7 +255,7 @@ class Members {
     } catch (caught) {
       const error = caught instanceof MeridianError ? caught : unavailable(`${endpoint.name}: ${messageOf(caught)}`);
       this.#rotation.hold(endpoint, error);
-      if (error.isUnavailable && !stream.signal.aborted) this.#rotation.leave(endpoint);
+      if (error.isUnavailable && !stream.signal.aborted && error !== MOVED) this.#ranking.leave(endpoint, error);
       throw this.#explain(error);
     } finally {
       this.#streams.delete(open);
@@ -261,6 +277,7 @@ class Members {
         return undefined;
       }
       this.#checkCluster(found);
+      if (isFromCutOffMember(found)) this.#ranking.noteStale(open.endpoint);
       const heartbeatMs = Number(found['meridian-heartbeat-ms']);
       open.hasHeartbeats = heartbeatMs > 0;
       this.lacksHeartbeats = !open.hasHeartbeats;
@@ -268,7 +285,11 @@ class Members {
       this.#streams.add(open);
       onOpen?.(open.hasHeartbeats);
       const limitMs = open.hasHeartbeats ? HEARTBEATS_MISSED * heartbeatMs : silenceMs;
-      return { silenceMs: limitMs, onData: pulse?.listener(limitMs), onLine };
+      const passOn = (/** @type {string} */ line) => {
+        onLine(line);
+        if (this.#ranking.isOutranked(open.endpoint)) throw MOVED;
+      };
+      return { silenceMs: limitMs, onData: pulse?.listener(limitMs), onLine: passOn };
     });
   }
 }

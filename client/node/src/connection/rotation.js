@@ -1,32 +1,28 @@
-/** The choice of a member: a random one at first, the next one after a failure, and none that has asked for a pause. */
+/** The choice of a member: the best one that has not asked for a pause. */
 'use strict';
 
 const { MeridianError } = require('../errors.js');
+const { CUT_OFF } = require('./stale.js');
 
 /** @typedef {import('./endpoint.js').Endpoint} Endpoint */
 
 class Rotation {
-  #endpoints;
-  #used = 0;
+  #ranking;
   /** @type {Map<Endpoint, { until: number, error: MeridianError }>} */
   #holds = new Map();
 
-  /** @param {Endpoint[]} endpoints */
-  constructor(endpoints) {
-    const drawn = endpoints.map((endpoint) => ({ endpoint, order: Math.random() }));
-    this.#endpoints = drawn.sort((one, other) => one.order - other.order).map(({ endpoint }) => endpoint);
+  /** @param {import('./ranking.js').Ranking} ranking */
+  constructor(ranking) {
+    this.#ranking = ranking;
   }
 
-  get current() {
-    return /** @type {Endpoint} */ (this.#endpoints[this.#used % this.#endpoints.length]);
-  }
-
-  /**
-   * Uses another member from now on.
-   * @param {Endpoint} endpoint
-   */
-  leave(endpoint) {
-    if (this.current === endpoint) this.#used += 1;
+  /** The member for a request. If all have asked for a pause, the best one. */
+  choose() {
+    const ordered = this.#ranking.ordered();
+    const free = ordered.find((endpoint) => (this.#holds.get(endpoint)?.until ?? 0) <= performance.now());
+    const chosen = /** @type {Endpoint} */ (free ?? ordered[0]);
+    this.#ranking.use(chosen);
+    return chosen;
   }
 
   /**
@@ -35,25 +31,24 @@ class Rotation {
    * @param {MeridianError} error
    */
   hold(endpoint, error) {
+    if (error.code === CUT_OFF) this.#ranking.noteStale(endpoint);
     if (error.retryAfterMs === 0) return;
+    // A member that is cut off refuses what needs a leader, and still serves the rest.
+    if (error.status !== 429 && this.#ranking.isCutOff(endpoint)) return;
     const until = performance.now() + error.retryAfterMs;
-    for (const held of error.status === 429 ? this.#endpoints : [endpoint]) {
+    for (const held of error.status === 429 ? this.#ranking.ordered() : [endpoint]) {
       if (until > (this.#holds.get(held)?.until ?? 0)) this.#holds.set(held, { until, error });
     }
   }
 
-  /**
-   * Moves on to a member that may be asked. If there is none, returns the refusal that ends first, with the rest of its
-   * time.
-   */
+  /** If no member may be asked, returns the refusal that ends first, with the rest of its time. */
   refusal() {
     const now = performance.now();
     let first;
-    for (let count = 0; count < this.#endpoints.length; count += 1) {
-      const hold = this.#holds.get(this.current);
+    for (const endpoint of this.#ranking.ordered()) {
+      const hold = this.#holds.get(endpoint);
       if (!hold || hold.until <= now) return undefined;
       if (!first || hold.until < first.until) first = hold;
-      this.#used += 1;
     }
     if (!first) return undefined;
     const error = new MeridianError(first.error.message, first.error.code, first.error.status);

@@ -6,6 +6,7 @@ const https = require('node:https');
 
 const { Watchdog } = require('../time.js');
 const { ProxyAgent, proxyOf } = require('./proxy.js');
+const { PROBE_MS } = require('./ranking.js');
 
 /** @typedef {import('./answer.js').Answer} Answer */
 /** @typedef {import('./endpoint.js').Endpoint} Endpoint */
@@ -32,6 +33,7 @@ const POOL = { keepAlive: true, maxFreeSockets: 32 };
 
 class Transport {
   #settings;
+  #isClosed = false;
   /** @type {Map<Endpoint, http.Agent>} */
   #agents = new Map();
 
@@ -41,7 +43,25 @@ class Transport {
   }
 
   close() {
+    this.#isClosed = true;
     for (const agent of this.#agents.values()) agent.destroy();
+  }
+
+  /** @param {Endpoint} endpoint */
+  closeIdle(endpoint) {
+    for (const socket of Object.values(this.#agent(endpoint).freeSockets).flat()) socket?.destroy();
+  }
+
+  /**
+   * Asks a member for its region and state.
+   * @param {Endpoint} endpoint
+   */
+  async probe(endpoint) {
+    if (this.#isClosed) return undefined;
+    const request = { method: 'GET', path: '/version', headers: { 'Meridian-Probe': 'true' } };
+    // Like a stream, it does not keep the program running.
+    const ask = () => this.exchange(endpoint, request, { headMs: PROBE_MS, totalMs: PROBE_MS }, () => undefined);
+    return ask().catch((error) => (error.wasIdle && !this.#isClosed ? ask() : undefined));
   }
 
   /**

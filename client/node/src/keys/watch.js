@@ -6,6 +6,7 @@
  */
 'use strict';
 
+const { ALLOW_STALE } = require('../connection/stale.js');
 const { jsonOf } = require('../connection/answer.js');
 const { Pulse } = require('../connection/pulse.js');
 const { StreamLoop } = require('../connection/stream-loop.js');
@@ -141,7 +142,9 @@ class Watch {
     const entries = new Map();
     let revision = 0;
     let cluster;
-    for await (const page of pages(this.#session, this.#range, undefined, { signal, timeoutMs })) {
+    // A member that is cut off may have older keys than the map.
+    const headers = this.revision === 0 ? ALLOW_STALE : {};
+    for await (const page of pages(this.#session, this.#range, undefined, { signal, timeoutMs, headers })) {
       for (const fields of page.kvs) entries.set(fields.key ?? '', new Entry(fields));
       this.#checkSize(Math.max(page.count, entries.size));
       revision = page.revision;

@@ -93,9 +93,9 @@ function missingOf({ application, document, problem, message, status }) {
  * @param {any} data
  * @returns {import('./follower.js').Link}
  */
-function linkOf({ source, message = 'no member answers the agent', code = 'UNAVAILABLE' }) {
+function linkOf({ source, message = 'the agent or member has no contact with the cluster', code = 'UNAVAILABLE' }) {
   if (source !== 'memory' && source !== 'disk') return { state: 'connected' };
   return { state: source === 'disk' ? 'from-cache' : 'stale', trouble: new MeridianError(message, code) };
 }
 
-module.exports = { eventReader };
+module.exports = { eventReader, linkOf };

@@ -5,6 +5,7 @@
  */
 'use strict';
 
+const { ALLOW_STALE, CUT_OFF } = require('../connection/stale.js');
 const { Pulse } = require('../connection/pulse.js');
 const { StreamLoop } = require('../connection/stream-loop.js');
 const { MeridianError, unavailable } = require('../errors.js');
@@ -69,7 +70,7 @@ class Feed {
   constructor(session, first, headers) {
     this.#session = session;
     this.#first = first;
-    this.#headers = { Accept: 'text/event-stream', ...headers };
+    this.#headers = { Accept: 'text/event-stream', ...ALLOW_STALE, ...headers };
     this.#loop = new StreamLoop(session.members.size, {
       gather: () => this.#gather(),
       follow: (signal, failures) => this.#follow(signal, failures),
@@ -170,6 +171,7 @@ class Feed {
       },
       onRevision: (readRevision) => {
         const isFirst = !this.#isWorking;
+        if (source.trouble?.code === CUT_OFF) this.#rejectOlderCopy(readRevision);
         this.#advance(readRevision, isFirst);
         if (isFirst) {
           this.#openingMs = performance.now() - began;
@@ -200,6 +202,16 @@ class Feed {
         onLine,
       })
       .finally(() => (this.#isWorking = false));
+  }
+
+  /**
+   * A member that is cut off can lack what another one has sent. That is no restore.
+   * @param {number} readRevision
+   */
+  #rejectOlderCopy(readRevision) {
+    if (readRevision < this.#readRevision || this.followers.some(({ status }) => readRevision < status.readRevision)) {
+      throw unavailable('the member is cut off, and has older data than this program');
+    }
   }
 
   /**

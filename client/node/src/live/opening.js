@@ -1,9 +1,11 @@
 /** The first value of a live value: from the cluster, from the cache on disk, or the program's default. */
 'use strict';
 
+const { ALLOW_STALE } = require('../connection/stale.js');
 const { InvalidDocument, MeridianError, closed } = require('../errors.js');
 const { cacheIdentity, pathOf } = require('./address.js');
 const { CacheFile } = require('./cache.js');
+const { linkOf } = require('./events.js');
 const { Follower } = require('./follower.js');
 
 /** @typedef {import('./address.js').Address} Address */
@@ -94,8 +96,11 @@ async function fromMember(follower, timing) {
   const { session, address, parse } = follower.bound;
   try {
     if (address.kind === 'document') {
-      const content = await readDocument(session, address, timing);
+      const answer = await session.request({ method: 'GET', path: pathOf(address), headers: ALLOW_STALE, ...timing });
+      const content = contentOf(answer);
       follower.begin(content, await parse(content), { isFromCache: false });
+      const link = linkOf({ source: String(answer.headers['meridian-source']) });
+      if (link.trouble) follower.setLink(link);
     } else {
       await session.awaitFirst(follower, timing);
     }
@@ -157,7 +162,14 @@ async function fromCache(follower) {
  * @returns {Promise<Content>}
  */
 async function readDocument(session, address, timing) {
-  const { headers, text } = await session.request({ method: 'GET', path: pathOf(address), ...timing });
+  return contentOf(await session.request({ method: 'GET', path: pathOf(address), ...timing }));
+}
+
+/**
+ * @param {import('../connection/answer.js').Answer} answer
+ * @returns {Content}
+ */
+function contentOf({ headers, text }) {
   return {
     // Line feeds only occur between values. Events omit them.
     text: text.replaceAll('\n', ''),

@@ -70,6 +70,11 @@ export class Members {
      * @param {string} problem
      */
     timedOut(timeoutMs: number, problem: string): MeridianError;
+    /**
+     * Sets the region of the program, unless it has one.
+     * @param {string} region
+     */
+    prefer(region: string): void;
     close(): void;
     /**
      * Sends a request until a member answers.

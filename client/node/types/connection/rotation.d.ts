@@ -1,24 +1,17 @@
 export type Endpoint = import("./endpoint.js").Endpoint;
 /** @typedef {import('./endpoint.js').Endpoint} Endpoint */
 export class Rotation {
-    /** @param {Endpoint[]} endpoints */
-    constructor(endpoints: Endpoint[]);
-    get current(): Endpoint;
-    /**
-     * Uses another member from now on.
-     * @param {Endpoint} endpoint
-     */
-    leave(endpoint: Endpoint): void;
+    /** @param {import('./ranking.js').Ranking} ranking */
+    constructor(ranking: import("./ranking.js").Ranking);
+    /** The member for a request. If all have asked for a pause, the best one. */
+    choose(): import("./endpoint.js").Endpoint;
     /**
      * Notes the pause that an error asks for. Rate limits (429) are those of the whole cluster.
      * @param {Endpoint} endpoint
      * @param {MeridianError} error
      */
     hold(endpoint: Endpoint, error: MeridianError): void;
-    /**
-     * Moves on to a member that may be asked. If there is none, returns the refusal that ends first, with the rest of its
-     * time.
-     */
+    /** If no member may be asked, returns the refusal that ends first, with the rest of its time. */
     refusal(): MeridianError | undefined;
     #private;
 }

@@ -22,6 +22,13 @@ export class Transport {
     /** @param {import('../settings.js').Settings} settings */
     constructor(settings: import("../settings.js").Settings);
     close(): void;
+    /** @param {Endpoint} endpoint */
+    closeIdle(endpoint: Endpoint): void;
+    /**
+     * Asks a member for its region and state.
+     * @param {Endpoint} endpoint
+     */
+    probe(endpoint: Endpoint): Promise<import("./answer.js").Answer | undefined>;
     /**
      * Sends a request and reads its answer. If `stream` returns a reader for the head of the answer, the reader gets the
      * lines instead, and the result is undefined when the member has ended the stream.

@@ -45,4 +45,9 @@ export type Receiver = {
  * @param {Receiver} receiver
  */
 export function eventReader(receiver: Receiver): (/** @type {string} */ line: string) => void;
+/**
+ * @param {any} data
+ * @returns {import('./follower.js').Link}
+ */
+export function linkOf({ source, message, code }: any): import("./follower.js").Link;
 import { MeridianError } from "../errors.js";

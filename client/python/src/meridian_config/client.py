@@ -1,5 +1,6 @@
 """The client."""
 
+import logging
 import os
 import warnings
 from collections.abc import Mapping, Sequence
@@ -14,12 +15,14 @@ from .document import Document
 from .keys.store import Keys
 from .live import Live
 from .opening import Opening, source_of
-from .request import Request
+from .request import ALLOW_STALE, Request
 from .secret import Secret, parse_secret
 from .session import Session
 from .settings import Folder, Settings, known_options
 
 __all__ = ["Client", "Configuration", "Document"]
+
+log = logging.getLogger("meridian")
 
 
 class Client:
@@ -86,14 +89,16 @@ class Client:
             tuple(sorted((labels or {}).items())),
             committed_only,
         )
+        self._session.members.prefer(target.region)
         return Configuration(self._session, application, target, settings.cache_folder(cache))
 
     def secret_get(self, name: str) -> Secret:
         """Reads a secret, such as ``checkout/db@prod``."""
         self._session.ensure_open()
-        return parse_secret(
-            self._session.request(Request("POST", "/v1/secrets/get", {"name": name}, expects="version")).body
-        )
+        answer = self._session.request(Request("POST", "/v1/secrets/get", {"name": name}, ALLOW_STALE, "version"))
+        if answer.is_from_cut_off_member():
+            log.warning("the secret %s may be stale: the member is cut off from its cluster", name)
+        return parse_secret(answer.body)
 
     secret_get_async = awaitable(secret_get)
 

@@ -17,7 +17,7 @@ from .address import SECRETS, Address, Content, Kind
 from .binding import Binding
 from .errors import MeridianError, Unavailable, closed, error_of_answer
 from .follower import Follower
-from .request import Request
+from .request import ALLOW_STALE, CUT_OFF, Request
 from .status import DIRECT, Origin
 from .stream import Event
 
@@ -203,7 +203,7 @@ class Feed(Follower):
         if not all_followed:
             return None
         first = all_followed[0]
-        headers = self._session.stream_headers(first.address)
+        headers = self._session.stream_headers(first.address) | ALLOW_STALE
         if self._is_single:
             known = {"Last-Event-ID": first.known} if first.known else {}
             return Request("GET", first.address.path(), headers=headers | known)
@@ -303,6 +303,7 @@ class Feed(Follower):
     def _use(self, found: _Round, read_revision: int | None, is_first: bool) -> None:
         """Uses the documents of one revision: first all values, then the callbacks."""
         if read_revision is not None:
+            self._reject_older_copy(read_revision)
             if read_revision < self._read_revision:
                 if not is_first:
                     raise Unavailable("the member is behind", code="UNAVAILABLE")
@@ -328,6 +329,15 @@ class Feed(Follower):
         if is_first:
             self._connected()
         self._session.show(changed)
+
+    def _reject_older_copy(self, read_revision: int) -> None:
+        """A member that is cut off can lack what another one has sent. That is no restore."""
+        if self._origin.trouble is None or self._origin.trouble.code != CUT_OFF:
+            return
+        if read_revision < max([self._read_revision, *(one.status.read_revision for one in self.bindings())]):
+            if self._stream is not None:
+                self._members.leave(self._stream.endpoint)
+            raise Unavailable("the member is cut off, and has older data than this program", code=CUT_OFF)
 
     def _connected(self) -> None:
         with self._condition:

@@ -11,7 +11,7 @@ from .errors import MeridianError, Unavailable
 from .members import Members, Pauses, requested_pause
 from .pulse import Pulse
 from .request import Request
-from .stream import Stream
+from .stream import Moved, Stream
 from .worker import join, stack_of
 
 log = logging.getLogger("meridian")
@@ -97,6 +97,8 @@ class Follower(ABC):
                 for _ in self._follow(generation):
                     works_since = works_since or time.monotonic()
                     self._failures, has_new_token = 0, False
+            except Moved:
+                log.debug("a stream moves to a nearer or more current member")
             except MeridianError as caught:
                 # Its frames would keep the connection.
                 error = caught.with_traceback(None)

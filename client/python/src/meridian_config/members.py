@@ -1,6 +1,6 @@
 """Requests to the members of a cluster, or to an agent.
 
-All requests and new streams of a client use the same member, chosen at random. After a failure, the next one is used. Answers that are
+All requests and new streams of a client use the best member of its `Ranking`. Answers that are
 not Meridian's count as failures, and so do members of an earlier epoch, which a restored cluster has replaced.
 """
 
@@ -14,8 +14,10 @@ import weakref
 
 from .connection import BROKEN, Connection
 from .errors import MeridianError, OutcomeUnknown, Unavailable, closed, error_of_answer
-from .request import Answer, Request
+from .ranking import PROBE_SECONDS, Ranking
+from .request import CUT_OFF, Answer, Request
 from .settings import Endpoint, Settings
+from .worker import Worker
 
 log = logging.getLogger("meridian")
 
@@ -25,6 +27,9 @@ _ANSWER_SECONDS, _ONLY_ANSWER_SECONDS = 2.0, 5.0
 # Less time is not divided between members.
 _SHORTEST_ATTEMPT_SECONDS = 0.5
 _IDLE_MAX = 4
+_PROBE = Request("GET", "/version", headers={"Meridian-Probe": "true"})
+# A probe that is still connecting cannot be interrupted, and must not delay the end of the program.
+_PROBE_END_SECONDS = 0.1
 # How long the known cluster must be silent before another one of the same epoch replaces it.
 _CLUSTER_SILENCE_SECONDS = 30.0
 _RETRY_AFTER_SECONDS_MAX = 30.0
@@ -51,8 +56,7 @@ class Members:
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
-        self._endpoints = random.sample(settings.endpoints, len(settings.endpoints))
-        self._used = 0
+        self._region = settings.region
         self._cluster = (0, 0)
         self._has_answered = False
         self._answered = time.monotonic()
@@ -73,18 +77,26 @@ class Members:
         self._lock = threading.Lock()
         self._closed = threading.Event()
         self._idle: list[Connection] = []
+        self._probes = Worker("meridian-probes", 2 * len(self))
+        self.ranking = Ranking(self._settings.endpoints, self._region, self._start_probe)
+
+    def prefer(self, region: str) -> None:
+        """Sets the region of the program, unless it has one."""
+        self.ranking.region = self._region = self._region or region
 
     def close(self) -> None:
         """Ends all connections, and the requests that use them."""
         self._closed.set()
+        self._probes.close()
         self._close_idle()
         with self._lock:
             used = list(self._connections)
         for connection in used:
             connection.interrupt()
+        self._probes.join(time.monotonic() + _PROBE_END_SECONDS)
 
     def __len__(self) -> int:
-        return len(self._endpoints)
+        return len(self._settings.endpoints)
 
     def addresses(self) -> str:
         return ", ".join(str(endpoint) for endpoint in self._settings.endpoints)
@@ -92,8 +104,7 @@ class Members:
     def choose(self, *, is_urgent: bool = False) -> Endpoint:
         """The member to ask. If all want a pause, raises the refusal with the remaining time in ``retry_after``."""
         now = time.monotonic()
-        for step in range(len(self)):
-            endpoint = self._endpoints[(self._used + step) % len(self)]
+        for endpoint in self.ranking.ordered():
             if is_urgent or endpoint not in self._refusals or self._refusals[endpoint][0] <= now:
                 return endpoint
         until, error = min(list(self._refusals.values()), key=lambda refusal: refusal[0])
@@ -102,10 +113,25 @@ class Members:
         raise error
 
     def leave(self, endpoint: Endpoint) -> None:
-        """Uses another member from now on."""
-        with self._lock:
-            if self._endpoints[self._used % len(self)] == endpoint:
-                self._used += 1
+        """Uses other members for some time."""
+        self.ranking.fail(endpoint)
+
+    def _start_probe(self, endpoint: Endpoint) -> None:
+        self._probes.submit(object(), lambda: self._probe(endpoint))
+
+    def _probe(self, endpoint: Endpoint) -> None:
+        answer = None
+        try:
+            answer = self._send(endpoint, _PROBE, None, PROBE_SECONDS)
+        except (*BROKEN, MeridianError) as error:
+            log.debug("%s does not answer a probe: %s", endpoint, error)
+        finally:
+            self.ranking.record(endpoint, answer)
+
+        # The connection to the best member saves the next request its handshakes.
+        self.ranking.settle(PROBE_SECONDS)
+        if self.ranking.ordered()[0] != endpoint:
+            self._close_idle(endpoint)
 
     def answer_seconds(self, failures: int) -> float:
         """How long to wait for one member after this number of failures."""
@@ -119,6 +145,8 @@ class Members:
         last: MeridianError = Unavailable("there was no time to ask", code="UNAVAILABLE")
         has_new_token = False
         while (left := deadline - time.monotonic()) > 0:
+            self.ranking.settle(left / 2)
+            left = deadline - time.monotonic()
             if self._closed.is_set():
                 raise closed()
             try:
@@ -165,6 +193,7 @@ class Members:
         return Unavailable(message, code="UNAVAILABLE")
 
     def _attempt(self, endpoint: Endpoint, request: Request, seconds: float) -> Answer:
+        self.ranking.use(endpoint)
         try:
             answer = self._send(endpoint, request, request.content(), seconds)
         except BROKEN as broken:
@@ -184,8 +213,9 @@ class Members:
             error = Unavailable(f"{endpoint}: {problem}", code="UNAVAILABLE")
         elif answer.status // 100 != 2 and answer.status not in accept:
             error = self.explained(error_of_answer(answer.status, answer.fields(), answer.headers))
+        if answer.is_from_cut_off_member() or (error is not None and error.code == CUT_OFF):
+            self.ranking.note_stale(endpoint)
         if isinstance(error, Unavailable):
-            self.leave(endpoint)
             self._note_refusal(endpoint, answer, error)
         else:
             self.is_away = False
@@ -194,11 +224,18 @@ class Members:
 
     def _note_refusal(self, endpoint: Endpoint, answer: Answer, error: MeridianError) -> None:
         seconds = answer.headers.get("retry-after", "")
-        if answer.status in (429, 503) and seconds.isdecimal():
+        # A member that is cut off refuses what needs a leader, and still serves the rest.
+        is_busy = answer.status == 429 or (answer.status == 503 and not self.ranking.is_cut_off(endpoint))
+        if is_busy and seconds.isdecimal():
             error.retry_after = min(float(seconds), _RETRY_AFTER_SECONDS_MAX)
             # A rate limit is that of the tenant, which another member would enforce, too.
-            refusing = self._endpoints if error.status == 429 else [endpoint]
+            refusing = self._settings.endpoints if error.status == 429 else [endpoint]
             self._refusals.update(dict.fromkeys(refusing, (time.monotonic() + error.retry_after, copy.copy(error))))
+
+        if error.status == 429 and error.retry_after:
+            self.ranking.pass_over(endpoint)
+        else:
+            self.ranking.fail(endpoint, error.retry_after)
 
     def explained(self, error: MeridianError) -> MeridianError:
         """Names the token that was rejected. An agent has named its own."""
@@ -212,12 +249,12 @@ class Members:
         return error
 
     def _send(self, endpoint: Endpoint, request: Request, content: bytes | None, seconds: float) -> Answer:
-        if (connection := self._take(endpoint)) is not None:
+        if (connection := self.take_idle(endpoint)) is not None:
             try:
                 return self._exchange(connection, request, content, seconds)
             except TimeoutError:
                 # The others to the same host would not answer either.
-                self._close_idle()
+                self._close_idle(endpoint)
                 raise
             except BROKEN:
                 # The member has closed the idle connection.
@@ -236,7 +273,7 @@ class Members:
             raise
         return connection
 
-    def _take(self, endpoint: Endpoint) -> Connection | None:
+    def take_idle(self, endpoint: Endpoint) -> Connection | None:
         with self._lock:
             for index, connection in enumerate(self._idle):
                 if connection.endpoint == endpoint:
@@ -253,15 +290,16 @@ class Members:
                 if not response.will_close and not self._closed.is_set():
                     # The oldest one yields, because it may lead to a member that is no longer used.
                     self._idle.append(connection)
-                    unused = self._idle.pop(0) if len(self._idle) > _IDLE_MAX else None
+                    unused = self._idle.pop(0) if len(self._idle) >= _IDLE_MAX + len(self) else None
             return answer
         finally:
             if unused is not None:
                 unused.close()
 
-    def _close_idle(self) -> None:
+    def _close_idle(self, endpoint: Endpoint | None = None) -> None:
         with self._lock:
-            idle, self._idle = self._idle, []
+            idle = [one for one in self._idle if endpoint in (None, one.endpoint)]
+            self._idle = [one for one in self._idle if one not in idle]
         for connection in idle:
             connection.close()
 

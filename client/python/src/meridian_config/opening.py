@@ -10,7 +10,7 @@ from .address import Address, Content
 from .binding import Binding, Source
 from .cache import CacheError, CacheFile
 from .errors import InvalidDocument, MeridianError, NotFound, Unavailable, closed
-from .request import Request
+from .request import ALLOW_STALE, Request
 from .session import Session
 from .status import Origin, State
 
@@ -27,10 +27,12 @@ def source_of(session: Session, address: Address, parse: Callable[[str], T], cac
     return Source(session, address, parse, file)
 
 
-def read(session: Session, address: Address, timeout: float | None) -> tuple[Content, Origin]:
+def read(
+    session: Session, address: Address, timeout: float | None, *, allows_stale: bool = False
+) -> tuple[Content, Origin]:
     """Reads a document once."""
     session.ensure_open()
-    answer = session.request(Request("GET", address.path()), timeout)
+    answer = session.request(Request("GET", address.path(), headers=ALLOW_STALE if allows_stale else {}), timeout)
     headers = answer.headers
     content = Content(
         # Line feeds only occur between values. Events omit them.
@@ -67,7 +69,7 @@ class Opening(Generic[T]):
         try:
             if self._is_hopeless:
                 raise self._nobody()
-            content, origin = read(self._session, self._source.address, self._timeout)
+            content, origin = read(self._session, self._source.address, self._timeout, allows_stale=True)
             binding.start_with(self._source.value_of(content), content, State.CONNECTED)
             binding.connected(origin)
         except InvalidDocument as error:

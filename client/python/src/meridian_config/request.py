@@ -9,6 +9,9 @@ from typing import Any
 from .errors import MeridianError
 
 _MARKS = ("meridian-cluster", "meridian-agent", "meridian-source")
+# Lets a member that is cut off from its cluster answer from its own data.
+ALLOW_STALE = {"Meridian-Allow-Stale": "true"}
+CUT_OFF = "MEMBER_CUT_OFF"
 
 
 @dataclass(frozen=True)
@@ -59,6 +62,9 @@ class Answer:
     def is_marked(self) -> bool:
         """Whether a header identifies a member or an agent."""
         return any(name in self.headers for name in _MARKS)
+
+    def is_from_cut_off_member(self) -> bool:
+        return self.headers.get("meridian-source") == "memory" and "meridian-agent" not in self.headers
 
     def is_meridians(self, expects: str | None) -> bool:
         """Whether a member or an agent has answered. Old agents send their headers only after they have reached a member."""

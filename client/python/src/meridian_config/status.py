@@ -21,7 +21,7 @@ class State(StrEnum):
 
 @dataclass(frozen=True)
 class Origin:
-    """Where an agent has its answers from."""
+    """Where an agent, or a member that is cut off, has its answers from."""
 
     state: State = State.CONNECTED
     trouble: MeridianError | None = None
@@ -32,7 +32,10 @@ class Origin:
         state = {"memory": State.STALE, "disk": State.FROM_CACHE}.get(source or "")
         if state is None:
             return DIRECT
-        return cls(state, Unavailable(message or "no member answers the agent", code=code or "UNAVAILABLE"))
+        return cls(
+            state,
+            Unavailable(message or "the agent or member has no contact with the cluster", code=code or "UNAVAILABLE"),
+        )
 
 
 DIRECT = Origin()

@@ -10,6 +10,7 @@ from .connection import BROKEN, Connection
 from .errors import Unavailable
 from .members import CONNECT_SECONDS, Members, headers_of
 from .pulse import Pulse
+from .ranking import PROBE_SECONDS
 from .request import Answer, Request
 
 _HEARTBEAT_MS = 1_000
@@ -31,11 +32,17 @@ class Event:
     id: str = ""
 
 
+class Moved(Exception):
+    """The stream has to start again at a better member. Nothing has failed."""
+
+
 class Stream:
     """One stream at the current member. Reading raises the member's error, and `Unavailable` when the stream breaks or ends."""
 
     def __init__(self, members: Members, request: Request, failures: int, pulse: Pulse) -> None:
+        members.ranking.settle(PROBE_SECONDS)
         self.endpoint = members.choose()
+        members.ranking.use(self.endpoint)
         # The headers of the response, once it has begun.
         self.headers: dict[str, str] = {}
         self._members = members
@@ -66,21 +73,35 @@ class Stream:
     def _blocks(self, media_type: str, separator: bytes, interval: float) -> Iterator[bytes]:
         problem = "the stream has ended"
         try:
-            self._connection = self._members.connect(self.endpoint, CONNECT_SECONDS)
-            with contextlib.closing(self._connection), self._open(self._connection, media_type) as response:
+            connection, response = self._connect(media_type)
+            with contextlib.closing(connection), response:
                 if self.has_heartbeats():
                     interval = max(int(self.headers["meridian-heartbeat-ms"]), _HEARTBEAT_MS) / 1_000
                 else:
-                    self._members.end_on_failure(self._connection)
+                    self._members.end_on_failure(connection)
                     self._pulse.beat(_MISSED_HEARTBEATS * interval)
                 # A timeout of the socket does not occur while data is waiting, however long the program has paused.
-                self._connection.set_timeout(_MISSED_HEARTBEATS * interval)
+                connection.set_timeout(_MISSED_HEARTBEATS * interval)
                 yield from self._split(response, separator, _MISSED_HEARTBEATS * interval)
         except BROKEN as error:
             problem = str(error) or "the connection was closed"
         if not self._is_closed:
             self._members.leave(self.endpoint)
         raise Unavailable(f"{self.endpoint}: {problem}", code="UNAVAILABLE")
+
+    def _connect(self, media_type: str) -> tuple[Connection, http.client.HTTPResponse]:
+        """Prefers an idle connection, because a new one with TLS costs two round trips."""
+        idle = self._members.take_idle(self.endpoint)
+        while True:
+            self._connection = connection = idle or self._members.connect(self.endpoint, CONNECT_SECONDS)
+            try:
+                return connection, self._open(connection, media_type)
+            except BaseException as error:
+                connection.close()
+                was_closed = isinstance(error, BROKEN) and not isinstance(error, TimeoutError)
+                if idle is None or not was_closed or self._is_closed:
+                    raise
+                idle = None
 
     def _open(self, connection: Connection, media_type: str) -> http.client.HTTPResponse:
         if self._is_closed:
@@ -121,6 +142,8 @@ class Stream:
                 start = 0
             if len(buffer) > _BLOCK_BYTES_MAX:
                 raise OSError("an event is too large")
+            if not buffer and self._members.ranking.is_outranked(self.endpoint):
+                raise Moved
 
 
 def _event(text: str) -> Event:

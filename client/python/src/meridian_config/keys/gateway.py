@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InvalidArgument, MeridianError
-from ..request import Answer, Request
+from ..request import ALLOW_STALE, Answer, Request
 from ..status import Origin
 from .entry import Entry, Text, to_bytes
 
@@ -102,10 +102,12 @@ class Gateway:
     def __init__(self, session: "Session") -> None:
         self.session = session
 
-    def read(self, body: dict[str, Any], timeout: float | None = None) -> Answer:
-        """A linearizable read."""
+    def read(self, body: dict[str, Any], timeout: float | None = None, *, allows_stale: bool = False) -> Answer:
+        """A linearizable read, unless it allows the answer of a member that is cut off."""
         self.session.ensure_open()
-        return self._send(Request("POST", "/v3/kv/range", body, expects="header"), timeout)
+        return self._send(
+            Request("POST", "/v3/kv/range", body, ALLOW_STALE if allows_stale else {}, expects="header"), timeout
+        )
 
     def write(self, path: str, body: dict[str, Any], timeout: float | None = None) -> dict[str, Any]:
         """A write that is applied at most once, however often it is sent."""
@@ -124,12 +126,14 @@ class Gateway:
     def count(self, keys: Range, revision: int) -> int:
         return int(self.read(keys.message() | {"count_only": True, "revision": revision}).json().get("count", 0))
 
-    def pages(self, keys: Range, size: int = PAGE_SIZE, timeout: float | None = None) -> Iterator[Page]:
+    def pages(
+        self, keys: Range, size: int = PAGE_SIZE, timeout: float | None = None, *, allows_stale: bool = False
+    ) -> Iterator[Page]:
         """Reads a range at one revision. There is at least one page, and ``timeout`` is the time for the first one."""
         first: Page | None = None
         while True:
             body = keys.message() | {"limit": size} | ({"revision": first.revision} if first else {})
-            answer = self.read(body, None if first else timeout)
+            answer = self.read(body, None if first else timeout, allows_stale=allows_stale)
             fields = answer.json()
             page = Page(
                 [entry_of(one) for one in fields.get("kvs", ())],

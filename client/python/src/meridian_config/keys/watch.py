@@ -87,7 +87,7 @@ class Watch(Follower):
     def load(self, reason: str, timeout: float | None = None) -> None:
         """Replaces the map by the present keys."""
         entries: dict[bytes, Entry] = {}
-        for page in self._gateway.pages(self.keys, timeout=timeout):
+        for page in self._gateway.pages(self.keys, timeout=timeout, allows_stale=not self.map.revision):
             self._check_size(len(entries) + max(page.remaining, len(page.entries)))
             entries |= {entry.key: entry for entry in page.entries}
         if page.origin.trouble is not None:

@@ -81,7 +81,7 @@ final class ClaimWatch extends StreamLoop {
     for (int answered = 0; ; works()) {
       String text = lines.line();
       if (text.isBlank()) {
-        if (stream.isReplaced()) {
+        if (stream.isReplaced() || stream.isOutranked()) {
           throw new Restart();
         }
         continue;

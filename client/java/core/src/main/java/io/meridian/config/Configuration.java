@@ -32,7 +32,9 @@ public final class Configuration implements ConfigScope {
 
   @Override
   public Configuration region(String name) {
-    return new Configuration(client, application, new Target(target.environment(), name, target.labels()), cache);
+    Target regional = new Target(target.environment(), name, target.labels());
+    client.members().ranking.prefer(regional.region());
+    return new Configuration(client, application, regional, cache);
   }
 
   @Override

@@ -5,6 +5,7 @@ import java.net.URI;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Set;
 
 /** The open connections of a client. Some idle ones are kept for the next requests. */
@@ -21,9 +22,9 @@ final class ConnectionPool {
       if (isClosed) {
         throw MeridianException.closed();
       }
-      while (!isNew && !idle.isEmpty()) {
-        Connection found = idle.pop();
-        if (found.endpoint.equals(endpoint) && found.credentials == used.generation() && !found.isIdleTooLong()) {
+      for (Connection found : isNew ? List.<Connection>of() : idleTo(endpoint)) {
+        idle.remove(found);
+        if (found.credentials == used.generation() && !found.isIdleTooLong()) {
           found.limit(millis);
           return found;
         }
@@ -41,8 +42,12 @@ final class ConnectionPool {
   }
 
   synchronized void release(Connection connection) {
-    if (connection.isReusable() && idle.size() < IDLE_MAX && !isClosed) {
+    if (connection.isReusable() && !isClosed) {
       idle.push(connection);
+      if (idle.size() > IDLE_MAX) {
+        // The oldest one may lead to a member that is no longer used.
+        discard(idle.removeLast());
+      }
     } else {
       discard(connection);
     }
@@ -53,9 +58,14 @@ final class ConnectionPool {
     connection.close();
   }
 
-  synchronized void forgetIdle() {
-    idle.forEach(this::discard);
-    idle.clear();
+  synchronized void forgetIdle(URI endpoint) {
+    List<Connection> found = idleTo(endpoint);
+    found.forEach(this::discard);
+    idle.removeAll(found);
+  }
+
+  private List<Connection> idleTo(URI endpoint) {
+    return idle.stream().filter(connection -> connection.endpoint.equals(endpoint)).toList();
   }
 
   /** Closes all connections, also those that are being read. */

@@ -74,7 +74,7 @@ public final class Document {
    * @throws MeridianException if there is no valid document
    */
   public <T> T get(Parser<T> parser) {
-    Content found = fetch(Members.REQUEST_MILLIS).content();
+    Content found = fetch(Members.REQUEST_MILLIS, false).content();
     try {
       return parser.parse(found.bytes());
     } catch (Exception error) {
@@ -148,8 +148,9 @@ public final class Document {
   }
 
   /** Reads the committed document, or the secret. */
-  Read fetch(long millis) {
-    Members.Answer answer = client.members().send(kind == Kind.SECRET ? Secret.request(name) : Request.get(path()), millis);
+  Read fetch(long millis, boolean allowsStale) {
+    Request request = kind == Kind.SECRET ? Secret.request(name) : Request.get(path());
+    Members.Answer answer = client.members().send(request.allowingStale(allowsStale), millis);
     Map<String, String> headers = answer.headers();
     Content content =
         new Content(

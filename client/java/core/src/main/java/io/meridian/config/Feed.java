@@ -157,6 +157,9 @@ final class Feed extends StreamLoop {
         throw new Restart();
       }
       works();
+      if (stream.isOutranked()) {
+        throw new Restart();
+      }
     }
   }
 
@@ -194,7 +197,7 @@ final class Feed extends StreamLoop {
 
   /** Asks for all documents that have changed since the last stream. */
   private Request request() {
-    Request request = (isSingle ? requestOne() : requestAll()).with("Accept", Events.MEDIA_TYPE);
+    Request request = (isSingle ? requestOne() : requestAll()).with("Accept", Events.MEDIA_TYPE).allowingStale(true);
     if (entries.values().stream().anyMatch(entry -> entry.document.kind() == Document.Kind.FLAGS)) {
       request = request.with("Meridian-Flags", "flagd");
     }
@@ -266,7 +269,9 @@ final class Feed extends StreamLoop {
     boolean isRestored = isKnown && round.stream.generation != generation;
     generation = round.stream.generation;
     isKnown = true;
-    if (isOlder && !round.isFirst()) {
+    // A member that is cut off can lack what another one has sent. That is no restore.
+    boolean mayBeRestored = round.isFirst() && (isRestored || !round.source().isCutOff());
+    if (isOlder && !mayBeRestored) {
       throw new MeridianException(MeridianException.UNAVAILABLE, "the member is behind an earlier answer");
     }
     if (isOlder || isRestored) {

@@ -14,6 +14,7 @@ final class FlagSets {
   private final MeridianClient client;
   private final Map<Key, Flags> sets = new HashMap<>();
   private final Worker worker = new Worker("meridian-flags", 4);
+  private final Worker evaluations = new Worker("meridian-evaluations", 64);
 
   FlagSets(MeridianClient client) {
     this.client = client;
@@ -37,6 +38,11 @@ final class FlagSets {
     client.timers().after(millis, () -> worker.add(task));
   }
 
+  /** Runs a request for which a caller waits. */
+  void evaluate(Runnable task) {
+    evaluations.add(task);
+  }
+
   /** Sends the last counts and events. */
   void flush(long millis) {
     List<Flags> open;
@@ -49,5 +55,6 @@ final class FlagSets {
 
   void close(long millis) {
     worker.close(millis);
+    evaluations.close(millis);
   }
 }

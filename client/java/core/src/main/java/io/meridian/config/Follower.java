@@ -90,12 +90,12 @@ final class Follower<T> {
   }
 
   /** Reads the document, and fails if the program cannot use it. */
-  void refresh(long millis) {
+  void refresh(long millis, boolean allowsStale) {
     long before;
     synchronized (this) {
       before = readRevision;
     }
-    Document.Read found = document.fetch(millis);
+    Document.Read found = document.fetch(millis, allowsStale);
     MeridianException rejection;
     synchronized (this) {
       // The answer for a secret has no revision. If the stream has sent a content meanwhile, that may be the newer one.

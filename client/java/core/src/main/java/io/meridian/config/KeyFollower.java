@@ -97,7 +97,9 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
 
   /** The time limit is that of the first page. */
   private void list(long millis) {
-    KeyPage page = KeyPage.read(members, range, Map.of("limit", KeyValues.PAGE_SIZE), millis);
+    // A member that is cut off may have older keys than the map.
+    boolean allowsStale = content.snapshot().revision() == 0;
+    KeyPage page = KeyPage.read(members, range, Map.of("limit", KeyValues.PAGE_SIZE), millis, allowsStale);
     MeridianException outdated = page.source().trouble();
     if (outdated != null && origin != null) {
       // What the agent remembers can be older than the content.
@@ -174,7 +176,7 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
         body.count();
       }
       isBehind = false;
-      if (!hasEvents && stream.isReplaced()) {
+      if (!hasEvents && stream.isReplaced() || stream.isOutranked()) {
         throw new Restart();
       }
     }

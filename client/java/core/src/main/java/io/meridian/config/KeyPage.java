@@ -18,11 +18,11 @@ record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMor
   }
 
   static KeyPage read(Members members, KeyRange range, Map<String, ?> options) {
-    return read(members, range, options, Members.REQUEST_MILLIS);
+    return read(members, range, options, Members.REQUEST_MILLIS, false);
   }
 
-  static KeyPage read(Members members, KeyRange range, Map<String, ?> options, long millis) {
-    Members.Answer answer = members.send(Request.json("POST", "/v3/kv/range", range.json(options)), millis);
+  static KeyPage read(Members members, KeyRange range, Map<String, ?> options, long millis, boolean allowsStale) {
+    Members.Answer answer = members.send(Request.json("POST", "/v3/kv/range", range.json(options)).allowingStale(allowsStale), millis);
     Map<String, String> fields = answer.fields();
     Map<String, String> header = Json.membersOrNone(fields.get("header"));
     return new KeyPage(
@@ -36,7 +36,8 @@ record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMor
 
   /** Reads the page after this one, at the same revision. */
   KeyPage next(Members members, KeyRange range, int size) {
-    KeyPage next = read(members, range.after(entries.get(entries.size() - 1).rawKey), Map.of("limit", size, "revision", revision));
+    KeyRange rest = range.after(entries.get(entries.size() - 1).rawKey);
+    KeyPage next = read(members, rest, Map.of("limit", size, "revision", revision), Members.REQUEST_MILLIS, source.trouble() != null);
     if (!next.origin.equals(origin)) {
       throw new MeridianException("RESTORED", "the cluster was restored between two pages of " + range.name(), "list them again", 0, null);
     }

@@ -131,7 +131,7 @@ public final class Live<T> implements AutoCloseable {
    */
   public void refresh(Duration timeout) {
     if (follower != null) {
-      follower.refresh(timeout.toMillis());
+      follower.refresh(timeout.toMillis(), false);
     }
   }
 

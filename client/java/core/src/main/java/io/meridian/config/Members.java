@@ -3,6 +3,7 @@ package io.meridian.config;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.lang.System.Logger.Level;
 import java.net.ProtocolException;
 import java.net.SocketTimeoutException;
 import java.net.URI;
@@ -13,7 +14,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.stream.Collectors;
 
-/** Sends requests to one member at a time, and to the next one after a failure. */
+/** Sends requests to the best member of a {@link Ranking}. */
 final class Members implements AutoCloseable {
   /**
    * A complete answer.
@@ -43,10 +44,16 @@ final class Members implements AutoCloseable {
   private static final long LONGEST_PAUSE_MILLIS = 2_000;
   private static final int BODY_BYTES_MAX = 128 << 20;
   private static final String HEARTBEAT = "meridian-heartbeat-ms";
+  private static final Request PROBE = Request.get("/version").with("Meridian-Probe", "true");
+
+  /** A probe that is still connecting cannot be interrupted, and must not delay the program's end. */
+  private static final long PROBE_END_MILLIS = 100;
 
   final Credentials credentials;
   final EpochCheck epoch = new EpochCheck();
   final Rotation rotation;
+  final Ranking ranking;
+  private final Worker probes;
   private final Settings settings;
   private final ConnectionPool pool = new ConnectionPool();
 
@@ -56,7 +63,38 @@ final class Members implements AutoCloseable {
   Members(Settings settings, Credentials credentials) {
     this.settings = settings;
     this.credentials = credentials;
-    rotation = new Rotation(settings.endpoints().size());
+    probes = new Worker("meridian-probes", 2 * count());
+    ranking = new Ranking(count(), member -> probes.add(() -> probe(member)));
+    ranking.prefer(settings.target().region());
+    rotation = new Rotation(ranking);
+  }
+
+  /** Asks a member for its region and state. */
+  private void probe(int member) {
+    URI endpoint = settings.endpoints().get(member);
+    Connection.Head answer = null;
+    try {
+      Credentials.Snapshot used = credentials.current();
+      // A new connection, because the member may have closed an idle one.
+      Connection connection = pool.take(endpoint, used, true, Ranking.PROBE_MILLIS);
+      try {
+        connection.limit(Ranking.PROBE_MILLIS);
+        answer = connection.send(PROBE.method(), PROBE.path(), headers(PROBE, used), PROBE.body());
+        text(connection.body());
+      } finally {
+        pool.release(connection);
+      }
+    } catch (IOException | MeridianException error) {
+      Log.write(Level.DEBUG, endpoint + " does not answer a probe: " + error);
+    } finally {
+      ranking.record(member, answer);
+    }
+
+    // The connection to the best member saves the next request its handshakes.
+    ranking.settle(Ranking.PROBE_MILLIS);
+    if (ranking.ordered().get(0) != member) {
+      pool.forgetIdle(endpoint);
+    }
   }
 
   /** A successful response of one member, whose body is read by the caller. */
@@ -119,6 +157,11 @@ final class Members implements AutoCloseable {
       rotation.leave(member);
     }
 
+    /** Whether a nearer or more current member answers. */
+    boolean isOutranked() {
+      return ranking.isOutranked(member);
+    }
+
     /** Whether the stream has to start again, with a new token or certificate, or at a restored cluster. */
     boolean isReplaced() {
       return credentials.current().generation() != connection.credentials || epoch.generation() != generation;
@@ -137,6 +180,7 @@ final class Members implements AutoCloseable {
 
   /** Like {@link #open}, for a response that lasts. */
   Stream follow(Request request, long millis) {
+    ranking.settle(Ranking.PROBE_MILLIS);
     // A member without a leader cannot know what has changed.
     return open(request.with(HEARTBEAT, "1000").with("Grpc-Metadata-Hasleader", "true"), millis);
   }
@@ -159,7 +203,7 @@ final class Members implements AutoCloseable {
       } catch (IOException error) {
         if (error instanceof SocketTimeoutException) {
           // The others to the same host would not answer either.
-          pool.forgetIdle();
+          pool.forgetIdle(endpoint);
         }
         if (connection != null) {
           pool.discard(connection);
@@ -205,12 +249,18 @@ final class Members implements AutoCloseable {
       if (head.status() >= 300) {
         throw credentials.explain(Answers.error(head.status(), head.headers(), Json.membersOrNone(text(body))));
       }
+      if (Source.isFromCutOffMember(head.headers())) {
+        ranking.noteStale(member);
+      }
       rotation.answered();
       return new Stream(connection, head, body, generation, member);
     } catch (MeridianException error) {
       pool.release(connection);
       if (error.isLasting() || error.status() == 429) {
         rotation.answered();
+      }
+      if (error.code().equals(Source.CUT_OFF)) {
+        ranking.noteStale(member);
       }
       if (!error.isLasting()) {
         rotation.refused(member, error, head.headers().get("retry-after"));
@@ -258,6 +308,7 @@ final class Members implements AutoCloseable {
   }
 
   private Answer attempt(Request request, Deadline deadline) {
+    ranking.settle(deadline.leftMillis() / 2);
     Deadline sent = Deadline.after(0);
     long left = deadline.leftMillis();
     // Leaves time to ask another member, also if the caller has little of it.
@@ -302,5 +353,6 @@ final class Members implements AutoCloseable {
   @Override
   public void close() {
     pool.close();
+    probes.close(PROBE_END_MILLIS);
   }
 }

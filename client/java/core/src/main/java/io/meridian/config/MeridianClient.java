@@ -1,5 +1,6 @@
 package io.meridian.config;
 
+import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -97,7 +98,11 @@ public final class MeridianClient implements AutoCloseable {
    * @throws MeridianException if the secret does not exist, the caller may not read it, or no member answers
    */
   public Secret secretGet(String name) {
-    return Secret.of(name, members.send(Secret.request(name), Members.REQUEST_MILLIS).fields());
+    Members.Answer answer = members.send(Secret.request(name).allowingStale(true), Members.REQUEST_MILLIS);
+    if (Source.isFromCutOffMember(answer.headers())) {
+      Log.write(Level.WARNING, "the secret " + name + " may be stale: the member is cut off from its cluster");
+    }
+    return Secret.of(name, answer.fields());
   }
 
   /**

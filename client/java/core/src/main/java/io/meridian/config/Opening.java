@@ -21,7 +21,7 @@ final class Opening {
   void open() {
     if (follower.document().kind() == Document.Kind.PLAIN) {
       try {
-        follower.refresh(firstMillis());
+        follower.refresh(firstMillis(), true);
       } catch (MeridianException error) {
         substitute(error);
       }
@@ -53,7 +53,7 @@ final class Opening {
       throw error;
     } else {
       // The cached value cannot be used, so only a member can help.
-      follower.refresh(Members.REQUEST_MILLIS);
+      follower.refresh(Members.REQUEST_MILLIS, true);
     }
   }
 

@@ -7,6 +7,10 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 
 /**
  * Asks a member for the results of flags (OFREP), and remembers them for an outage. A result is used only with the definitions that it
@@ -36,7 +40,7 @@ final class RemoteFlags {
   private static final int RESULTS_MAX = 10_000;
   private static final long REQUEST_MILLIS = 2_000;
 
-  /** The time limit if a last result can be used. */
+  /** How long a caller waits if a last result can be used. */
   private static final long SHORT_REQUEST_MILLIS = 300;
 
   private static final long PROBE_PAUSE_MILLIS = 1_000;
@@ -84,7 +88,7 @@ final class RemoteFlags {
       startProbe(key, request, PROBE_PAUSE_MILLIS);
     } else {
       try {
-        return ask(key, request, last == null ? REQUEST_MILLIS : SHORT_REQUEST_MILLIS).forCaller();
+        return (last == null ? ask(key, request) : askBriefly(key, request)).forCaller();
       } catch (MeridianException error) {
         if (!isOutage(error)) {
           throw error;
@@ -115,9 +119,30 @@ final class RemoteFlags {
     return !error.isOwn() && (status == 0 || isCredential || status == 408 || status == 429 || status > 500);
   }
 
-  private Flag ask(Key key, Request request, long millis) {
+  /**
+   * The request continues after the caller has left. Ending it would close the connection to a
+   * distant member, and count as a failure of that member.
+   */
+  private Flag askBriefly(Key key, Request request) {
+    FutureTask<Flag> asked = new FutureTask<>(() -> ask(key, request));
+    client.flags().evaluate(asked);
     try {
-      Flag flag = Flag.of(client.members().send(request, millis).fields());
+      return asked.get(SHORT_REQUEST_MILLIS, TimeUnit.MILLISECONDS);
+    } catch (ExecutionException failed) {
+      throw failed.getCause() instanceof MeridianException known ? known : new IllegalStateException(failed.getCause());
+    } catch (InterruptedException | TimeoutException late) {
+      if (late instanceof InterruptedException) {
+        Thread.currentThread().interrupt();
+      }
+      // Only drops a request that is still waiting for a thread.
+      asked.cancel(false);
+      throw new MeridianException(MeridianException.UNAVAILABLE, "no member answered within " + SHORT_REQUEST_MILLIS + " ms", late);
+    }
+  }
+
+  private Flag ask(Key key, Request request) {
+    try {
+      Flag flag = Flag.of(client.members().send(request, REQUEST_MILLIS).fields());
       remember(key, flag);
       return flag;
     } catch (IllegalArgumentException invalid) {
@@ -168,7 +193,7 @@ final class RemoteFlags {
     MeridianException failure = null;
     try {
       if (hasOutage()) {
-        ask(key, request, REQUEST_MILLIS);
+        ask(key, request);
       }
     } catch (MeridianException error) {
       failure = isOutage(error) ? error : null;

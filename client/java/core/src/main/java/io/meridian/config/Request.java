@@ -50,6 +50,11 @@ record Request(String method, String path, Map<String, String> headers, byte[] b
     return new Request(method, path, all, body, field, repetition);
   }
 
+  /** Lets a member that is cut off from its cluster answer from its own data. */
+  Request allowingStale(boolean isAllowed) {
+    return isAllowed ? with("Meridian-Allow-Stale", "true") : this;
+  }
+
   Request expecting(String name) {
     return new Request(method, path, headers, body, name, repetition);
   }

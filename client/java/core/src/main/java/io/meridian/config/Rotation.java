@@ -1,8 +1,9 @@
 package io.meridian.config;
 
+import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
 
-/** Chooses the member for the next request: the same one until it fails, and none that has asked for a pause. */
+/** Chooses the member for the next request: the best one that has not asked for a pause. */
 final class Rotation {
   private record Refusal(MeridianException error, Deadline end) {}
 
@@ -11,23 +12,25 @@ final class Rotation {
   /** By member; null if it has never asked for a pause. */
   private final Refusal[] refusals;
 
-  private int preferred;
+  private final Ranking ranking;
   private long silentSinceNanos;
   private boolean isSilent;
 
-  Rotation(int members) {
-    refusals = new Refusal[members];
-    preferred = ThreadLocalRandom.current().nextInt(members);
+  Rotation(Ranking ranking) {
+    this.ranking = ranking;
+    refusals = new Refusal[ranking.ordered().size()];
   }
 
   /** Throws the error of a member if all have asked for a pause, unless the request is urgent. */
   synchronized int choose(boolean isUrgent) {
-    for (int skipped = 0; !isUrgent && leftMillis(preferred) > 0; skipped++) {
-      if (skipped == refusals.length) {
-        throw refusals[preferred].error().again();
-      }
-      leave(preferred);
-    }
+    List<Integer> ordered = ranking.ordered();
+    int preferred =
+        ordered.stream()
+            .filter(member -> isUrgent || leftMillis(member) == 0)
+            .findFirst()
+            .orElseThrow(() -> refusals[ordered.get(0)].error().again());
+    ranking.use(preferred);
+
     if (!isSilent) {
       isSilent = true;
       silentSinceNanos = System.nanoTime();
@@ -36,8 +39,11 @@ final class Rotation {
   }
 
   synchronized void leave(int failed) {
-    if (preferred == failed) {
-      preferred = (failed + 1) % refusals.length;
+    if (leftMillis(failed) > 0 && refusals[failed].error().status() == 429) {
+      // A rate limit is no reason to leave the region.
+      ranking.passOver(failed);
+    } else {
+      ranking.fail(failed, leftMillis(failed));
     }
   }
 
@@ -47,8 +53,10 @@ final class Rotation {
       return;
     }
     Deadline end = Deadline.after(Math.min(Long.parseLong(seconds), RETRY_AFTER_SECONDS_MAX) * 1_000 + 1);
+    // A member that is cut off refuses what needs a leader, and still serves the rest.
+    boolean isBusy = error.status() == 503 && !ranking.isCutOff(member);
     for (int other = 0; other < refusals.length; other++) {
-      boolean applies = error.status() == 429 || error.status() == 503 && other == member;
+      boolean applies = error.status() == 429 || isBusy && other == member;
       if (applies && leftMillis(other) < end.leftMillis()) {
         refusals[other] = new Refusal(error, end);
       }

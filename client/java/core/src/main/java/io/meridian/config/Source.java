@@ -3,13 +3,22 @@ package io.meridian.config;
 import java.util.Map;
 
 /**
- * Where the agent has its documents from.
+ * Where the agent, or a member that is cut off, has its documents from.
  *
  * @param state that of the live values
- * @param trouble why the agent does not follow the members; otherwise null
+ * @param trouble why they may be old; otherwise null
  */
 record Source(State state, MeridianException trouble) {
   static final Source MEMBER = new Source(State.CONNECTED, null);
+  static final String CUT_OFF = "MEMBER_CUT_OFF";
+
+  static boolean isFromCutOffMember(Map<String, String> headers) {
+    return "memory".equals(headers.get("meridian-source")) && !headers.containsKey("meridian-agent");
+  }
+
+  boolean isCutOff() {
+    return trouble != null && trouble.code().equals(CUT_OFF);
+  }
 
   static Source ofHeaders(Map<String, String> headers) {
     return of(headers.getOrDefault("meridian-source", "member"), "", "");
@@ -26,6 +35,8 @@ record Source(State state, MeridianException trouble) {
     }
     return new Source(
         name.equals("disk") ? State.FROM_CACHE : State.STALE,
-        new MeridianException(code.isEmpty() ? MeridianException.UNAVAILABLE : code, message.isEmpty() ? "no member answers the agent" : message));
+        new MeridianException(
+            code.isEmpty() ? MeridianException.UNAVAILABLE : code,
+            message.isEmpty() ? "the agent or member has no contact with the cluster" : message));
   }
 }

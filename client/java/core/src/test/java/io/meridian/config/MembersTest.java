@@ -49,7 +49,7 @@ class MembersTest {
 
   @Test
   void aBusyMemberIsSkippedAndARateLimitStopsAllButLeases() {
-    Rotation rotation = new Rotation(2);
+    Rotation rotation = new Rotation(new Ranking(2, member -> {}));
     int busy = rotation.choose(false);
     rotation.refused(busy, new MeridianException("NO_LEADER", "", "", 503, null), "20");
     rotation.leave(rotation.choose(false));
