@@ -22,3 +22,12 @@ pub(crate) async fn status(client: &Client, cluster_id: u64) -> Option<ClusterSt
     }
     others.into_iter().max_by_key(|status| status.committed_index)
 }
+
+/// Whether a client URL is on a machine that has only retired hosts.
+pub(crate) fn is_retired(status: &ClusterStatusResponse, endpoint: &str) -> bool {
+    let machine = |url: &str| Some(url.parse::<http::Uri>().ok()?.host()?.to_ascii_lowercase());
+    let is_there = |url: &String| machine(url).is_some_and(|it| Some(it) == machine(endpoint));
+    let mut hosts =
+        status.hosts.iter().filter(|host| host.peer_urls.iter().any(is_there)).peekable();
+    hosts.peek().is_some() && hosts.all(|host| host.retired)
+}

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use super::failure::{Failure, NO_LOGIN};
 use super::global_options::GlobalOptions;
+use super::host_records;
 use super::init::outdated_files;
 use super::one_cluster;
 use super::out::{Out, member_id, size};
@@ -65,27 +66,7 @@ impl Status {
                 Err(error) => return Err(error.into()),
             },
         };
-        let answers = join_all(client.endpoints().into_iter().map(|endpoint| {
-            let client = &client;
-            async move {
-                let (mut is_denied, mut whole) = (false, None);
-                let status = async {
-                    let status = client.status(&endpoint).await?;
-                    // Without the additional fields of Meridian, the row is shown as well.
-                    let own = client.cluster_status(&endpoint).await;
-                    is_denied =
-                        matches!(&own, Err(error) if error.code() == Some("PERMISSION_DENIED"));
-                    whole = own.unwrap_or(None);
-                    let own = whole.as_ref().map(|own| {
-                        (MeridianStatus::from(own), own.staleness_ms.map(Duration::from_millis))
-                    });
-                    Ok((status, own))
-                };
-                let status = status.await;
-                Answer { endpoint, status, is_denied, whole }
-            }
-        }))
-        .await;
+        let answers = join_all(client.endpoints().into_iter().map(|it| ask(&client, it))).await;
         show(out, &answers, files.as_ref())?;
 
         given.retain(|endpoint| answers.iter().all(|answer| answer.endpoint != *endpoint));
@@ -97,10 +78,21 @@ impl Status {
         let mut found = answers.iter().filter_map(|answer| answer.status.as_ref().ok()).peekable();
         let some_answer = found.peek().is_some();
         let has_leader = found.any(|(status, _)| status.leader_id != 0);
+        let is_retired =
+            answers.iter().find(|answer| answer.status.is_err()).is_some_and(|failed| {
+                let mut others = answers.iter().filter_map(|answer| answer.whole.as_ref());
+                others.any(|status| host_records::is_retired(status, &failed.endpoint))
+            });
         let Some(error) = answers.into_iter().find_map(|answer| answer.status.err()).or(unlisted)
         else {
             return Ok(ExitCode::SUCCESS);
         };
+        if is_retired {
+            return Err(
+                Failure::from(error).hint("this host is retired: take it out of the endpoints")
+            );
+        }
+
         let leader = some_answer.then_some(has_leader);
         let hint =
             next_step(error.code(), error.connection_problem(), is_without_login(&error), leader);
@@ -110,6 +102,23 @@ impl Status {
             None => failure,
         })
     }
+}
+
+async fn ask(client: &Client, endpoint: String) -> Answer {
+    let (mut is_denied, mut whole) = (false, None);
+    let status = async {
+        let status = client.status(&endpoint).await?;
+        // Without the additional fields of Meridian, the row is shown as well.
+        let own = client.cluster_status(&endpoint).await;
+        is_denied = matches!(&own, Err(error) if error.code() == Some("PERMISSION_DENIED"));
+        whole = own.unwrap_or(None);
+        let own = whole
+            .as_ref()
+            .map(|own| (MeridianStatus::from(own), own.staleness_ms.map(Duration::from_millis)));
+        Ok((status, own))
+    };
+    let status = status.await;
+    Answer { endpoint, status, is_denied, whole }
 }
 
 /// Whether a password could not be checked.

@@ -209,8 +209,10 @@ fn keys(access: &ArchiveAccess) -> Result<Keys, Failure> {
             let text = read_identities(path)
                 .map_err(|error| Failure::io(&format!("cannot read {}", path.display()), &error))?;
             let invalid = |error| {
-                Failure::general(format!("{}: {error}", path.display()))
-                    .hint("for the file of `meridian init`, use --recovery-file")
+                Failure::general(format!(
+                    "{}: {error}. For the file of `meridian init`, use --recovery-file",
+                    path.display()
+                ))
             };
             identities(&text).map_err(invalid)?
         }

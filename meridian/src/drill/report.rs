@@ -216,7 +216,7 @@ impl Report {
                 "can be read".to_owned()
             } else {
                 format!(
-                    "NOT TESTED: they can be read only with {needed}. Name it with --encryption-key-file"
+                    "NOT TESTED: they can be read only with {needed}. Name it with --encryption-key-file or --recovery-file"
                 )
             };
             lines.push(("secrets", text));

@@ -57,6 +57,11 @@ fn hosts_keep_their_regions_roles_and_retirement() {
     site.run_as_root(&retired);
     site.run_as_root("meridian status --cluster | grep 'retired-hosts.*https://m5.example:2380'");
     the_retired_host_is_refused(&site);
+    let status =
+        "meridian status --timeout 5s --endpoints https://m5.example:2379,$MERIDIAN_ENDPOINTS";
+    site.run_as_root(&format!(
+        "until {status} 2>&1 | grep 'take it out of the endpoints'; do sleep 0.2; done"
+    ));
     a_recovery_keeps_the_records(&site);
 
     site.run_as_root(&further);
@@ -125,8 +130,9 @@ fn the_recovery_file_is_enough_for_a_drill_and_a_restore() {
         meridian init; grep 'm2.example@eu.*m1.example@us learner' meridian-setup/recovery.toml",
     );
 
+    // The archive notes the time of an entry shortly after its commit, so a backup comes first.
     let drill = site.run_as_root(
-        "printf s3cret | meridian secret put shop/db; date -u +%FT%T.%3NZ > time
+        "printf s3cret | meridian secret put shop/db; meridian backup now; date -u +%FT%T.%3NZ > time
         printf later | meridian secret put shop/db; meridian backup now
         meridian drill --recovery-file - --report drill < safe.toml",
     );

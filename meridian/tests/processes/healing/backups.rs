@@ -468,4 +468,17 @@ async fn backups_are_written_to_a_bucket() {
     let applied = archived(&cluster, 0).await;
     let access = Access { credentials: Some(credentials), ca: None };
     check_archive(&location, &access, applied).await;
+
+    // A drill takes the location and the credentials from a recovery file.
+    let [setup, file, key, report] = ["setup", "setup/recovery.toml", "key", "report"]
+        .map(|name| cluster.dir.path().join(name).display().to_string());
+    let bucket = ["--backups", &location, "--backup-credentials", &path];
+    cluster.meridian(
+        0,
+        &[&["init", "--member", "a.test", "--directory", &setup], &bucket[..]].concat(),
+    );
+    std::fs::write(&key, PRIVATE).unwrap();
+    cluster
+        .meridian(0, &["drill", "--recovery-file", &file, "--identity", &key, "--report", &report]);
+    assert!(std::fs::read_to_string(report + ".txt").unwrap().contains("passed"));
 }
