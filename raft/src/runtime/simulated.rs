@@ -107,6 +107,14 @@ impl openraft::Instant for Instant {
     fn now() -> Self {
         Self(machine_now())
     }
+
+    fn checked_add(&self, time: Duration) -> Option<Self> {
+        self.0.checked_add(time.as_nanos().try_into().ok()?).map(Self)
+    }
+
+    fn checked_sub(&self, time: Duration) -> Option<Self> {
+        self.0.checked_sub(time.as_nanos().try_into().ok()?).map(Self)
+    }
 }
 
 impl Add<Duration> for Instant {
