@@ -56,7 +56,7 @@ async fn cluster_id(cluster: &Processes, at: usize) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_with_old_data_can_not_disturb_a_new_cluster_with_the_same_flags() {
+async fn old_data_never_mixes_with_a_restored_or_new_cluster_with_the_same_flags() {
     let mut cluster = Processes::start(3);
     cluster.put(0, "k", "backup").await;
     let file = cluster.dir.path().join("backup").display().to_string();
@@ -105,16 +105,28 @@ async fn a_member_with_old_data_can_not_disturb_a_new_cluster_with_the_same_flag
     cluster.ready(0);
     cluster.ready(1);
     cluster.put(0, "k", "new").await;
+
+    // Unlike a restored cluster, it gives way to the earlier one.
     cluster.members[2].data = cluster.dir.path().join("m2");
     cluster.spawn(2);
-    wait_for_log_text(&cluster, &[2], "has another data directory than before").await;
-    wait_for_log_text(&cluster, &[0, 1], "has another data directory than before").await;
     for at in [0, 1] {
+        assert_eq!(cluster.ended(at).code(), Some(5));
+        assert!(cluster.log_text(at).contains("belongs to a second cluster"));
+    }
+    assert!(!cluster.is_ready(2));
+
+    // The operator decides for the new one, which has got nothing from the longer log.
+    cluster.kill(2);
+    for at in [0, 1] {
+        std::fs::remove_file(cluster.members[at].data.join("second-cluster")).unwrap();
+        cluster.spawn(at);
+    }
+    for at in [0, 1] {
+        cluster.ready(at);
         assert_eq!(cluster_id(&cluster, at).await, old);
         cluster.put(at, "k", "still there").await;
         assert_eq!(cluster.get(at, "lost001", 0).await.unwrap(), None);
     }
-    assert!(!cluster.is_ready(2));
 }
 
 #[tokio::test(flavor = "multi_thread")]
