@@ -18,9 +18,8 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use meridian_record::peer::{Hello, HelloRefusal};
+use meridian_record::peer::Hello;
 
-use crate::network::dial::DialError;
 use crate::roster::Roster;
 use crate::settings::{Provenance, Settings};
 use crate::wall_clock::WallClock;
@@ -82,20 +81,12 @@ impl Seniority {
         }
     }
 
-    /// Learns from a failed attempt to reach a member at a URL.
-    pub fn note_failure(&self, member: u64, url: &str, error: &DialError) {
+    /// Learns that a member of another cluster answers at a URL instead of `member`.
+    pub fn note_stranger(&self, member: u64, url: &str, cluster: u64, created_unix_ms: u64) {
         // Other URLs prove nothing: `member add` may have had a typing error.
-        if let DialError::Refused {
-            refusal: HelloRefusal::WrongCluster,
-            replacement: None,
-            cluster,
-            created_unix_ms,
-            ..
-        } = error
-            && self.provenance.founded_on.iter().any(|initial| initial == url)
-            && self.roster.is_listed_at(member, url)
-        {
-            self.compare(*cluster, *created_unix_ms);
+        let is_initial = self.provenance.founded_on.iter().any(|initial| initial == url);
+        if is_initial && self.roster.is_listed_at(member, url) {
+            self.compare(cluster, created_unix_ms);
         }
     }
 

@@ -566,14 +566,24 @@ impl Peers {
         let hello = self.seniority.greet(self.hello(to, lane), url);
         let dialled =
             dial::dial(url, self.tls.as_ref(), &hello, Instant::now() + DIAL_TIMEOUT).await;
-        dialled.inspect_err(|error| {
-            self.seniority.note_failure(to, url, error);
-            if let DialError::Refused { refusal: HelloRefusal::WrongMember, member, .. } = error
+        if let Err(DialError::Refused {
+            refusal,
+            member,
+            cluster,
+            created_unix_ms,
+            replacement: None,
+            ..
+        }) = &dialled
+        {
+            if *refusal == HelloRefusal::WrongCluster {
+                self.seniority.note_stranger(to, url, *cluster, *created_unix_ms);
+            } else if *refusal == HelloRefusal::WrongMember
                 && let Some(link) = self.links.lock().get(member)
             {
                 link.addresses.lock().remember(vec![url.to_owned()]);
             }
-        })
+        }
+        dialled
     }
 
     /// Whether a member answers at all of these URLs.

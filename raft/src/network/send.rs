@@ -369,7 +369,7 @@ impl Sender {
     ) -> Appended {
         let heartbeat = self.lane == Lane::Heartbeat;
         let mut time = self.patience();
-        if heartbeat && mutant::is_on("heartbeats-not-awaited") {
+        if mutant::is_on("heartbeats-not-awaited") && heartbeat {
             time = option.hard_ttl();
         }
         if heartbeat && self.is_for_learner() {

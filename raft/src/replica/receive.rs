@@ -211,46 +211,9 @@ async fn handshake(
     let hello = peer::Hello::decode(bytes).map_err(io::Error::other)?;
     let roster = core.peers.roster();
     let identity = roster.identity();
-    let rejection = if hello.protocol == 0 {
-        Some((HelloRefusal::Protocol, "the protocol version is missing".to_owned()))
-    } else {
-        match hello.lane() {
-            Lane::Join => None,
-            Lane::Unspecified => Some((HelloRefusal::Protocol, "unknown lane".to_owned())),
-            _ => roster.admits(&hello).err(),
-        }
-    };
-    let rejection = rejection.or_else(|| roster.admits_version(&hello.version).err());
-    // This comes last, because a member that was removed or replaced must learn that.
-    let rejection = rejection.or_else(|| check_certificate(core, &hello, certificate.as_ref()));
-    let is_member = hello.lane() != Lane::Join;
-    let rejection = match rejection {
-        None if is_member && core.peers.is_copy(&hello).await => {
-            let name = roster.name_of(hello.member_id);
-            let text = format!(
-                "member {name} is running at its peer URL, and this process has a copy of its data directory"
-            );
-            Some((HelloRefusal::Copy, text))
-        }
-        rejection => rejection,
-    };
-
-    let seniority = core.peers.seniority();
-    seniority.note_call(&hello, is_member && rejection.is_none());
-    let is_misdirected = seniority.is_for_predecessor(&hello);
-    let rejection = match rejection {
-        // These would stop a member of an earlier cluster with the same id.
-        Some((HelloRefusal::Removed | HelloRefusal::ReusedId, _)) if is_misdirected => Some((
-            HelloRefusal::WrongCluster,
-            "it belongs to another cluster with the same id".into(),
-        )),
-        rejection => rejection,
-    };
+    let rejection = examine(core, &hello, certificate.as_ref()).await;
 
     let recency = core.peers.recency();
-    if is_member && rejection.is_none() && !is_misdirected {
-        recency.check_own(hello.known_index, hello.member_id);
-    }
     let (refusal, reason) = rejection.clone().unwrap_or((HelloRefusal::Unspecified, String::new()));
     let reply = peer::HelloReply {
         ok: rejection.is_none(),
@@ -270,7 +233,7 @@ async fn handshake(
         process: core.peers.process(),
         known_index: recency.index_of(hello.member_id),
         is_rolled_back: recency.is_rolled_back(),
-        created_unix_ms: seniority.provenance().created_unix_ms,
+        created_unix_ms: core.peers.seniority().provenance().created_unix_ms,
     };
     writer.write_all(&frame::encode(&reply)?).await?;
     writer.flush().await?;
@@ -290,6 +253,55 @@ async fn handshake(
     }
     frames.decoder_mut().set_bytes_max(frame::FRAME_BYTES_MAX);
     Ok(Some((hello, frames, writer)))
+}
+
+/// Returns why a caller is rejected, if it is, and notes what it knows about this member.
+async fn examine(
+    core: &Core,
+    hello: &peer::Hello,
+    certificate: Option<&CertificateDer<'_>>,
+) -> Option<(HelloRefusal, String)> {
+    let roster = core.peers.roster();
+    let rejection = if hello.protocol == 0 {
+        Some((HelloRefusal::Protocol, "the protocol version is missing".to_owned()))
+    } else {
+        match hello.lane() {
+            Lane::Join => None,
+            Lane::Unspecified => Some((HelloRefusal::Protocol, "unknown lane".to_owned())),
+            _ => roster.admits(hello).err(),
+        }
+    };
+    let rejection = rejection.or_else(|| roster.admits_version(&hello.version).err());
+    // This comes last, because a member that was removed or replaced must learn that.
+    let rejection = rejection.or_else(|| check_certificate(core, hello, certificate));
+    let is_member = hello.lane() != Lane::Join;
+    let rejection = match rejection {
+        None if is_member && core.peers.is_copy(hello).await => {
+            let name = roster.name_of(hello.member_id);
+            let text = format!(
+                "member {name} is running at its peer URL, and this process has a copy of its data directory"
+            );
+            Some((HelloRefusal::Copy, text))
+        }
+        rejection => rejection,
+    };
+
+    let seniority = core.peers.seniority();
+    seniority.note_call(hello, is_member && rejection.is_none());
+    let is_misdirected = seniority.is_for_predecessor(hello);
+    let rejection = match rejection {
+        // These would stop a member of an earlier cluster with the same id.
+        Some((HelloRefusal::Removed | HelloRefusal::ReusedId, _)) if is_misdirected => Some((
+            HelloRefusal::WrongCluster,
+            "it belongs to another cluster with the same id".into(),
+        )),
+        rejection => rejection,
+    };
+
+    if is_member && rejection.is_none() && !is_misdirected {
+        core.peers.recency().check_own(hello.known_index, hello.member_id);
+    }
+    rejection
 }
 
 /// Rejects a certificate that belongs to no member. There is none if the port does not verify certificates.

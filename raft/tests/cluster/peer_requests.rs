@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_raft::network::connection::Connection;
+use meridian_raft::network::connection::{Connection, RoundTrip};
 use meridian_raft::network::dial::{self, DialError};
 use meridian_raft::{Location, NewMember};
 use meridian_record::peer::{self, HelloRefusal, Lane, append_response::Outcome, envelope::Body};
@@ -26,7 +26,7 @@ async fn connect(cluster: &Cluster, at: usize, lane: Lane) -> Arc<Connection> {
     let url = url(cluster.homes[at].addr);
     let dialled = dial::dial(&url, None, &hello, soon()).await.unwrap();
     let pushed = Arc::new(|_, _| ());
-    Connection::start(STRANGER, dialled.frames, dialled.writer, pushed)
+    Connection::start(STRANGER, RoundTrip::default(), dialled.frames, dialled.writer, pushed)
 }
 
 fn leader_of(term: u64) -> Option<peer::Vote> {

@@ -4,6 +4,8 @@ use crate::cluster::ctl;
 use crate::cluster::joining::{join, logs, lose_disk, meridian, three};
 use crate::cluster::members::{Cluster, get, put, until};
 
+const RECIPIENT: &str = "age1u9w8ehtlg3vwav6xx22qrxjuuykdefn3hnfj74xqzg5fd5fptdxswt7nzk";
+
 async fn set_owner(cluster: &Cluster, i: usize, owner: &'static str) {
     cluster.kv(i).await.put(put("owner", owner)).await.unwrap();
 }
@@ -151,7 +153,9 @@ async fn a_recovery_among_learners_reports_what_the_old_majority_went_on_writing
     let mut cluster = Cluster::start_with(3, start).await;
     let backups = cluster.path("backups");
     std::fs::create_dir(&backups).unwrap();
-    meridian(&cluster, 0, &format!("backup set --location {backups} --no-encryption")).await.ok();
+    meridian(&cluster, 0, &format!("backup set --location {backups} --recipient {RECIPIENT}"))
+        .await
+        .ok();
     meridian(&cluster, 0, "backup now").await.ok();
     assert!(cluster.all_ready().await);
     cluster.kill(1);
