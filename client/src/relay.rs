@@ -10,11 +10,12 @@ use meridian_api::etcdserverpb::watch_client::WatchClient;
 pub use meridian_api::etcdserverpb::{RangeRequest, RangeResponse, WatchRequest, WatchResponse};
 use meridian_api::rpc::Channel;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Streaming};
 
-use crate::connect::{Call, Client, Member};
+use crate::connect::{Call, Client, MOVED, Member};
 use crate::error::{Error, Kind, Result};
 
 /// The code of an agent whose credential the members reject.
@@ -30,6 +31,7 @@ pub struct RelayedWatch {
     client: Client,
     member: Arc<Member>,
     generation: u64,
+    opened_at: Instant,
     requests: mpsc::Sender<WatchRequest>,
     responses: Streaming<WatchResponse>,
 }
@@ -62,7 +64,14 @@ impl Client {
         let opened = self.call_with(Call::stream("watch"), (), send).await?;
         let (requests, responses) = opened.message;
         let (member, generation) = (opened.member, opened.generation);
-        Ok(RelayedWatch { client: self.clone(), member, generation, requests, responses })
+        Ok(RelayedWatch {
+            client: self.clone(),
+            member,
+            generation,
+            opened_at: Instant::now(),
+            requests,
+            responses,
+        })
     }
 }
 
@@ -79,6 +88,9 @@ impl RelayedWatch {
         let message = tokio::select! {
             message = self.responses.message() => message,
             () = replaced => return Err(ended("the cluster was restored or recovered")),
+            () = self.client.pool().outranked(&self.member, self.opened_at) => {
+                return Err(ended(MOVED));
+            }
         };
         match message {
             Ok(response) => response.ok_or_else(|| ended("the member ended the watch stream")),

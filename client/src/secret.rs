@@ -355,7 +355,17 @@ impl Client {
     }
 
     async fn get_secret(&self, request: api::GetSecretRequest) -> Result<SecretValue> {
-        let answer = self.call(Call::read("secret get"), request, secret_methods::GET).await?;
+        // Programs must start in a region that is cut off. People expect the present value.
+        let is_for_people = self.inner().shows_masks.load(std::sync::atomic::Ordering::Relaxed);
+        let client = if is_for_people { self.clone() } else { self.allowing_stale() };
+        let call = Call::read("secret get");
+        let answer = client.call_encoded(&call, secret_methods::GET.encode(request)).await?;
+
+        let is_stale = answer.is_stale;
+        let answer = answer.decode(&call, &secret_methods::GET)?;
+        if is_stale {
+            tracing::warn!(secret = answer.name, "a secret may be stale: the member is cut off");
+        }
         Ok(SecretValue { value: answer.value, version: answer.version, name: answer.name })
     }
 

@@ -202,7 +202,9 @@ impl GlobalOptions {
         &self,
         locality: Option<Locality>,
     ) -> Result<Client, Failure> {
-        let probes = locality.as_ref().and(Options::default().probe_interval);
+        // Without probes, a start would wait for each silent member in turn.
+        let endpoints = self.found.cluster.as_ref().map_or(&self.endpoints, |(urls, _)| urls);
+        let probes = Options::default().probe_interval.filter(|_| endpoints.len() > 1);
         let client = self.client_for(false, probes)?;
         let client = match locality {
             Some(locality) => client.near(locality),

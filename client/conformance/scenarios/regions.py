@@ -1,9 +1,10 @@
 """Programs beside a learner, whose voter is in another region."""
 
+import subprocess
 import time
 from typing import Any
 
-from adapter import Adapter, ensure, ensure_fast, eventually, expect
+from adapter import Adapter, ensure, ensure_fast, eventually, expect, with_variables
 from keyspace import Keys
 from relay import Relay, endpoints
 from scenario import Run, scenario, secure
@@ -54,7 +55,8 @@ class Regions:
         began = time.monotonic()
         expect(adapter.open(self._run.limits).get("state"), state, "state of the document")
         expect(open_secret(self._run, adapter).get("state"), state, "state of the secret")
-        expect(Flags(self._run, adapter).evaluate("basket", False, PRO)["value"], True, "flag")
+        flags = Flags(self._run, adapter)
+        eventually(3.0, "the flags arrive", lambda: flags.evaluate("basket", False, PRO)["value"])
         ensure_fast(time.monotonic() - began, 3.0, "the start")
 
         watch(adapter, self.keys)
@@ -137,6 +139,9 @@ def cut_off_region(run: Run) -> None:
     agent = run.agent(regions.cluster, "--token-file", str(regions.token), through=[*far, near])
     behind_agent = run.adapter(agent.url)
     expect(behind_agent.open(run.limits).get("state"), "stale", "state behind an agent")
+    command = [str(regions.cluster.program), "run", run.limits, "-e", "prod", "--", "printenv", "MAX_ITEMS"]
+    variables = with_variables({"MERIDIAN_ENDPOINTS": addresses, "MERIDIAN_TOKEN_FILE": str(regions.token)})
+    expect(subprocess.check_output(command, env=variables, stderr=subprocess.PIPE, timeout=60), b"1\n", "`run`")
     strict = started[0].send("kv_get", key=regions.keys.name("number"))
 
     # A current member is better than a near one, and its changes stay when it is lost, too.

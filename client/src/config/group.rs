@@ -36,7 +36,7 @@ use crate::config::live::cache::{CacheEntry, CacheFile};
 use crate::config::live::feed::{FEEDS_MAX, REOPEN_TIME, is_unreachable};
 use crate::config::secret::{SECRETS, explain_old_version};
 use crate::config::watch::agent_trouble;
-use crate::connect::{Answered, Call, Client, Heartbeat, HeartbeatGuard};
+use crate::connect::{Answered, Call, Client, Heartbeat, HeartbeatGuard, MOVED};
 use crate::error::{Error, Kind, Result};
 use crate::relay::AGENT_CREDENTIAL;
 use crate::retry::EndedStreams;
@@ -107,7 +107,7 @@ pub struct GroupState {
     pub streams: u64,
     /// Why the documents cannot be followed. `None` while they are, and while a stream that has just ended is opened again.
     pub trouble: Option<Error>,
-    /// When the last stream has ended; `None` while one works.
+    /// Since when the documents may be old; `None` while a stream follows their changes.
     pub lost_at: Option<Instant>,
     /// The last problem with the cache.
     pub cache_trouble: Option<String>,
@@ -190,7 +190,7 @@ impl Client {
         has_reporting_reader: bool,
     ) -> DocumentGroup {
         let shared = Arc::new(Shared {
-            client: self.clone(),
+            client: self.allowing_stale(),
             target,
             options,
             has_reporting_reader,
@@ -294,6 +294,8 @@ struct NewStream {
     generation: u64,
     /// Whether the cluster went back to an older state before it.
     is_restored: bool,
+    /// When its member was current last, if that is cut off.
+    current_at: Option<Instant>,
 }
 
 impl Shared {
@@ -412,12 +414,13 @@ impl Shared {
         let mut written = vec![];
         self.change(|state| {
             if let Some(stream) = new_stream {
+                state.lost_at = stream.current_at;
                 state.streams += 1;
                 state.generation = stream.generation;
                 state.restores += u32::from(stream.is_restored);
             }
             (state.epoch, state.read_revision) = (self.client.epoch(), read_revision);
-            state.lost_at = trouble.is_some().then(Instant::now);
+            state.lost_at = trouble.is_some().then(|| state.lost_at.unwrap_or_else(Instant::now));
             state.trouble = trouble;
             state.round += 1;
             for event in events {
@@ -634,8 +637,8 @@ async fn follow_stream(
     generation: &mut Option<u64>,
     ended_streams: &mut EndedStreams,
 ) -> Error {
-    let (mut stream, opened, member, guard) = match shared.open(names, ended_streams).await {
-        Ok(opened) => (opened.message, opened.generation, opened.member, opened.heartbeat),
+    let mut stream = match shared.open(names, ended_streams).await {
+        Ok(opened) => opened,
         Err(error) => {
             // Not the end of a stream: there, the next one may have a new token. Live values keep what their program has.
             if *error.kind() == Kind::Unauthenticated && !shared.has_reporting_reader {
@@ -644,25 +647,17 @@ async fn follow_stream(
             return error;
         }
     };
+    let opened = stream.generation;
     let is_restored = generation.replace(opened).is_some_and(|before| before != opened);
     let (mut round, mut is_first) = (vec![], true);
+    let opened_at = Instant::now();
+    let age = stream.staleness.filter(|_| stream.is_stale);
+    let current_at = age.and_then(|age| opened_at.checked_sub(age));
+
     loop {
-        let replaced = shared.client.pool().epoch.changed_since(opened);
-        let message = tokio::select! {
-            message = stream.message() => message,
-            () = replaced => {
-                return Error::of(Kind::Unavailable, OPERATION, "the cluster was restored or recovered");
-            }
-        };
-        let event = match message {
-            Ok(Some(event)) => event,
-            Ok(None) => {
-                return Error::of(Kind::Unavailable, OPERATION, "the member ended the watch");
-            }
-            Err(status) => {
-                member.note_end_of_stream(&status);
-                return Error::of_stream(OPERATION, status, None);
-            }
+        let event = match next_event(&shared.client, &mut stream, opened_at).await {
+            Ok(event) => event,
+            Err(error) => return error,
         };
         if event.state.is_some() {
             round.push(event);
@@ -691,8 +686,11 @@ async fn follow_stream(
             }
         }
         ended_streams.note_answer();
-        let new_stream = std::mem::take(&mut is_first)
-            .then_some(NewStream { generation: opened, is_restored: is_restored || is_older });
+        let new_stream = std::mem::take(&mut is_first).then_some(NewStream {
+            generation: opened,
+            is_restored: is_restored || is_older,
+            current_at,
+        });
         let mut events = std::mem::take(&mut round);
         if is_old_copy {
             // The agent has started without members, from its cache. What the group has is newer.
@@ -703,9 +701,32 @@ async fn follow_stream(
             });
         }
         *shared.heartbeat.lock().unwrap_or_else(PoisonError::into_inner) =
-            guard.as_ref().map(HeartbeatGuard::heartbeat);
+            stream.heartbeat.as_ref().map(HeartbeatGuard::heartbeat);
         let read_revision = if is_old_copy { before } else { event.read_revision };
         shared.apply(events, read_revision, trouble, new_stream);
+    }
+}
+
+/// Returns the next event, or the reason why the stream ends.
+async fn next_event(
+    client: &Client,
+    stream: &mut Answered<Streaming<api::WatchDocumentsResponse>>,
+    opened_at: Instant,
+) -> Result<api::WatchDocumentsResponse> {
+    let ended = |text: &str| Error::of(Kind::Unavailable, OPERATION, text);
+    let replaced = client.pool().epoch.changed_since(stream.generation);
+    let message = tokio::select! {
+        message = stream.message.message() => message,
+        () = client.pool().outranked(&stream.member, opened_at) => return Err(ended(MOVED)),
+        () = replaced => return Err(ended("the cluster was restored or recovered")),
+    };
+
+    match message {
+        Ok(event) => event.ok_or_else(|| ended("the member ended the watch")),
+        Err(status) => {
+            stream.member.note_end_of_stream(&status);
+            Err(Error::of_stream(OPERATION, status, None))
+        }
     }
 }
 

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use meridian_api::rpc::Channel;
 use meridian_api::v1::config_service_client::ConfigServiceClient;
+use tokio::time::Instant;
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 use tonic::{Status, Streaming};
 
@@ -26,7 +27,7 @@ use crate::config::api;
 use crate::config::document::Instance;
 use crate::config::secret::{SECRETS, explain_old_version};
 use crate::config::single::SingleStream;
-use crate::connect::{Answered, Call, Client, Heartbeat, HeartbeatGuard, Member};
+use crate::connect::{Answered, CUT_OFF, Call, Client, Heartbeat, HeartbeatGuard, MOVED, Member};
 use crate::error::{Error, Kind, Result};
 use crate::retry::EndedStreams;
 
@@ -90,6 +91,9 @@ pub struct ConfigWatch {
 struct OpenStream {
     member: Arc<Member>,
     responses: Responses,
+    opened_at: Instant,
+    /// Whether the member is cut off. It ends the stream when that changes.
+    is_stale: bool,
     guard: Option<HeartbeatGuard>,
 }
 
@@ -154,6 +158,11 @@ impl ConfigWatch {
         self.generation.unwrap_or_default()
     }
 
+    /// The last response.
+    pub(super) fn last(&self) -> Option<&api::WatchConfigResponse> {
+        self.last.as_ref()
+    }
+
     /// The heartbeat of the current stream.
     pub(super) fn heartbeat(&self) -> Option<Heartbeat> {
         self.stream.as_ref()?.guard.as_ref().map(HeartbeatGuard::heartbeat)
@@ -201,7 +210,7 @@ impl ConfigWatch {
                 self.stream.insert(stream)
             }
         };
-        let answer = match next_message(&self.client, stream, self.generation).await {
+        let mut answer = match next_message(&self.client, stream, self.generation).await {
             Ok(Some(answer)) => answer,
             Ok(None) => {
                 let ended = "the member ended the watch";
@@ -209,6 +218,18 @@ impl ConfigWatch {
             }
             Err(status) => return Err(Error::of_stream(OPERATION, status, None)),
         };
+        if stream.is_stale {
+            let why = "the member is cut off from its cluster";
+            let is_older =
+                self.last.as_ref().is_some_and(|last| answer.read_revision < last.read_revision);
+            if is_older && !self.is_restored {
+                return Err(agent_trouble(CUT_OFF, &format!("{why}, and has older data")));
+            }
+            if answer.body.is_some() && answer.problem.is_empty() {
+                answer.problem = format!("{CUT_OFF}: {why}");
+            }
+        }
+
         let is_first = std::mem::take(&mut self.is_new);
         let is_restored = std::mem::take(&mut self.is_restored);
         if let Some(last) = &self.last {
@@ -282,7 +303,13 @@ impl ConfigWatch {
         let before = self.generation.replace(opened.generation);
         self.is_restored |= before.is_some_and(|before| before != opened.generation);
         self.is_new = true;
-        Ok(OpenStream { member: opened.member, responses: opened.message, guard: opened.heartbeat })
+        Ok(OpenStream {
+            member: opened.member,
+            responses: opened.message,
+            opened_at: Instant::now(),
+            is_stale: opened.is_stale,
+            guard: opened.heartbeat,
+        })
     }
 
     /// Sends the request. `&mut`, because a stream cannot be shared between threads.
@@ -348,7 +375,7 @@ async fn next_message(
     generation: Option<u64>,
 ) -> Result<Option<api::WatchConfigResponse>, Status> {
     let replaced = client.pool().epoch.changed_since(generation.unwrap_or_default());
-    let OpenStream { member, responses, .. } = stream;
+    let OpenStream { member, responses, opened_at, .. } = stream;
     let message = async move {
         match responses {
             Responses::Document(stream) => stream.message().await,
@@ -357,6 +384,7 @@ async fn next_message(
     };
     tokio::select! {
         message = message => message.inspect_err(|status| member.note_end_of_stream(status)),
+        () = client.pool().outranked(member, *opened_at) => Err(Status::unavailable(MOVED)),
         () = replaced => Err(Status::unavailable("the cluster was restored or recovered")),
     }
 }

@@ -12,7 +12,7 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::connect::pool::ServerKind;
 use crate::connect::session::Token;
-use crate::connect::{Client, HeartbeatGuard, Member, probe};
+use crate::connect::{Client, HeartbeatGuard, Member, probe, ranking};
 use crate::error::{Error, Kind, Result};
 use crate::options::Prefer;
 use crate::request_id;
@@ -25,7 +25,7 @@ use crate::retry::{
 pub(crate) enum Destination {
     /// Chosen by the client's preference.
     Any,
-    /// As `Any`, but not a learner if there are other members.
+    /// As `Any`, but not a learner that refuses writes, if there are other members.
     Voter,
     /// The leader, if known.
     Leader,
@@ -71,6 +71,8 @@ pub(crate) struct Answered<A> {
     pub(crate) generation: u64,
     /// The maximum age of the data, if the member reported it.
     pub(crate) staleness: Option<Duration>,
+    /// Whether the member is cut off from its cluster, and has answered from its own data.
+    pub(crate) is_stale: bool,
     /// Set for a stream. Its reader keeps it as long as the stream.
     pub(crate) heartbeat: Option<HeartbeatGuard>,
 }
@@ -221,6 +223,13 @@ impl Client {
         client
     }
 
+    /// A client whose reads are also answered by a member that is cut off from its cluster, from its
+    /// own data. They are linearizable otherwise. It shares the connections of this one.
+    #[must_use]
+    pub fn allowing_stale(&self) -> Self {
+        Self { allows_stale: true, ..self.clone() }
+    }
+
     /// Executes a call, with one `send` for each attempt. It is compiled for each `send`:
     /// use it for what [`Client::call`] cannot do, such as streams and additional metadata.
     pub(crate) async fn call_with<Q, A, F, R>(
@@ -249,6 +258,7 @@ impl Client {
             member: answer.member,
             generation: answer.generation,
             staleness: answer.staleness,
+            is_stale: answer.is_stale,
             heartbeat: answer.heartbeat,
         })
     }
@@ -275,10 +285,12 @@ impl Client {
         let inner = self.inner();
         let id = (call.has_request_id && inner.options.request_ids).then(|| inner.ids.next());
         let deadline = Instant::now() + self.time_limit(call);
+        if !self.has_one_member(call) {
+            inner.pool.settle(self.time_limit(call) / 2).await;
+        }
+
         let mut tried_members: Vec<Arc<str>> = vec![];
-        let mut maybe_applied = false;
-        let mut failures = 0;
-        let mut has_renewed = false;
+        let (mut failures, mut maybe_applied, mut has_renewed) = (0, false, false);
         let mut member = self.choose_member(&call.to, &tried_members);
         loop {
             let allowed = self.member_without_pause(call, &member, deadline).await;
@@ -439,12 +451,17 @@ impl Client {
         }
         let generation = self.pool().epoch.check(answer.metadata())?;
         member.record_answer(started.elapsed());
+        let is_stale = ranking::is_stale(answer.metadata());
+        if is_stale {
+            self.pool().note_cut_off(member);
+        }
         let staleness = answer.metadata().get("meridian-staleness-ms");
         let staleness = staleness.and_then(|ms| ms.to_str().ok()?.parse().ok());
         Ok(Answered {
             member: Arc::clone(member),
             generation,
             staleness: staleness.map(Duration::from_millis),
+            is_stale,
             heartbeat: is_stream.then(|| link.follow_stream()),
             message: answer.into_inner(),
         })
@@ -529,6 +546,9 @@ impl Client {
         self.pool().epoch.add_to(metadata);
         if let Some(guard) = &self.guard {
             guard.add_to(metadata);
+        }
+        if self.allows_stale {
+            metadata.insert("meridian-allow-stale", MetadataValue::from_static("true"));
         }
         if self.is_urgent {
             metadata.insert("meridian-urgent", MetadataValue::from_static("true"));

@@ -138,7 +138,8 @@ impl Client {
         let mut others = tried_members.to_vec();
         others.push(Arc::clone(first.url()));
         let other = self.pool().pick(None, false, &others);
-        let is_useful = !others.contains(other.url()) && other.avoided_for().is_zero();
+        let is_useful =
+            !others.contains(other.url()) && other.avoided_for().is_zero() && !other.is_cut_off();
         (is_useful && self.pool().near.hedges.spend()).then_some(other)
     }
 

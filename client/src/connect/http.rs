@@ -32,7 +32,7 @@ struct Forwarded {
 impl Client {
     /// Sends a request with a JSON body to the HTTP API of a member, for example to `/v1/secrets/get`. The request must be safe to
     /// repeat: it is sent to another member if one cannot answer. All answers with a status below 500 are returned, except 401, after
-    /// which the credentials are read again.
+    /// which the credentials are read again. Reads [may be stale](Client::allowing_stale).
     pub async fn http_request(
         &self,
         method: Method,
@@ -40,7 +40,7 @@ impl Client {
         body: Bytes,
     ) -> Result<http::Response<Bytes>> {
         let request = Forwarded { method, path: path.to_owned(), body, process: 0 };
-        Ok(self.call_with(Call::read("http"), request, send).await?.message)
+        Ok(self.allowing_stale().call_with(Call::read("http"), request, send).await?.message)
     }
 
     /// Like [`Client::http_request`], for the report of a process: see [`Client::instance_report_of`].

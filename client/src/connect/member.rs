@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use meridian_api::rpc::Channel;
 use tonic::Status;
+use tonic::metadata::MetadataMap;
 
 use crate::connect::heartbeat::{HeartbeatGuard, Traffic};
 use crate::connect::pauses::Pauses;
@@ -70,6 +71,11 @@ pub(crate) struct Member {
     avoided_until_ms: AtomicU64,
     leader: AtomicBool,
     learner: AtomicBool,
+    /// Whether it has answered, and has not been silent since.
+    is_reachable: AtomicBool,
+    is_cut_off: AtomicBool,
+    /// Whether it describes itself to probes. Learners of these releases also forward writes.
+    is_described: AtomicBool,
     /// The member id. Zero until the first answer to a probe.
     id: AtomicU64,
     /// `None` if it is unknown or not set.
@@ -95,6 +101,9 @@ impl Member {
             avoided_until_ms: AtomicU64::new(0),
             leader: AtomicBool::new(false),
             learner: AtomicBool::new(false),
+            is_reachable: AtomicBool::new(false),
+            is_cut_off: AtomicBool::new(false),
+            is_described: AtomicBool::new(false),
             id: AtomicU64::new(0),
             location: ArcSwapOption::empty(),
             races_lost: AtomicU32::new(0),
@@ -176,6 +185,7 @@ impl Member {
 
     /// Marks the member as healthy.
     pub(crate) fn mark_healthy(&self) {
+        self.is_reachable.store(true, Ordering::Relaxed);
         self.failures.store(0, Ordering::Relaxed);
         self.is_answered.store(true, Ordering::Relaxed);
         self.avoided_until_ms.store(0, Ordering::Relaxed);
@@ -196,6 +206,7 @@ impl Member {
     /// Records why a stream has ended. A frozen member still accepts connections, so the next stream would wait for it in vain.
     pub(crate) fn note_end_of_stream(&self, status: &Status) {
         if Delivery::of(status) != Delivery::Answered {
+            self.mark_unreachable();
             self.avoid(AVOID_AFTER_STREAM.max(self.avoided_for()));
         }
     }
@@ -204,6 +215,39 @@ impl Member {
         let until = self.epoch.elapsed() + time;
         self.avoided_until_ms
             .store(u64::try_from(until.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
+    }
+
+    /// Whether it has answered, and has not been silent since.
+    pub(super) fn is_reachable(&self) -> bool {
+        self.is_reachable.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn mark_unreachable(&self) {
+        self.is_reachable.store(false, Ordering::Relaxed);
+    }
+
+    /// Whether it has no contact with its cluster, so that its data may be old.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.is_cut_off.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_cut_off(&self, is_cut_off: bool) {
+        self.is_cut_off.store(is_cut_off, Ordering::Relaxed);
+    }
+
+    /// Reads the headers of the answer to a probe. Agents, etcd and earlier releases send none.
+    pub(super) fn describe(&self, headers: &MetadataMap) {
+        let text = |name: &str| headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or("");
+        let current = text("meridian-current");
+        self.set_cut_off(current == "false");
+        self.is_described.store(!current.is_empty(), Ordering::Relaxed);
+        if !current.is_empty() {
+            self.set_location(text("meridian-region"), text("meridian-zone"));
+        }
+    }
+
+    pub(super) fn is_described(&self) -> bool {
+        self.is_described.load(Ordering::Relaxed)
     }
 
     /// Sets the role that a probe reported.

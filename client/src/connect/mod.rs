@@ -24,6 +24,7 @@ mod pauses;
 mod pool;
 mod probe;
 mod proxy;
+mod ranking;
 mod session;
 mod shared;
 mod socket;
@@ -46,6 +47,7 @@ pub(crate) use heartbeat::{Heartbeat, HeartbeatGuard};
 pub(crate) use member::Member;
 pub(crate) use methods::calls;
 pub(crate) use pool::{Pool, ServerKind};
+pub(crate) use ranking::{CUT_OFF, MOVED};
 use session::Session;
 pub(crate) use session::Token;
 use shared::SharedState;
@@ -69,6 +71,8 @@ pub struct Client {
     guard: Option<Arc<GuardOptions>>,
     /// See [`Client::urgent`].
     is_urgent: bool,
+    /// See [`Client::allowing_stale`].
+    allows_stale: bool,
 }
 
 #[derive(Debug)]
@@ -147,6 +151,7 @@ impl Client {
         Ok(Self {
             guard: None,
             is_urgent: false,
+            allows_stale: false,
             inner: Arc::new(Inner {
                 options,
                 credentials: CurrentCredentials::new(credentials),
@@ -313,6 +318,11 @@ pub(crate) struct WeakClient(Weak<Inner>);
 
 impl WeakClient {
     pub(crate) fn upgrade(&self) -> Option<Client> {
-        self.0.upgrade().map(|inner| Client { inner, guard: None, is_urgent: false })
+        self.0.upgrade().map(|inner| Client {
+            inner,
+            guard: None,
+            is_urgent: false,
+            allows_stale: false,
+        })
     }
 }

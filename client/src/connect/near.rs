@@ -1,7 +1,7 @@
 //! Preference for near members: own zone, own region, then the region with the lowest latency.
 //!
 //! ```text
-//!   member list, every minute -> region and zone of each member
+//!   probes, or the member list -> region and zone of each member
 //!                                        |
 //!   request -> open members -> not in a failed region -> nearest group -> the less loaded of two
 //! ```
@@ -27,9 +27,9 @@ use crate::error::Result;
 use crate::locality::Locality;
 
 /// How long a failed region is avoided: between three quarters and five quarters of this.
-const AVOID: Duration = Duration::from_secs(30);
+const AVOID: Duration = Duration::from_secs(5);
 /// The time until a region that returns gets its full share of requests again.
-const RETURN: Duration = Duration::from_secs(30);
+const RETURN: Duration = Duration::from_secs(5);
 /// Interval at which the regions of the members are read.
 const REFRESH: Duration = Duration::from_mins(1);
 /// The same after a failure.
@@ -82,6 +82,13 @@ impl Near {
         if open.iter().any(is_open) {
             open.retain(is_open);
         }
+    }
+
+    /// Whether the region of a member does not get its full share of requests yet.
+    pub(super) fn avoids_region_of(&self, member: &Member) -> bool {
+        let failed = self.failed.lock().unwrap_or_else(PoisonError::into_inner);
+        let until = member.location().and_then(|location| failed.get(&location.region).copied());
+        until.is_some_and(|until| share(until, Instant::now()) < 1.0)
     }
 
     /// Avoids the region of a failed member if none of its members is healthy.
@@ -149,16 +156,16 @@ pub(super) fn nearest<'a>(
 impl Client {
     /// Prefers members near this program, for this client and all its clones:
     ///
-    /// - Requests go to the own zone, then to the own region, then to the region with the lowest latency. Writes go to the
-    ///   nearest voter.
-    /// - A region whose members have all failed is avoided for about 30 seconds.
+    /// - Requests go to the own zone, then to the own region, then to the region with the lowest latency.
+    /// - A region whose members have all failed is avoided for 5 to 10 seconds. Then requests
+    ///   and streams return to it.
     /// - If a read of keys or of a document takes longer than 95 % of the others, a second member is asked, too. This causes
     ///   at most 2 % additional reads.
     /// - [`Client::get`] and [`Client::range`] never return an older revision than this client has seen. If a member is
     ///   behind, a serializable read becomes linearizable.
     ///
-    /// Takes precedence over [`Options::prefer`](crate::Options::prefer). The regions of the members come from the member
-    /// list of Meridian; with etcd, only the latency counts. Must be called within a tokio runtime.
+    /// Takes precedence over [`Options::prefer`](crate::Options::prefer). With etcd,
+    /// only the latency counts. Must be called within a tokio runtime.
     ///
     /// ```no_run
     /// # async fn example() -> meridian_client::Result<()> {
@@ -175,6 +182,13 @@ impl Client {
             task::spawn(refresh_locations(self.downgrade()));
         }
         self
+    }
+
+    /// Prefers the region for which the program reads its configuration, unless it has named one.
+    pub(crate) fn default_to_region(&self, region: &str) {
+        if !region.is_empty() && self.pool().near.locality().is_none() {
+            drop(self.clone().near(Locality::region(region)));
+        }
     }
 
     /// Prefers members near the same place as another client, if that one does.
@@ -197,9 +211,18 @@ impl Client {
         }
     }
 
-    /// Reads the regions and zones of the members at the client's endpoints.
+    /// Reads the regions and zones of the members, unless they tell them to probes.
     async fn load_locations(&self) -> Result<()> {
-        // Learners reject this request.
+        self.pool().settle(Duration::MAX).await;
+        let members = self.pool().members();
+        let reachable: Vec<_> = members.iter().filter(|member| member.is_reachable()).collect();
+        if members.len() < 2
+            || !reachable.is_empty() && reachable.iter().all(|it| it.is_described())
+        {
+            return Ok(());
+        }
+
+        // Learners of earlier releases reject this request.
         let call = Call::read("member list").to(Destination::Voter);
         let request = MemberListRequest { linearizable: false };
         let answer = self.call(call, request, cluster_methods::MEMBER_LIST).await?;
@@ -227,7 +250,7 @@ async fn refresh_locations(client: WeakClient) {
                 Ok(()) => REFRESH,
                 Err(error) => {
                     tracing::debug!(%error, "could not read the regions of the members");
-                    REFRESH_AGAIN
+                    if error.is_permanent() { REFRESH } else { REFRESH_AGAIN }
                 }
             },
         };
@@ -306,7 +329,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn writes_avoid_learners() {
+    async fn writes_avoid_learners_of_earlier_releases() {
         let pool = pool();
         pool.members()[..2].iter().for_each(|m| m.set_learner(true));
         pool.set_server_kind(crate::connect::ServerKind::Meridian);

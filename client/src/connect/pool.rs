@@ -14,6 +14,7 @@ use crate::connect::epoch::EpochCheck;
 use crate::connect::heartbeat::Traffic;
 use crate::connect::member::{Channels, Link};
 use crate::connect::near::{self, Near};
+use crate::connect::ranking::Ranking;
 use crate::connect::socket::{Connector, Route};
 use crate::error::{Error, Result, innermost};
 use crate::options::{Options, Prefer, Tls};
@@ -44,6 +45,8 @@ pub(crate) struct Pool {
     pub(crate) epoch: EpochCheck,
     /// The preference for near members, if the client has one.
     pub(crate) near: Near,
+    /// `None` with one member, or without probes.
+    pub(super) ranking: Option<Ranking>,
 }
 
 impl Pool {
@@ -65,6 +68,7 @@ impl Pool {
             return Err(Error::misuse("connect", "no endpoint was given"));
         }
         Ok(Self {
+            ranking: (members.len() > 1 && options.probe_interval.is_some()).then(Ranking::new),
             members,
             prefer: options.prefer,
             server_kind: AtomicU8::new(0),
@@ -110,11 +114,13 @@ impl Pool {
     /// Records that a member does not answer: it is avoided for some time.
     pub(crate) fn mark_failed(&self, member: &Member) {
         member.mark_failed();
+        member.mark_unreachable();
         self.near.note_failure(member, &self.members);
     }
 
-    /// Selects the member for the next request. Untried members come before tried ones, and among them healthy members
-    /// before those that failed recently. Then the preference decides. `needs_voter` excludes learners if there are others.
+    /// Selects the member for the next request: an untried one, that answers, has not failed
+    /// recently, and is current. Then the preference decides. `needs_voter` excludes learners that
+    /// forward no writes. A condition that no remaining member meets is skipped.
     pub(crate) fn pick(
         &self,
         prefer: Option<Prefer>,
@@ -126,14 +132,19 @@ impl Pool {
         if open.is_empty() {
             open = self.members.iter().collect();
         }
-        if open.iter().any(|m| m.avoided_for().is_zero()) {
-            open.retain(|m| m.avoided_for().is_zero());
+
+        // Without probes, a member that was silent once would never be asked again.
+        if self.ranking.is_some() {
+            narrow(&mut open, Member::is_reachable);
         }
+        narrow(&mut open, |m| m.avoided_for().is_zero());
+        narrow(&mut open, |m| !m.is_cut_off());
         // etcd's learners reject most requests; Meridian's learners serve reads.
         let needs_voter = needs_voter || self.server_kind() != Some(ServerKind::Meridian);
-        if needs_voter && open.iter().any(|m| !m.is_learner()) {
-            open.retain(|m| !m.is_learner());
+        if needs_voter {
+            narrow(&mut open, |m| !m.is_learner() || m.is_described());
         }
+
         let own = self.near.locality();
         if own.is_some() {
             self.near.leave_failed_regions(&mut open);
@@ -144,6 +155,13 @@ impl Pool {
         };
         #[expect(clippy::expect_used, reason = "a pool has at least one member")]
         chosen.expect("a member").clone()
+    }
+}
+
+/// Keeps the members that meet a condition, if there are any.
+fn narrow(open: &mut Vec<&Arc<Member>>, is_wanted: impl Fn(&Member) -> bool) {
+    if open.iter().any(|member| is_wanted(member)) {
+        open.retain(|member| is_wanted(member));
     }
 }
 
@@ -365,6 +383,16 @@ mod tests {
         assert!(member.avoided_for().is_zero());
         member.note_end_of_stream(&crate::retry::timeout_status(Duration::ZERO));
         assert!(!member.avoided_for().is_zero());
+    }
+
+    #[tokio::test]
+    async fn a_member_that_is_cut_off_comes_after_current_ones_and_before_silent_ones() {
+        let pool = pool(Prefer::Balanced);
+        pool.members()[0].mark_healthy();
+        pool.note_cut_off(&pool.members()[0]);
+        assert_eq!(Vec::from_iter(picked_urls(&pool, &[])), ["http://a:1"]);
+        pool.members()[1].mark_healthy();
+        assert_eq!(Vec::from_iter(picked_urls(&pool, &[])), ["http://b:2"]);
     }
 
     #[tokio::test]

@@ -9,7 +9,9 @@ use meridian_api::etcdserverpb::{StatusRequest, StatusResponse, maintenance_meth
 use meridian_api::rpc::method;
 use meridian_api::v1::ClusterStatusRequest;
 use meridian_api::v1::cluster_service_client::ClusterServiceClient;
+use rand::seq::SliceRandom as _;
 use tokio_util::sync::CancellationToken;
+use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Response, Status};
 
 use crate::connect::pool::ServerKind;
@@ -22,7 +24,7 @@ const ROUND_MIN: Duration = Duration::from_millis(200);
 /// That time doubles up to this while calls keep failing, because each probe can open a connection.
 const ROUND_MIN_WHILE_FAILING: Duration = Duration::from_millis(800);
 /// Time limit for the answer to a probe.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A client is idle after this time without failures, and with at most [`IDLE_REQUESTS_MAX`] requests in each interval.
 const IDLE_AFTER: Duration = Duration::from_mins(1);
 /// Even an idle client sends some reports.
@@ -42,7 +44,8 @@ impl Schedule {
     fn is_due(&mut self, pool: &Pool, interval: Duration) -> bool {
         let members = pool.members();
         let requests: u64 = members.iter().map(|m| u64::from(m.take_requests())).sum();
-        let is_quiet = requests <= IDLE_REQUESTS_MAX && !members.iter().any(|m| m.has_failed());
+        let is_quiet = requests <= IDLE_REQUESTS_MAX
+            && !members.iter().any(|m| m.has_failed() || m.is_cut_off());
         self.quiet_for =
             if is_quiet { self.quiet_for.saturating_add(interval) } else { Duration::ZERO };
         let since_round = self.since_round.saturating_add(interval);
@@ -59,8 +62,11 @@ pub(crate) async fn run(pool: Arc<Pool>, interval: Duration, stop: CancellationT
         let (mut schedule, mut is_due, mut pause) = (Schedule::default(), true, ROUND_MIN);
         loop {
             if is_due {
+                // The first member would otherwise seem to be the fastest one to all clients.
+                let mut members: Vec<_> = pool.members().iter().collect();
+                members.shuffle(&mut rand::rng());
                 let mut round: FuturesUnordered<_> =
-                    pool.members().iter().map(|m| probe(&pool, m)).collect();
+                    members.into_iter().map(|m| probe(&pool, m)).collect();
                 while round.next().await.is_some() {}
             }
             tokio::time::sleep(pause.min(interval)).await;
@@ -115,6 +121,7 @@ async fn probe(pool: &Pool, member: &Arc<Member>) -> Result<(), Status> {
     });
     match answer {
         Ok(status) => {
+            member.describe(status.metadata());
             member.record_answer(started.elapsed());
             let status = status.into_inner();
             let id = status.header.map_or(0, |h| h.member_id);
@@ -122,12 +129,20 @@ async fn probe(pool: &Pool, member: &Arc<Member>) -> Result<(), Status> {
             member.set_role(id != 0 && status.leader == id, status.is_learner);
         }
         Err(status) if is_joining(&status) => member.mark_failed(),
-        Err(status) if is_answer(&status) => member.mark_healthy(),
+        Err(status) if is_answer(&status) => {
+            member.describe(status.metadata());
+            member.record_answer(started.elapsed());
+        }
         Err(status) => {
             pool.mark_failed(member);
+            pool.note_probe(member);
             return Err(status);
         }
     }
+    if member.is_described() {
+        pool.set_server_kind(ServerKind::Meridian);
+    }
+    pool.note_probe(member);
     if pool.server_kind().is_none() {
         let _ = detect_server_kind(pool, member).await;
     }
@@ -152,7 +167,8 @@ pub(crate) async fn confirm_connection(member: &Member, limit: Duration) -> Resu
 }
 
 async fn ask_status(member: &Member) -> Result<Response<StatusResponse>, Status> {
-    let request = Request::new(maintenance_methods::STATUS.encode(StatusRequest {}));
+    let mut request = Request::new(maintenance_methods::STATUS.encode(StatusRequest {}));
+    request.metadata_mut().insert("meridian-probe", MetadataValue::from_static("true"));
     let (headers, answer, extensions) = method::send(member.channel(), request).await?.into_parts();
     Ok(Response::from_parts(headers, maintenance_methods::STATUS.decode(answer)?, extensions))
 }
@@ -187,6 +203,8 @@ async fn detect_server_kind(pool: &Pool, member: &Arc<Member>) -> Option<ServerK
     let flavour = match tokio::time::timeout(PROBE_TIMEOUT, request).await.ok()? {
         Ok(_) => ServerKind::Meridian,
         Err(status) if Delivery::of(&status) != Delivery::Answered => return None,
+        // With authentication, a request without a credential is an invalid argument, as in etcd.
+        Err(status) if trailer(&status, "meridian-code").is_some() => ServerKind::Meridian,
         Err(status) => match status.code() {
             Code::Unimplemented => ServerKind::Etcd,
             Code::PermissionDenied | Code::Unauthenticated => ServerKind::Meridian,

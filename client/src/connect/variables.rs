@@ -9,6 +9,7 @@ use meridian_runtime::task;
 
 use crate::connect::{Client, WeakClient};
 use crate::error::{Error, Result};
+use crate::locality::Locality;
 use crate::options::{Options, Tls};
 
 const OPERATION: &str = "connect";
@@ -91,6 +92,7 @@ impl Client {
     /// | `MERIDIAN_TOKEN_FILE`, `MERIDIAN_TOKEN` | the token |
     /// | `MERIDIAN_CACERT`, `MERIDIAN_CERT`, `MERIDIAN_KEY` | files with certificates |
     /// | `MERIDIAN_TENANT` | the tenant |
+    /// | `MERIDIAN_REGION`, `MERIDIAN_ZONE` | where the program runs, for [`Client::near`] |
     /// | `MERIDIAN_ENVIRONMENT`, `MERIDIAN_REGION`, `MERIDIAN_CACHE` | defaults of [`Client::config`] and [`Client::flags`]; the cache also of [`Client::secret_live`] and [`Client::live_keys`] |
     ///
     /// Replaced files are used without a restart.
@@ -117,7 +119,11 @@ impl Client {
         let followed = files.zip(options.tls.clone());
         let endpoints = variable("ENDPOINTS").unwrap_or_else(|| DEFAULT_ENDPOINT.into());
         let endpoints = endpoints.split(',').filter(|endpoint| !endpoint.trim().is_empty());
-        let client = Self::lazy(endpoints, options)?;
+        let mut client = Self::lazy(endpoints, options)?;
+        if let Some(region) = variable("REGION") {
+            client =
+                client.near(Locality::region(region).zone(variable("ZONE").unwrap_or_default()));
+        }
         let _ = client.inner().config_defaults.set(ConfigDefaults {
             environment: variable("ENVIRONMENT").unwrap_or_default(),
             region: variable("REGION").unwrap_or_default(),

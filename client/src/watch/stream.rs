@@ -104,6 +104,8 @@ struct StreamTask {
 enum StreamEnd {
     /// No watches are left.
     Idle,
+    /// A nearer or more current member answers.
+    Outranked,
     /// The stream broke. The flag tells whether it had delivered a response.
     Broken(Status, bool),
 }
@@ -131,6 +133,7 @@ impl StreamTask {
     async fn serve(mut self) {
         let mut has_renewed = false;
         let mut tried_members: Vec<Arc<str>> = vec![];
+        self.client.pool().settle(self.client.inner().options.attempt_timeout).await;
         loop {
             self.read_mailbox();
             if self.watches.is_empty() {
@@ -139,6 +142,10 @@ impl StreamTask {
             let member = self.client.choose_member(&Destination::Any, &tried_members);
             let (status, delivered) = match self.run_stream(&member).await {
                 StreamEnd::Idle => return,
+                StreamEnd::Outranked => {
+                    tried_members.clear();
+                    continue;
+                }
                 StreamEnd::Broken(status, delivered) => (status, delivered),
             };
             has_renewed &= !delivered;
@@ -251,9 +258,11 @@ impl StreamTask {
         let mut delivered = false;
         let client = self.client.clone();
         let replaced = client.pool().epoch.changed_since(self.generation);
-        tokio::pin!(replaced);
+        let outranked = client.pool().outranked(member, tokio::time::Instant::now());
+        tokio::pin!(replaced, outranked);
         loop {
             tokio::select! {
+                () = &mut outranked => return StreamEnd::Outranked,
                 () = &mut replaced => {
                     let status = Status::unavailable("the cluster was restored or recovered");
                     return StreamEnd::Broken(status, delivered);

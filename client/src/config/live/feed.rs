@@ -145,7 +145,8 @@ pub(in crate::config) struct Feed {
 #[derive(Default)]
 struct KeptBack {
     until: Option<Instant>,
-    event: Option<FeedEvent>,
+    /// With the reason why it may be old.
+    event: Option<(FeedEvent, Option<Error>)>,
 }
 
 impl Drop for Feed {
@@ -187,7 +188,7 @@ impl Feeds {
         }
         let stop = CancellationToken::new();
         let feed = Arc::new(Feed {
-            source: (client.clone(), address.clone()),
+            source: (client.allowing_stale(), address.clone()),
             state: watch::Sender::new(FeedState::default()),
             followers: Mutex::default(),
             unreachable: Unreachable::of(client),
@@ -291,22 +292,31 @@ impl Feed {
     }
 
     /// Publishes an event of the feed's own stream.
+    #[cfg(test)]
     pub(super) fn publish(self: &Arc<Self>, event: FeedEvent) {
-        if self.is_kept_back(&event) {
-            return;
-        }
+        self.publish_with(event, None);
+    }
+
+    /// Publishes an event together with the reason why it may be old, so that a value that is being
+    /// opened does not take it for a current one.
+    fn publish_with(self: &Arc<Self>, event: FeedEvent, trouble: Option<Error>) {
+        let event = Some(event).filter(|event| !self.is_kept_back(event, trouble.as_ref()));
         let followers = locked(&self.followers);
         // Under the lock, so that a shared stream does not publish a later event before.
-        if self.is_shared() || self.is_outdated(&event) {
+        let event = event.filter(|event| !self.is_outdated(event));
+        if self.is_shared() || event.is_none() && trouble.is_none() {
             return;
         }
+
         let receivers: Vec<_> = followers.iter().filter_map(Weak::upgrade).collect();
-        for follower in &receivers {
-            follower.receive(&event);
-            follower.show();
-            follower.set_ready();
+        for event in event.into_iter().chain(trouble.map(FeedEvent::Lost)) {
+            for follower in &receivers {
+                follower.receive(&event);
+                follower.show();
+                follower.set_ready();
+            }
+            self.keep(event);
         }
-        self.keep(event);
         drop(followers);
         for follower in &receivers {
             follower.announce();
@@ -319,7 +329,7 @@ impl Feed {
     }
 
     /// Keeps a change back while the document moves to a shared stream. Only the latest one waits.
-    fn is_kept_back(self: &Arc<Self>, event: &FeedEvent) -> bool {
+    fn is_kept_back(self: &Arc<Self>, event: &FeedEvent, trouble: Option<&Error>) -> bool {
         let is_change = matches!(event, FeedEvent::Document(_) | FeedEvent::Missing { .. });
         if !is_change || self.state.borrow().response.is_none() {
             return false;
@@ -328,7 +338,7 @@ impl Feed {
         let Some(until) = kept_back.until.filter(|until| *until > Instant::now()) else {
             return false;
         };
-        if kept_back.event.replace(event.clone()).is_none() {
+        if kept_back.event.replace((event.clone(), trouble.cloned())).is_none() {
             let feed = Arc::downgrade(self);
             task::spawn(async move {
                 tokio::time::sleep_until(until).await;
@@ -347,8 +357,8 @@ impl Feed {
             kept_back.until = None;
             kept_back.event.take()
         };
-        if let Some(event) = waiting {
-            self.publish(event);
+        if let Some((event, trouble)) = waiting {
+            self.publish_with(event, trouble);
         }
     }
 
@@ -639,9 +649,9 @@ async fn follow_while_needed(
 
 /// Watches a document while the feed exists.
 async fn follow(mut watch: ConfigWatch, source: &(Client, Address), feed: &Weak<Feed>) {
-    let publish_event = |event: FeedEvent| match feed.upgrade() {
+    let publish_event = |event: FeedEvent, trouble: Option<Error>| match feed.upgrade() {
         Some(feed) => {
-            feed.publish(event);
+            feed.publish_with(event, trouble);
             true
         }
         None => false,
@@ -679,7 +689,10 @@ async fn follow(mut watch: ConfigWatch, source: &(Client, Address), feed: &Weak<
                 }
                 event
             }
-            Some(Ok(None)) => FeedEvent::Connected,
+            Some(Ok(None)) => watch
+                .last()
+                .and_then(source_problem_of)
+                .map_or(FeedEvent::Connected, FeedEvent::Lost),
             Some(Err(error)) => {
                 let pause = watch.pause(&error);
                 let is_first = is_connected && ended.is_none() && error.is_retryable();
@@ -688,7 +701,7 @@ async fn follow(mut watch: ConfigWatch, source: &(Client, Address), feed: &Weak<
                     ended = Some((Instant::now() + pause + REOPEN_TIME, lost));
                 } else {
                     (ended, is_connected) = (None, false);
-                    if !publish_event(lost) {
+                    if !publish_event(lost, None) {
                         return;
                     }
                 }
@@ -707,12 +720,7 @@ async fn follow(mut watch: ConfigWatch, source: &(Client, Address), feed: &Weak<
                 FeedEvent::Lost(error)
             }
         };
-        if !publish_event(event) {
-            return;
-        }
-        if let Some(error) = source_problem
-            && !publish_event(FeedEvent::Lost(error))
-        {
+        if !publish_event(event, source_problem) {
             return;
         }
     }

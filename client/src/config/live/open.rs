@@ -174,6 +174,7 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
     async fn open(self) -> Result<Live<T>> {
         let Self { document, read, fallback, notify, callback, patience, cluster, confirms } = self;
         let Document { client, address, cache } = document;
+        client.default_to_region(&address.instance.region);
         let tenant = client.inner().options.tenant.clone();
         let cache_file =
             cache.map(|folder| CacheFile::of_live_value(&folder, tenant.as_deref(), &address));
@@ -423,7 +424,7 @@ async fn read_committed<T>(
     restores: u32,
     read: &ParseFn<T>,
 ) -> Option<(T, EffectiveDocument)> {
-    let found = client.config_get(address.get_request()).await.ok()?;
+    let found = client.allowing_stale().config_get(address.get_request()).await.ok()?;
     segments::load_keys(client, address, &found.body).await.ok()?;
     let document = EffectiveDocument {
         digest: ContentDigest::parse(&found.sha256)

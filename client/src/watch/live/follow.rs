@@ -31,8 +31,10 @@ fn restored() -> Error {
 
 impl Source {
     /// Reads all keys at one revision. `patience` limits the wait for the first page.
-    pub(super) async fn list(&self, patience: Duration) -> Result<KeySnapshot> {
-        let mut pages = self.client.pages(self.keys.clone());
+    pub(super) async fn list(&self, patience: Duration, is_first: bool) -> Result<KeySnapshot> {
+        // A member that is cut off may have older keys than the map.
+        let client = if is_first { self.client.allowing_stale() } else { self.client.clone() };
+        let mut pages = client.pages(self.keys.clone());
         let mut page = tokio::time::timeout(patience, pages.next()).await.map_err(|_| {
             let text = format!("no member answered within {patience:?}");
             Error::of(Kind::Unavailable, OPERATION, text)
@@ -102,7 +104,8 @@ impl Source {
         ended: &mut EndedStreams,
     ) -> Result<Infallible> {
         if let Some(reason) = *reset {
-            shared.replace(self.list(Duration::MAX).await?, reason);
+            let is_first = shared.state().snapshot.revision == 0;
+            shared.replace(self.list(Duration::MAX, is_first).await?, reason);
             *reset = None;
             let why = match reason {
                 ResetReason::Cached => None,

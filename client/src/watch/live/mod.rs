@@ -96,12 +96,15 @@ impl LiveKeysBuilder {
             }
             task::spawn(cache.keep_current(Arc::clone(&shared), stop.clone()));
         }
+        // A member that is cut off opens no watch.
+        let is_cut_off = source.client.pool().pick(None, false, &[]).is_cut_off();
+        let wait = if is_cut_off { Duration::ZERO } else { WATCH_WAIT };
         let (stopped, followed) = (stop.clone(), Arc::clone(&shared));
         task::spawn(async move {
             stopped.run_until_cancelled(source.follow(&followed, reset)).await;
         });
         let map = LiveKeys { shared, _stop: Arc::new(stop.drop_guard()) };
-        let _ = tokio::time::timeout(WATCH_WAIT, map.shared.first_attempt()).await;
+        let _ = tokio::time::timeout(wait, map.shared.first_attempt()).await;
         match map.status().trouble.filter(is_refusal) {
             Some(error) => Err(error),
             None => Ok(map),
@@ -120,7 +123,7 @@ async fn first_state(
         Some(_) => START_PATIENCE,
         None => Duration::MAX,
     };
-    match (source.list(patience).await, cache) {
+    match (source.list(patience, true).await, cache) {
         (Ok(snapshot), _) => {
             let trouble =
                 Some(Error::of(Kind::Unavailable, OPERATION, "no member has opened the watch"));

@@ -17,6 +17,7 @@ use meridian_domain::kv::Range;
 use meridian_domain::limits;
 use meridian_domain::name::TenantId;
 use meridian_domain::query;
+use meridian_domain::rejection::Rejection;
 use meridian_domain::view::ClusterView;
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::alarm_request::AlarmAction;
@@ -35,6 +36,7 @@ use crate::request::RequestContext;
 use crate::service::Answer;
 use crate::service::etcd::alarms::{alarm_name, all_alarms};
 use crate::service::etcd::snapshot::{Format, OutgoingSnapshot};
+use crate::service::probe;
 use crate::stale;
 use crate::status::{EtcdError, RequestError};
 use crate::turns::{Turn, Turns};
@@ -215,6 +217,16 @@ impl Maintenance {
         let tenant = self.pipeline.store.tenant_named(ctx.tenant.as_str());
         let tenant = tenant.ok_or_else(|| self.pipeline.unknown_tenant_rejection(&ctx))?;
         let look = Action::Operate(Operation::Status);
+
+        // SDKs probe without a credential every few seconds, and only need the headers. That is
+        // no attempt at access, and must not wait for a leader that may be out of reach.
+        if probe::is_probe(request.metadata().as_ref())
+            && let Err(refusal @ Rejection::UserNameEmpty) =
+                self.pipeline.permits(&tenant, &ctx.requester, look)
+        {
+            return Err(refusal.into());
+        }
+
         self.pipeline.permit(&ctx, &tenant, look).await?;
         let status = self.pipeline.replica.status();
         let stored = database_size_bytes(&self.pipeline) as i64;
