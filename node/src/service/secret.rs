@@ -206,7 +206,7 @@ impl SecretService for Secrets {
 
     async fn get(&self, request: Request<GetSecretRequest>) -> Answer<GetSecretResponse> {
         let mut ctx = self.pipeline.context(&request)?;
-        ctx.allows_stale = stale::is_allowed_for_start(request.metadata().as_ref());
+        ctx.allows_stale = stale::is_allowed(request.metadata().as_ref());
         let request = request.get_ref();
         let selector = wire::selector(request.version, &request.label).map_err(rejected)?;
         let read = ReadValue { name: name(&request.name)?, selector };

@@ -13,6 +13,7 @@ const LEARNER: usize = 1;
 const PASSWORD: &str = "correct horse battery";
 const STALE: &str = "meridian-source: memory";
 const DOCUMENT: &str = "GET /v1/config/shop/database";
+const ALLOW_STALE: &str = "Meridian-Allow-Stale: true\r\n";
 const STREAM: &str = "Accept: text/event-stream\r\n";
 const LOCAL_HEALTH: [&str; 2] = ["GET /readyz/serializable_read", "GET /health?serializable=true"];
 
@@ -108,7 +109,10 @@ impl Region {
     }
 
     async fn expect(&self, request: &str, body: &str, parts: &[&str]) {
-        receive(&mut self.send(request, "", body).await, parts).await;
+        // These two are linearizable otherwise.
+        let must_ask = matches!(request, DOCUMENT | "POST /v1/secrets/get");
+        let headers = if must_ask { ALLOW_STALE } else { "" };
+        receive(&mut self.send(request, headers, body).await, parts).await;
     }
 
     /// Freezes the voter, and waits until the learner has noticed it and has a record.
@@ -167,6 +171,7 @@ async fn a_learner_serves_programs_until_its_rules_are_too_old() {
         let read = region.as_root(&format!("{line} --timeout 500ms")).await;
         assert!(read.code != 0 && read.out.is_empty(), "{read:?}");
     }
+    receive(&mut region.send(DOCUMENT, "Grpc-Timeout: 200m\r\n", "").await, &["HTTP/1.1 50"]).await;
     let ahead = format!("{STREAM}Last-Event-ID: 999-00000001\r\n");
     receive(&mut region.send(DOCUMENT, &ahead, "").await, &["HTTP/1.1 503"]).await;
 
@@ -176,8 +181,8 @@ async fn a_learner_serves_programs_until_its_rules_are_too_old() {
     region.restart("24h").await;
     region.expect_stale_answers().await;
 
-    let reason = "Meridian-Reason: during the cut\r\n";
-    receive(&mut region.send(DOCUMENT, reason, "").await, &["s3cret"]).await;
+    let reason = format!("{ALLOW_STALE}Meridian-Reason: during the cut\r\n");
+    receive(&mut region.send(DOCUMENT, &reason, "").await, &["s3cret"]).await;
     let mut stream = region.send(DOCUMENT, STREAM, "").await;
     receive(&mut stream, &[STALE, "event: source", "s3cret"]).await;
     region.cluster.signal(VOTER, Signal::CONT);
@@ -214,6 +219,6 @@ async fn a_crash_does_not_undo_a_revocation() {
     region.restart("24h").await;
 
     // The error depends on whether the commit index was flushed.
-    let answer = receive(&mut region.send(DOCUMENT, "", "").await, &["}"]).await;
+    let answer = receive(&mut region.send(DOCUMENT, ALLOW_STALE, "").await, &["}"]).await;
     assert!(answer.starts_with("HTTP/1.1 401") || answer.contains("MEMBER_CUT_OFF"), "{answer}");
 }

@@ -50,7 +50,6 @@ use crate::service::audience::observation::{
 use crate::service::audience::secret::ObservedSecret;
 use crate::service::etcd::lock_queue::LockQueue;
 use crate::service::instances::process_of;
-use crate::stale;
 use crate::status::RequestError;
 
 pub struct Configuration {
@@ -174,10 +173,7 @@ impl ConfigService for Configuration {
         let (metadata, _, request) = request.into_parts();
         let headers = metadata.into_headers();
         let query = config_result(wire::get(&request))?;
-        let consistency = match consistency(&headers, request.serializable)? {
-            Consistency::Linearizable => Consistency::newest(stale::is_allowed_for_start(&headers)),
-            chosen => chosen,
-        };
+        let consistency = consistency(&headers, request.serializable)?;
         let pipeline = &self.lock_queue.pipeline;
         // Only a document of the past needs more than a few rows.
         let read = LongRead(&query);
