@@ -1,8 +1,8 @@
-"""How fast an empty learner gets the data of a voter, beside plain TCP and etcd. The runs alternate."""
+"""How fast a restarted learner gets what it has missed, beside plain TCP and etcd. The runs alternate."""
 
 import argparse
 from collections import defaultdict
-from contextlib import ExitStack, closing
+from contextlib import closing
 from pathlib import Path
 from statistics import median
 
@@ -14,48 +14,47 @@ from pair import Pair, write_keys
 from transfer import Meter, Transfer
 
 # Meridian makes its first snapshot after 64 MiB of log, so this one has nearly all writes.
-_SNAPSHOT_WRITES, _SNAPSHOT_VALUE_BYTES = 16_500, 4_096
+_SNAPSHOT_WRITES, _SNAPSHOT_VALUE_BYTES = 2_120, 32_000
 _NEAR, _TLS, _PLAIN = "Meridian with TLS, no distance", "Meridian with TLS", "Meridian without TLS"
 _ETCD, _TCP = "etcd with TLS", "plain TCP"
 
 
-def _pairs(folder: Path, options: argparse.Namespace, by_snapshot: bool) -> dict[str, Pair]:
-    keys = folder / "keys"
-    write_keys(options.program.resolve(), keys)
-    meridian = [str(options.program.resolve()), "server", f"--encryption-key-file={keys}/encryption.key"]
-    etcd = [str(options.etcd.resolve())]
-
-    # How much of its log a voter keeps decides what a learner gets.
-    if by_snapshot:
-        meridian.append(f"--wal-segment-bytes={1 << 20}")
-    else:
-        etcd.append(f"--snapshot-catchup-entries={2 * options.entries + 1_000}")
-    return {
-        _TLS: Pair(meridian, folder / "tls", 21510, keys),
-        _PLAIN: Pair(meridian, folder / "plain", 21520, None),
-        _ETCD: Pair(etcd, folder / "etcd", 21530, keys),
-    }
+def _command(name: str, keys: Path, options: argparse.Namespace, by_snapshot: bool) -> list[str]:
+    """How much of its log a voter keeps decides what its learner gets."""
+    if name == _ETCD:
+        entries = 100 if by_snapshot else options.entries + 1_000
+        return [str(options.etcd.resolve()), f"--snapshot-catchup-entries={entries}"]
+    kept = [f"--wal-segment-bytes={2 << 20}"] if by_snapshot else []
+    return [str(options.program.resolve()), "server", f"--encryption-key-file={keys}/encryption.key", *kept]
 
 
 def measure(folder: Path, options: argparse.Namespace, by_snapshot: bool) -> None:
     writes, size = (_SNAPSHOT_WRITES, _SNAPSHOT_VALUE_BYTES) if by_snapshot else (options.entries, options.value_bytes)
     print(f"{writes} values of {size} bytes; medians of {options.runs} runs")
-    pairs = _pairs(folder, options, by_snapshot)
+    keys = folder / "keys"
+    write_keys(options.program.resolve(), keys)
+
+    def catch_up(name: str, place: Path, meter: Meter) -> Transfer:
+        command = _command(name, keys, options, by_snapshot)
+        with closing(Pair(command, place, None if name == _PLAIN else keys)) as pair:
+            network.set_links(FAR, network.Link())
+            pair.fall_behind(writes, size)
+            if by_snapshot:
+                pair.wait_for_purge()
+            if name != _NEAR:
+                network.set_links(FAR, continents.far_link(options))
+
+            transfer = meter.measure(pair.start_learner, pair.has_caught_up)
+            expect(pair.has_snapshot(), by_snapshot, f"{name}: whether the learner got a snapshot")
+            return transfer
+
     results: dict[str, list[Transfer]] = defaultdict(list)
-
-    with ExitStack() as stack:
-        meter = stack.enter_context(closing(Meter()))
-        for pair in pairs.values():
-            stack.enter_context(closing(pair)).fill(writes, size)
-
-        for _ in range(options.runs):
-            for name, pair in ({_NEAR: pairs[_TLS]} | pairs).items():
-                network.set_links(FAR, network.Link() if name == _NEAR else continents.far_link(options))
-                results[name].append(meter.measure(pair.add_learner, pair.has_caught_up))
-                expect(pair.has_snapshot(), by_snapshot, f"{name}: whether the learner got a snapshot")
-                pair.remove_learner()
+    with closing(Meter()) as meter:
+        for run in range(options.runs):
+            for number, name in enumerate((_NEAR, _TLS, _PLAIN, _ETCD)):
+                results[name].append(catch_up(name, folder / f"{run}-{number}", meter))
             # The least that Meridian has needed, so that sending data twice is not counted as speed.
-            needed = min(run.carried_bytes for name in (_NEAR, _TLS, _PLAIN) for run in results[name])
+            needed = min(one.carried_bytes for name in (_NEAR, _TLS, _PLAIN) for one in results[name])
             results[_TCP].append(meter.plain_tcp(needed))
     _report(results, writes)
 

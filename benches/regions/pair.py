@@ -18,6 +18,7 @@ from adapter import eventually
 from processes import Process
 
 VOTER, LEARNER = "e1", "u1"
+_PORT = 21510
 
 
 def write_keys(program: Path, folder: Path) -> None:
@@ -28,25 +29,33 @@ def write_keys(program: Path, folder: Path) -> None:
 
 
 class Pair:
-    def __init__(self, command: list[str], folder: Path, port: int, certificates: Path | None) -> None:
-        self._command, self._folder, self._port, self._certificates = command, folder, port, certificates
+    def __init__(self, command: list[str], folder: Path, certificates: Path | None) -> None:
+        self._command, self._folder, self._certificates = command, folder, certificates
         self._scheme = "https" if certificates else "http"
         self._running: dict[str, Process] = {}
-        self._learner_id = ""
         self._revision = 0
         folder.mkdir()
 
-    def fill(self, writes: int, value_bytes: int) -> None:
-        """Starts the voter, and writes different keys."""
+    def fall_behind(self, writes: int, value_bytes: int) -> None:
+        """Founds the cluster, stops its learner, and writes different keys."""
         self._start(VOTER, [VOTER], "new")
-        self._ask_voter("kv/put", {"key": "AA=="})
-        load = [network.chaos(), "load", f"http://{VOTER}.test:{self._port}", f"--value-bytes={value_bytes}"]
-        subprocess.run([*load, f"--count={writes}", f"--keys={writes}"], check=True)
-        self._revision = int(self._ask_voter("kv/put", {"key": "AA=="})["header"]["revision"])
+        self._ask_voter("cluster/member/add", {"peerURLs": [self._peer_url(LEARNER)], "isLearner": True})
+        self._write_last_key()
+        self.start_learner()
+        eventually(60, f"the learner in {self._folder} has joined", self.has_caught_up)
+        self._running[LEARNER].kill()
+        (self._folder / f"{LEARNER}.log").rename(self._folder / "joining.log")
 
-    def add_learner(self) -> None:
-        added = self._ask_voter("cluster/member/add", {"peerURLs": [self._peer_url(LEARNER)], "isLearner": True})
-        self._learner_id = added["member"]["ID"]
+        load = [network.chaos(), "load", f"http://{VOTER}.test:{_PORT}", f"--value-bytes={value_bytes}"]
+        subprocess.run([*load, f"--count={writes}", f"--keys={writes}"], check=True)
+        self._write_last_key()
+
+    def wait_for_purge(self) -> None:
+        """Meridian shortens its log in the background, after a snapshot. etcd does so at once."""
+        first = self._folder / VOTER / "wal/0000000000000001.wal"
+        eventually(60, "the voter has purged its log", lambda: not first.exists())
+
+    def start_learner(self) -> None:
         self._start(LEARNER, [VOTER, LEARNER], "existing")
 
     def has_caught_up(self) -> bool:
@@ -58,26 +67,24 @@ class Pair:
         log = (self._folder / f"{LEARNER}.log").read_text()
         return "receiving a snapshot" in log or "receiving database snapshot" in log
 
-    def remove_learner(self) -> None:
-        self._running.pop(LEARNER).kill()
-        self._ask_voter("cluster/member/remove", {"ID": self._learner_id})
-        shutil.rmtree(self._folder / LEARNER)
-        (self._folder / f"{LEARNER}.log").replace(self._folder / f"{LEARNER}-{self._learner_id}.log")
-
     def close(self) -> None:
-        for process in self._running.values():
+        for host, process in self._running.items():
             process.kill()
+            shutil.rmtree(self._folder / host, ignore_errors=True)
+
+    def _write_last_key(self) -> None:
+        self._revision = int(self._ask_voter("kv/put", {"key": "AA=="})["header"]["revision"])
 
     def _peer_url(self, host: str) -> str:
-        return f"{self._scheme}://{host}.test:{self._port + 1}"
+        return f"{self._scheme}://{host}.test:{_PORT + 1}"
 
     def _start(self, host: str, members: list[str], state: str) -> None:
         flags = [
             f"--name={host}",
             f"--data-dir={self._folder / host}",
-            f"--listen-client-urls=http://0.0.0.0:{self._port}",
-            f"--advertise-client-urls=http://{host}.test:{self._port}",
-            f"--listen-peer-urls={self._scheme}://0.0.0.0:{self._port + 1}",
+            f"--listen-client-urls=http://0.0.0.0:{_PORT}",
+            f"--advertise-client-urls=http://{host}.test:{_PORT}",
+            f"--listen-peer-urls={self._scheme}://0.0.0.0:{_PORT + 1}",
             f"--initial-advertise-peer-urls={self._peer_url(host)}",
             f"--initial-cluster={','.join(f'{member}={self._peer_url(member)}' for member in members)}",
             f"--initial-cluster-state={state}",
@@ -97,7 +104,7 @@ class Pair:
 
     def _ask(self, host: str, method: str, body: object) -> Any:
         try:
-            with closing(HTTPConnection(f"{host}.test", self._port, timeout=10)) as connection:
+            with closing(HTTPConnection(f"{host}.test", _PORT, timeout=10)) as connection:
                 connection.request("POST", f"/v3/{method}", json.dumps(body))
                 response = connection.getresponse()
                 return json.load(response) if response.status == 200 else None

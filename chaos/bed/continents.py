@@ -81,7 +81,7 @@ class Continents(Site):
     def revision(self, host: Host) -> int:
         """The revision that a local read returns; zero if it fails."""
         read = GREETING | {"serializable": True}
-        answer = self.request(host, "POST", "/v3/kv/range", read, self.key_token, 2)
+        answer = self.request(host, "POST", "/v3/kv/range", read, self.key_token, 2 * PATIENCE)
         return int(answer["header"]["revision"]) if answer else 0
 
     def latest_revision(self) -> int:

@@ -74,11 +74,13 @@ struct Place<'a> {
 }
 
 impl Place<'_> {
+    /// Links change between measurements, so TCP must not remember earlier connections.
     fn configure(&self, is_router: bool) -> String {
         let (enter, forwards) = (command_prefix(self.name).join(" "), u8::from(is_router));
         format!(
             "echo {} {} >> /run/hosts\n\
              {enter} sh -ec 'ip link set lo up; ip address add {0} dev lo\n\
+             echo 1 > /proc/sys/net/ipv4/tcp_no_metrics_save\n\
              echo {forwards} > /proc/sys/net/ipv4/ip_forward'",
             self.address,
             layout::domain_name(self.name),
