@@ -66,5 +66,9 @@ func (d Document) fetch(ctx context.Context, allowsStale bool) (*content, source
 	if binary := found.headers.Get("Meridian-Binary"); binary != "" && json.Unmarshal([]byte(binary), &result.binary) != nil {
 		result.binary = nil
 	}
-	return result, source{Source: found.headers.Get("Meridian-Source")}, nil
+	from := source{Source: found.headers.Get("Meridian-Source")}
+	if isFromCutOffMember(found.headers) {
+		from.Code = codeCutOff
+	}
+	return result, from, nil
 }

@@ -61,8 +61,9 @@ type followedDocument struct {
 }
 
 var (
-	errRestart = errors.New("the stream starts again")
-	errEnded   = &Error{Code: CodeUnavailable, Message: "the member ended the stream"}
+	errRestart   = errors.New("the stream starts again")
+	errOlderCopy = &Error{Code: codeCutOff, Message: "the member is cut off, and has older data than this program"}
+	errEnded     = &Error{Code: CodeUnavailable, Message: "the member ended the stream"}
 )
 
 // follow adds a live value to the feed of its target, which sends its document again.

@@ -26,6 +26,8 @@ type follower struct {
 	notify func() error
 	// isReported is false for secrets, and for flags until their definitions have arrived.
 	isReported atomic.Bool
+	// isOpen is false during the search for the first value.
+	isOpen atomic.Bool
 	// stream is the pulse of the feed while that follows the document, and read that of the last single read.
 	stream atomic.Pointer[pulse]
 	read   pulse
@@ -35,6 +37,8 @@ type follower struct {
 	// restores and readRevision belong to the last received content. Revisions of different restores cannot be compared.
 	restores     uint64
 	readRevision int64
+	// cachedRevision is the read revision of the cached value in use, until a member replaces it.
+	cachedRevision int64
 	// used is the hash of the content in use, rejected that of the last rejected one.
 	used, rejected [sha256.Size]byte
 	// hasContent is false while the value is the default.
@@ -109,7 +113,7 @@ func (f *follower) useCached(isConnected bool) bool {
 		return true
 	}
 	replace(entry.content.revision)
-	f.hasContent = true
+	f.hasContent, f.cachedRevision = true, entry.content.readRevision
 	f.used = sha256.Sum256(entry.content.body)
 	f.status.Revision = entry.content.revision
 	f.report.use(contentID{revision: entry.content.revision})
@@ -119,6 +123,13 @@ func (f *follower) useCached(isConnected bool) bool {
 		f.setState(FromCache)
 	}
 	return true
+}
+
+// isAheadOf reports whether the value was read at a later revision.
+func (f *follower) isAheadOf(readRevision int64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return readRevision < max(f.readRevision, f.cachedRevision)
 }
 
 func (f *follower) setCacheTrouble(err error) {
@@ -158,7 +169,7 @@ func (f *follower) accept(found *content, restores uint64) bool {
 	if restores < f.restores || restores == f.restores && found.readRevision != 0 && found.readRevision < f.readRevision {
 		return false
 	}
-	f.restores, f.readRevision = restores, found.readRevision
+	f.restores, f.readRevision, f.cachedRevision = restores, found.readRevision, 0
 	sum := sha256.Sum256(found.body)
 	isSame := sum == f.used
 	if !isSame {

@@ -51,6 +51,12 @@ func (c *keyCache) load() {
 	c.keys.replace(entries, revision, ResetInitial)
 }
 
+// isAheadOf reports whether the stored keys have a later revision.
+func (c *keyCache) isAheadOf(revision int64) bool {
+	found, err := c.file.readOf(c.keys.client.members)
+	return err == nil && revision < found.content.revision
+}
+
 // update has no effect on a nil cache.
 func (c *keyCache) update() {
 	if c != nil {

@@ -51,6 +51,8 @@ func (e wireEntry) entry() Entry {
 type wireHeader struct {
 	Cluster  string `json:"cluster_id"`
 	Revision int64  `json:"revision,string"`
+	// isFromCutOffMember is only set for ranges.
+	isFromCutOffMember bool
 }
 
 // keyRange is one key, or all keys from Key to before End.
@@ -119,6 +121,9 @@ func (kv KV) send(ctx context.Context, call request, response any) error {
 	found, err := kv.client.members.do(ctx, call)
 	if err != nil {
 		return err
+	}
+	if page, isRange := response.(*rangeResponse); isRange {
+		page.Header.isFromCutOffMember = isFromCutOffMember(found.headers)
 	}
 	if err := json.Unmarshal(found.body, response); err != nil {
 		return &Error{Code: CodeUnavailable, Message: "the answer of the member cannot be read", cause: err}

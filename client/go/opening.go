@@ -12,6 +12,7 @@ const startPatience = 2 * time.Second
 
 // open gets the first value, and follows the document from then on.
 func (f *follower) open(ctx context.Context, hasDefault bool) error {
+	defer f.isOpen.Store(true)
 	hasCached := f.file != nil && f.file.exists()
 	if err := f.readFirst(ctx, hasDefault || hasCached); err != nil {
 		if err := f.substitute(ctx, asError(err), hasDefault, hasCached); err != nil {
@@ -71,7 +72,22 @@ func (f *follower) readFirst(ctx context.Context, hasAlternative bool) error {
 		ctx, cancel = context.WithTimeout(ctx, startPatience-min(f.client.members.silence(), startPatience))
 		defer cancel()
 	}
-	return f.refresh(ctx, true)
+	err := f.refresh(ctx, true)
+	isMissing := err != nil && asError(err).Status == http.StatusNotFound
+	if isMissing && hasAlternative && f.document.kind == plainKind && f.file != nil && f.file.exists() {
+		// The cached document may have been created during a cut, so a current member has to confirm this.
+		return f.refresh(ctx, false)
+	}
+	return err
+}
+
+// useNewerCache starts from the cache if that is ahead of a member that is cut off.
+func (f *follower) useNewerCache(readRevision int64) bool {
+	if f.file == nil || f.isOpen.Load() {
+		return false
+	}
+	entry, err := f.file.readOf(f.client.members)
+	return err == nil && readRevision < entry.content.readRevision && f.useCached(false)
 }
 
 // refresh reads the document, and fails if it cannot be used.
@@ -86,6 +102,9 @@ func (f *follower) refresh(ctx context.Context, allowsStale bool) error {
 	found, from, err := f.document.fetch(ctx, allowsStale)
 	if err != nil {
 		return err
+	}
+	if from.Code == codeCutOff && f.useNewerCache(found.readRevision) {
+		return errOlderCopy
 	}
 	f.mu.Lock()
 	restores := f.restores

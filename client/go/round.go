@@ -114,12 +114,14 @@ func (r *round) complete(ctx context.Context, readRevision int64) error {
 	if feed.isIncomplete() {
 		return errRestart
 	}
+	if r.source.Code == codeCutOff && feed.keepsNewerData(readRevision) {
+		r.stream.leave()
+		return errOlderCopy
+	}
 	isFirst, isRestored := r.isFirst, feed.isKnown && r.generation != feed.generation
 	r.changes, r.isFirst = nil, false
 	feed.generation, feed.isKnown = r.generation, true
-	// A member that is cut off can lack what another one has sent. That is no restore.
-	mayBeRestored := isFirst && (isRestored || r.source.Code != codeCutOff)
-	if isOlder := readRevision < feed.readRevision; isOlder && !mayBeRestored {
+	if isOlder := readRevision < feed.readRevision; isOlder && !isFirst {
 		r.stream.leave()
 		return &Error{Code: CodeUnavailable, Message: "the member is behind an earlier answer"}
 	} else if isOlder || isRestored {
@@ -151,6 +153,19 @@ func (r *round) complete(ctx context.Context, readRevision int64) error {
 		each.hear(outcome)
 	}
 	return nil
+}
+
+// keepsNewerData reports whether a member that is cut off lacks what another one has sent. That is
+// no restore. Values that are being opened start from their cache if it is newer.
+func (f *feed) keepsNewerData(readRevision int64) bool {
+	isAhead := readRevision < f.readRevision
+	for _, each := range f.followers(false) {
+		if each.useNewerCache(readRevision) {
+			each.hear(errOlderCopy)
+		}
+		isAhead = isAhead || each.isAheadOf(readRevision)
+	}
+	return isAhead
 }
 
 // restored lets live values accept lower revisions. The client reports each restore once, not for each feed.

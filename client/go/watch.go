@@ -141,6 +141,9 @@ func (w *watch) list(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if header.isFromCutOffMember && w.cache != nil && w.cache.isAheadOf(header.Revision) {
+		return errOlderCopy
+	}
 	if len(entries) > w.keysMax {
 		return w.tooMany()
 	}

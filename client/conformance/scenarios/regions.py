@@ -63,6 +63,32 @@ class Regions:
         self.expect_state(adapter, state)
         return adapter
 
+    def restart_with_newer_cache(self, current: str, cut_off: str) -> Adapter:
+        """A program that has cached the data of a current member, and then only reaches an older copy."""
+        run, folder = self._run, self._run.folder("newer")
+
+        def files() -> dict[str, bytes]:
+            return {file.name: file.read_bytes() for file in folder.glob("*.last")}
+
+        earlier = self.start(current, "connected", cache=folder)
+        eventually(5.0, "the document, secret, flags and keys are cached", lambda: len(files()) >= 4)
+        earlier.end()
+        before = files()
+
+        # Flags come first. Otherwise the document would protect them, because they share its stream.
+        adapter = run.adapter(cut_off, token_file=self.token, cache=folder)
+        flags = Flags(run, adapter)
+        eventually(5.0, "the cached flags are used", lambda: flags.evaluate("basket", False, PRO)["value"])
+        expect(adapter.open(run.limits).get("state"), "from-cache", "state of a newer document")
+        expect(open_secret(run, adapter).get("state"), "from-cache", "state of a newer secret")
+        watch(adapter, self.keys)
+
+        # The streams offer the older data meanwhile.
+        time.sleep(1.5)
+        self.expect_latest(adapter)
+        ensure(files() == before, "the newer cache stays")
+        return adapter
+
     def expect_state(self, adapter: Adapter, state: str) -> None:
         for id in ("a", "s"):
             adapter.wait_for_state(state, 15.0, id)
@@ -111,7 +137,7 @@ def own_region(run: Run) -> None:
     eventually(20.0, "the program returns to its own region", is_at_home)
 
 
-@scenario(104, title="region that is cut off", seconds=25, is_costly=True)
+@scenario(104, title="region that is cut off", seconds=35, is_costly=True)
 def cut_off_region(run: Run) -> None:
     regions = Regions(run)
     store_keys(run, regions.store, "ann")
@@ -142,12 +168,16 @@ def cut_off_region(run: Run) -> None:
     command = [str(regions.cluster.program), "run", run.limits, "-e", "prod", "--", "printenv", "MAX_ITEMS"]
     variables = with_variables({"MERIDIAN_ENDPOINTS": addresses, "MERIDIAN_TOKEN_FILE": str(regions.token)})
     expect(subprocess.check_output(command, env=variables, stderr=subprocess.PIPE, timeout=60), b"1\n", "`run`")
+    if run.language.name != "rust":
+        for id in ("a", "s"):
+            ensure("code" in started[2].ask("refresh", id=id), f"`refresh` of {id!r} fails")
     strict = started[0].send("kv_get", key=regions.keys.name("number"))
 
     # A current member is better than a near one, and its changes stay when it is lost, too.
     regions.change()
     regions.expect_latest(connected)
     regions.expect_state(connected, "connected")
+    restarted = regions.restart_with_newer_cache(endpoints(detour), near.url)
     for relay in detour:
         relay.stop()
     regions.expect_state(connected, "stale")
@@ -155,9 +185,12 @@ def cut_off_region(run: Run) -> None:
     regions.expect_latest(connected)
 
     regions.cluster.reconnect()
-    for adapter in (running, connected, *started):
+    for adapter in (running, connected, restarted, *started):
         regions.expect_latest(adapter)
         regions.expect_state(adapter, "connected")
+    if run.language.name != "rust":
+        for id in ("a", "s"):
+            started[2].do("refresh", id=id)
     behind_agent.wait_for("changed", 15.0, value={"max_items": 2, "countries": []})
     behind_agent.wait_for_state("connected", 5.0)
 

@@ -108,6 +108,7 @@ type openValue struct {
 	get      func() any
 	revision func() int64
 	status   func() meridian.Status
+	refresh  func(context.Context) error
 	close    func()
 }
 
@@ -170,6 +171,10 @@ func (a *adapter) run(c *command) (fields, error) {
 		return a.open(c)
 	case "get":
 		return a.get(c)
+	case "refresh":
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+		defer cancel()
+		return fields{}, a.value(c.ID).refresh(ctx)
 	case "status":
 		return a.status(c), nil
 	case "secret":
@@ -275,7 +280,7 @@ func follow[T any](a *adapter, c *command, live *meridian.Live[T], show func(*T)
 			panic("the callback fails")
 		}
 	})
-	a.keep(c.ID, openValue{get: func() any { return show(live.Get()) }, revision: live.Revision, status: live.Status, close: live.Close})
+	a.keep(c.ID, openValue{get: func() any { return show(live.Get()) }, revision: live.Revision, status: live.Status, refresh: live.Refresh, close: live.Close})
 	return fields{"state": live.Status().State}
 }
 

@@ -137,6 +137,10 @@ const commands = {
     for (let count = 0; count < times; count += 1) value = live(id).get();
     return { value: shown(value), revision: live(id).status().revision, seconds: (performance.now() - began) / 1_000 };
   },
+  async refresh({ id }) {
+    await live(id).refresh({ timeoutMs: 2_000 });
+    return {};
+  },
   status({ id }) {
     const { state, revision, rejected, rollout = null, trouble, cacheTrouble = null } = live(id).status();
     const problems = { trouble: trouble?.message ?? null, cache_trouble: cacheTrouble };

@@ -132,6 +132,10 @@ class Adapter:
         seconds = time.perf_counter() - began
         return {"value": value, "revision": live.status().revision, "seconds": seconds}
 
+    def refresh(self, order: Order) -> Order:
+        self.lives[order["id"]].refresh(2.0)
+        return {}
+
     def status(self, order: Order) -> Order:
         status = self.lives[order["id"]].status()
         rejected = status.rejected and {"revision": status.rejected.revision, "path": status.rejected.pointer}

@@ -14,6 +14,7 @@ const { Cluster } = require('./cluster.js');
 const { Ranking } = require('./ranking.js');
 const { Rotation, requestedPause } = require('./rotation.js');
 const { isFromCutOffMember } = require('./stale.js');
+const { MOVED } = require('./stream-loop.js');
 const { Transport } = require('./transport.js');
 
 /** @typedef {import('./answer.js').Answer} Answer */
@@ -52,8 +53,6 @@ const ATTEMPT_MS_MAX = 5_000;
 const SHORTEST_ATTEMPT_MS = 500;
 const HEARTBEAT_MS = 1_000;
 const HEARTBEATS_MISSED = 3;
-/** Ends a stream although nothing has failed. */
-const MOVED = unavailable('the stream moves to a nearer or more current member');
 
 class Members {
   /** Whether the last request found no member. Then documents are opened from the cache without waiting again. */

@@ -1,7 +1,7 @@
 /** Keeps a stream open: opens it again after each end, with growing pauses. Feeds and live maps use it. */
 'use strict';
 
-const { asMeridianError } = require('../errors.js');
+const { asMeridianError, unavailable } = require('../errors.js');
 const { Pauses, after, pause } = require('../time.js');
 const { requestedPause } = require('./rotation.js');
 
@@ -19,6 +19,8 @@ const PERMANENT_PAUSE_MS = 5_000;
 const LASTING_MS = 5_000;
 // How long the next attempt may take before a broken stream counts as lost.
 const GRACE_MS = 2_000;
+/** Ends a stream although nothing has failed. */
+const MOVED = unavailable('the stream moves to a nearer or more current member');
 
 class StreamLoop {
   #followed;
@@ -80,7 +82,7 @@ class StreamLoop {
         this.#ends = 0;
       }
       this.#worksSince = undefined;
-      if (!signal.aborted) await pause(this.#noteFailure(error), signal);
+      if (!signal.aborted && error !== MOVED) await pause(this.#noteFailure(error), signal);
     }
   }
 
@@ -107,4 +109,4 @@ class StreamLoop {
   }
 }
 
-module.exports = { StreamLoop };
+module.exports = { MOVED, StreamLoop };

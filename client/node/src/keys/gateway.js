@@ -4,6 +4,7 @@
 const { randomUUID } = require('node:crypto');
 
 const { jsonOf } = require('../connection/answer.js');
+const { isFromCutOffMember } = require('../connection/stale.js');
 const { MeridianError, asMeridianError, errorOfFields } = require('../errors.js');
 
 /** @typedef {Partial<import('../connection/members.js').Call>} Options */
@@ -69,13 +70,15 @@ async function write(sender, method, body, options) {
  * @param {Sender} sender
  * @param {import('./entry.js').Range} range
  * @param {Options} [options]
- * @returns {AsyncGenerator<{ kvs: Record<string, string>[], revision: number, count: number, clusterId?: string }>}
+ * @returns {AsyncGenerator<{
+ *   kvs: Record<string, string>[], revision: number, count: number, clusterId?: string, isCutOff: boolean
+ * }>}
  */
 async function* pages(sender, range, limit = PAGE_SIZE, options = {}) {
   let { key } = range;
   let revision = 0;
   for (let hasMore = true; hasMore;) {
-    const { json } = await call(
+    const { json, headers } = await call(
       sender,
       'kv/range',
       { ...range, key, limit, ...(revision ? { revision } : {}) },
@@ -85,7 +88,7 @@ async function* pages(sender, range, limit = PAGE_SIZE, options = {}) {
     revision ||= Number(header.revision ?? 0);
     hasMore = Boolean(more) && kvs.length > 0;
     if (hasMore) key = Buffer.concat([Buffer.from(kvs.at(-1).key, 'base64'), Buffer.from([0])]).toString('base64');
-    yield { kvs, revision, count: Number(count), clusterId: header.cluster_id };
+    yield { kvs, revision, count: Number(count), clusterId: header.cluster_id, isCutOff: isFromCutOffMember(headers) };
   }
 }
 

@@ -6,7 +6,7 @@
  */
 'use strict';
 
-const { ALLOW_STALE } = require('../connection/stale.js');
+const { ALLOW_STALE, olderCopy } = require('../connection/stale.js');
 const { jsonOf } = require('../connection/answer.js');
 const { Pulse } = require('../connection/pulse.js');
 const { StreamLoop } = require('../connection/stream-loop.js');
@@ -145,6 +145,8 @@ class Watch {
     // A member that is cut off may have older keys than the map.
     const headers = this.revision === 0 ? ALLOW_STALE : {};
     for await (const page of pages(this.#session, this.#range, undefined, { signal, timeoutMs, headers })) {
+      const stored = page.isCutOff && revision === 0 ? await this.cache?.read() : undefined;
+      if (stored && page.revision < stored.revision) throw olderCopy();
       for (const fields of page.kvs) entries.set(fields.key ?? '', new Entry(fields));
       this.#checkSize(Math.max(page.count, entries.size));
       revision = page.revision;

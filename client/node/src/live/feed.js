@@ -5,7 +5,7 @@
  */
 'use strict';
 
-const { ALLOW_STALE, CUT_OFF } = require('../connection/stale.js');
+const { ALLOW_STALE, CUT_OFF, olderCopy } = require('../connection/stale.js');
 const { Pulse } = require('../connection/pulse.js');
 const { StreamLoop } = require('../connection/stream-loop.js');
 const { MeridianError, unavailable } = require('../errors.js');
@@ -209,9 +209,8 @@ class Feed {
    * @param {number} readRevision
    */
   #rejectOlderCopy(readRevision) {
-    if (readRevision < this.#readRevision || this.followers.some(({ status }) => readRevision < status.readRevision)) {
-      throw unavailable('the member is cut off, and has older data than this program');
-    }
+    const known = this.followers.map(({ status, cachedRevision }) => Math.max(status.readRevision, cachedRevision));
+    if (readRevision < Math.max(this.#readRevision, ...known)) throw olderCopy();
   }
 
   /**

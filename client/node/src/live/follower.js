@@ -93,6 +93,8 @@ class Follower {
   isOpen = false;
   /** Whether the value or the client is closed. */
   hasEnded = false;
+  /** The read revision of the cached value, while the opening can still choose it. */
+  cachedRevision = 0;
   /** @type {Link | undefined} */
   link;
   /** @type {Content | undefined} */

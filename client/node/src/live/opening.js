@@ -1,7 +1,7 @@
 /** The first value of a live value: from the cluster, from the cache on disk, or the program's default. */
 'use strict';
 
-const { ALLOW_STALE } = require('../connection/stale.js');
+const { ALLOW_STALE, CUT_OFF, isFromCutOffMember, olderCopy } = require('../connection/stale.js');
 const { InvalidDocument, MeridianError, closed } = require('../errors.js');
 const { cacheIdentity, pathOf } = require('./address.js');
 const { CacheFile } = require('./cache.js');
@@ -43,6 +43,7 @@ async function open(follower, start) {
   const { session } = follower.bound;
   try {
     await chooseFirst(follower, start);
+    follower.cachedRevision = 0;
     session.follow(follower);
   } catch (error) {
     // No live value asks the members now, so the next attempt has to wait for them again.
@@ -61,6 +62,8 @@ async function open(follower, start) {
 async function chooseFirst(follower, { hasDefault = false, neverFails = false, timeoutMs }) {
   const { session, cacheFile } = follower.bound;
   const { members, settings, logger } = session;
+  // `fromCache` reports a file that cannot be read.
+  if (cacheFile) follower.cachedRevision = (await cacheFile.read().catch(() => undefined))?.readRevision ?? 0;
   const began = performance.now();
   const mayContinue = hasDefault || cacheFile !== undefined;
   const fullMs = timeoutMs ?? settings.timeoutMs;
@@ -75,9 +78,10 @@ async function chooseFirst(follower, { hasDefault = false, neverFails = false, t
   if (!neverFails && !(isMissing ? hasDefault : isPassing && mayContinue)) throw trouble;
   // The cached value is not used if the document does not exist any more, or the permission is gone.
   if (isPassing) await fromCache(follower);
+  follower.cachedRevision = 0;
   if (!follower.accepted && !hasDefault) {
     // Only a value shortens the start, and not an empty cache.
-    const hasTime = trouble.isUnavailable && (skips || shortMs < fullMs);
+    const hasTime = trouble.isUnavailable && (skips || shortMs < fullMs || trouble.code === CUT_OFF);
     const last = hasTime ? await fromMember(follower, { began, timeoutMs: fullMs }) : trouble;
     if (last) throw last;
     return;
@@ -96,8 +100,14 @@ async function fromMember(follower, timing) {
   const { session, address, parse } = follower.bound;
   try {
     if (address.kind === 'document') {
-      const answer = await session.request({ method: 'GET', path: pathOf(address), headers: ALLOW_STALE, ...timing });
+      const request = { method: 'GET', path: pathOf(address), ...timing };
+      const answer = await session.request({ ...request, headers: ALLOW_STALE }).catch((error) => {
+        if (error.status !== 404 || follower.cachedRevision === 0) throw error;
+        // The cached document may have been created during a cut, so a current member has to confirm this.
+        return session.request(request);
+      });
       const content = contentOf(answer);
+      if (isFromCutOffMember(answer.headers) && content.readRevision < follower.cachedRevision) return olderCopy();
       follower.begin(content, await parse(content), { isFromCache: false });
       const link = linkOf({ source: String(answer.headers['meridian-source']) });
       if (link.trouble) follower.setLink(link);
@@ -119,7 +129,8 @@ async function fromMember(follower, timing) {
 async function awaitStream(follower, { began, timeoutMs }) {
   const refusal = () => {
     const { trouble, stream } = follower.link ?? {};
-    return stream === undefined && !trouble?.isUnavailable ? trouble : undefined;
+    const prefersCache = trouble?.code === CUT_OFF && follower.cachedRevision > 0;
+    return stream === undefined && (!trouble?.isUnavailable || prefersCache) ? trouble : undefined;
   };
   const hasAnswer = () => follower.accepted || follower.link?.stream !== undefined || refusal();
   const isInTime = await follower.until(began + timeoutMs - performance.now(), hasAnswer);

@@ -5,3 +5,5 @@ export const ALLOW_STALE: {
 export const CUT_OFF: "MEMBER_CUT_OFF";
 /** @param {import('./answer.js').Headers} headers */
 export function isFromCutOffMember(headers: import("./answer.js").Headers): boolean;
+export function olderCopy(): MeridianError;
+import { MeridianError } from "../errors.js";

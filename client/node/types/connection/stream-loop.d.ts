@@ -13,6 +13,8 @@ export type Followed = {
      */
     lost: (error: MeridianError) => void;
 };
+/** Ends a stream although nothing has failed. */
+export const MOVED: import("../errors.js").MeridianError;
 export class StreamLoop {
     /**
      * @param {number} members their number

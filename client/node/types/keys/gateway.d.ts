@@ -31,13 +31,16 @@ export function errorOfLine(fields: {
  * @param {Sender} sender
  * @param {import('./entry.js').Range} range
  * @param {Options} [options]
- * @returns {AsyncGenerator<{ kvs: Record<string, string>[], revision: number, count: number, clusterId?: string }>}
+ * @returns {AsyncGenerator<{
+ *   kvs: Record<string, string>[], revision: number, count: number, clusterId?: string, isCutOff: boolean
+ * }>}
  */
 export function pages(sender: Sender, range: import("./entry.js").Range, limit?: number, options?: Options): AsyncGenerator<{
     kvs: Record<string, string>[];
     revision: number;
     count: number;
     clusterId?: string;
+    isCutOff: boolean;
 }>;
 /**
  * Sends a write that is applied once, however often it is repeated. `json` is undefined if a member has applied it

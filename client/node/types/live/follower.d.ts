@@ -172,6 +172,8 @@ export class Follower<T> {
     isOpen: boolean;
     /** Whether the value or the client is closed. */
     hasEnded: boolean;
+    /** The read revision of the cached value, while the opening can still choose it. */
+    cachedRevision: number;
     /** @type {Link | undefined} */
     link: Link | undefined;
     /** @type {Content | undefined} */

@@ -83,6 +83,8 @@ class Binding(Generic[T]):
         self.prepared_revision = 0
         # Whether a member has sent the document, or has said why it does not.
         self.has_answer = False
+        # Set while the opening waits for a stream. Gets the revision of a member that is cut off.
+        self.use_newer_cache: Callable[[int], bool] | None = None
         self.is_closed = False
         # The signs of life of the feed, and until when the answer that has opened the value counts.
         self.pulse: Pulse | None = None
@@ -139,6 +141,13 @@ class Binding(Generic[T]):
             if not self.has_answer and not self._was_offered:
                 self.trouble = None if self.newest.content else self.trouble
                 self.lost(error)
+
+    def stop_waiting(self, error: MeridianError) -> None:
+        """Ends `wait_for_answer`, because the member has nothing better than the cached value."""
+        self.lost(error)
+        with self._changed:
+            self.has_answer = True
+            self._changed.notify_all()
 
     def set_local(self, value: T) -> None:
         self.held = self.newest = Held(value)

@@ -17,7 +17,7 @@ from .address import SECRETS, Address, Content, Kind
 from .binding import Binding
 from .errors import MeridianError, Unavailable, closed, error_of_answer
 from .follower import Follower
-from .request import ALLOW_STALE, CUT_OFF, Request
+from .request import ALLOW_STALE, Request, older_copy
 from .status import DIRECT, Origin
 from .stream import Event
 
@@ -332,12 +332,15 @@ class Feed(Follower):
 
     def _reject_older_copy(self, read_revision: int) -> None:
         """A member that is cut off can lack what another one has sent. That is no restore."""
-        if self._origin.trouble is None or self._origin.trouble.code != CUT_OFF:
+        if not self._origin.is_cut_off():
             return
+        for binding in self.bindings():
+            if use_newer_cache := binding.use_newer_cache:
+                use_newer_cache(read_revision)
         if read_revision < max([self._read_revision, *(one.status.read_revision for one in self.bindings())]):
             if self._stream is not None:
                 self._members.leave(self._stream.endpoint)
-            raise Unavailable("the member is cut off, and has older data than this program", code=CUT_OFF)
+            raise older_copy()
 
     def _connected(self) -> None:
         with self._condition:

@@ -10,7 +10,7 @@ from .address import Address, Content
 from .binding import Binding, Source
 from .cache import CacheError, CacheFile
 from .errors import InvalidDocument, MeridianError, NotFound, Unavailable, closed
-from .request import ALLOW_STALE, Request
+from .request import ALLOW_STALE, Request, older_copy
 from .session import Session
 from .status import Origin, State
 
@@ -42,7 +42,7 @@ def read(
         sha256=headers.get("meridian-sha256") or "",
         masked=("",) if int(headers.get("meridian-masked") or 0) else (),
     )
-    return content, Origin.of(headers.get("meridian-source"))
+    return content, Origin.of_answer(answer)
 
 
 class Opening(Generic[T]):
@@ -69,9 +69,10 @@ class Opening(Generic[T]):
         try:
             if self._is_hopeless:
                 raise self._nobody()
-            content, origin = read(self._session, self._source.address, self._timeout, allows_stale=True)
-            binding.start_with(self._source.value_of(content), content, State.CONNECTED)
-            binding.connected(origin)
+            content, origin = self._read_first()
+            if not (origin.is_cut_off() and self._use_newer_cache(content.read_revision)):
+                binding.start_with(self._source.value_of(content), content, State.CONNECTED)
+                binding.connected(origin)
         except InvalidDocument as error:
             self._fall_back(error.of(name))
         except MeridianError as error:
@@ -85,6 +86,7 @@ class Opening(Generic[T]):
     def by_stream(self) -> None:
         """Opens a secret or the definitions of flags, which only streams have in the form that is cached."""
         binding = self._binding
+        binding.use_newer_cache = self._use_newer_cache
         self._session.follow(binding)
         try:
             if not binding.wait_for_answer(time.monotonic() + (0.0 if self._is_hopeless else self._timeout)):
@@ -100,6 +102,24 @@ class Opening(Generic[T]):
         except BaseException:
             self._session.forget(binding)
             raise
+        finally:
+            binding.use_newer_cache = None
+
+    def _read_first(self) -> tuple[Content, Origin]:
+        try:
+            return read(self._session, self._source.address, self._timeout, allows_stale=True)
+        except NotFound:
+            if self._cached is None:
+                raise
+        # The cached document may have been created during a cut, so a current member has to confirm this.
+        return read(self._session, self._source.address, self._timeout)
+
+    def _use_newer_cache(self, read_revision: int) -> bool:
+        """Starts from the cache if that is ahead of a member that is cut off."""
+        if self._cached is None or self._cached.read_revision <= read_revision or not self._use_cache():
+            return False
+        self._binding.stop_waiting(older_copy())
+        return True
 
     def _nobody(self, last: MeridianError | None = None) -> MeridianError:
         if last is not None and last.status == 429:

@@ -6,12 +6,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from .errors import MeridianError
+from .errors import MeridianError, Unavailable
 
 _MARKS = ("meridian-cluster", "meridian-agent", "meridian-source")
 # Lets a member that is cut off from its cluster answer from its own data.
 ALLOW_STALE = {"Meridian-Allow-Stale": "true"}
 CUT_OFF = "MEMBER_CUT_OFF"
+
+
+def older_copy() -> Unavailable:
+    return Unavailable("the member is cut off, and has older data than this program", code=CUT_OFF)
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from .errors import MeridianError, Unavailable
+from .request import CUT_OFF, Answer
 
 
 class State(StrEnum):
@@ -36,6 +37,13 @@ class Origin:
             state,
             Unavailable(message or "the agent or member has no contact with the cluster", code=code or "UNAVAILABLE"),
         )
+
+    @classmethod
+    def of_answer(cls, answer: Answer) -> "Origin":
+        return cls.of(answer.headers.get("meridian-source"), CUT_OFF if answer.is_from_cut_off_member() else None)
+
+    def is_cut_off(self) -> bool:
+        return self.trouble is not None and self.trouble.code == CUT_OFF
 
 
 DIRECT = Origin()

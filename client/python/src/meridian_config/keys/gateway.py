@@ -140,7 +140,7 @@ class Gateway:
                 first.revision if first else revision_of(fields),
                 history_of(answer.headers, fields),
                 int(fields.get("count", 0)),
-                Origin.of(answer.headers.get("meridian-source")),
+                Origin.of_answer(answer),
             )
             first = first or page
             if page.history != first.history:

@@ -12,7 +12,7 @@ from ..errors import MeridianError, Unavailable, error_of_answer
 from ..follower import Follower
 from ..members import Members
 from ..pulse import ANSWER_SECONDS
-from ..request import Request
+from ..request import Request, older_copy
 from ..status import State
 from .cached import CachedKeys
 from .entry import Entry
@@ -90,6 +90,10 @@ class Watch(Follower):
         for page in self._gateway.pages(self.keys, timeout=timeout, allows_stale=not self.map.revision):
             self._check_size(len(entries) + max(page.remaining, len(page.entries)))
             entries |= {entry.key: entry for entry in page.entries}
+        if page.origin.is_cut_off() and self._cache is not None:
+            _, cached_revision = self._cache.read() or ({}, 0)
+            if page.revision < cached_revision:
+                raise older_copy()
         if page.origin.trouble is not None:
             # An agent without members has answered from its memory, which can be older than the map.
             if self.map.revision:

@@ -265,13 +265,14 @@ final class Feed extends StreamLoop {
       pause(round.isFirst() ? restartMillis() : 0);
       throw new Restart();
     }
+    if (round.source().isCutOff()) {
+      rejectOlderCopy(foundRevision);
+    }
     boolean isOlder = foundRevision < readRevision;
     boolean isRestored = isKnown && round.stream.generation != generation;
     generation = round.stream.generation;
     isKnown = true;
-    // A member that is cut off can lack what another one has sent. That is no restore.
-    boolean mayBeRestored = round.isFirst() && (isRestored || !round.source().isCutOff());
-    if (isOlder && !mayBeRestored) {
+    if (isOlder && !round.isFirst()) {
       throw new MeridianException(MeridianException.UNAVAILABLE, "the member is behind an earlier answer");
     }
     if (isOlder || isRestored) {
@@ -294,6 +295,15 @@ final class Feed extends StreamLoop {
     }
     connected(round.source());
     changed.forEach(Follower::notifyCallbacks);
+  }
+
+  /** A member that is cut off can lack what another one has sent. That is no restore. */
+  private void rejectOlderCopy(long foundRevision) {
+    List<Follower<?>> followers = followers(false);
+    followers.forEach(follower -> follower.useNewerCache(foundRevision));
+    if (foundRevision < readRevision || followers.stream().anyMatch(follower -> follower.isAheadOf(foundRevision))) {
+      throw Source.olderCopy();
+    }
   }
 
   private void apply(Change received, List<Follower<?>> changed) {

@@ -24,6 +24,9 @@ final class Follower<T> {
   /** That of the feed while it follows the document; otherwise {@link #read}. */
   private volatile Pulse stream = read;
 
+  /** False during the search for the first value. */
+  private volatile boolean isOpen;
+
   /** Guarded by this object, like all that follows. */
   private final Condition condition;
 
@@ -34,6 +37,9 @@ final class Follower<T> {
   private long restores;
 
   private long readRevision;
+
+  /** The read revision of the cached value in use, until a member replaces it. */
+  private long cachedRevision;
 
   /** The sums of the content in use, and of the last rejected one. */
   private String used = "";
@@ -96,6 +102,9 @@ final class Follower<T> {
       before = readRevision;
     }
     Document.Read found = document.fetch(millis, allowsStale);
+    if (found.source().isCutOff() && useNewerCache(found.content().readRevision())) {
+      return;
+    }
     MeridianException rejection;
     synchronized (this) {
       // The answer for a secret has no revision. If the stream has sent a content meanwhile, that may be the newer one.
@@ -133,6 +142,7 @@ final class Follower<T> {
   }
 
   synchronized void opened() {
+    isOpen = true;
     condition.opened();
     reportIfChanged();
   }
@@ -159,6 +169,30 @@ final class Follower<T> {
     return false;
   }
 
+  /** Starts from the cache if that is ahead of a member that is cut off. */
+  boolean useNewerCache(long foundRevision) {
+    if (isOpen || !isCacheAheadOf(foundRevision) || !useCached()) {
+      return false;
+    }
+    synchronized (this) {
+      lost(Source.olderCopy());
+      answered();
+    }
+    return true;
+  }
+
+  private boolean isCacheAheadOf(long foundRevision) {
+    try {
+      return hasCached() && foundRevision < file.readOf(client.members().epoch.cluster()).content().readRevision();
+    } catch (IOException unusable) {
+      return false;
+    }
+  }
+
+  synchronized boolean isAheadOf(long foundRevision) {
+    return foundRevision < Math.max(readRevision, cachedRevision);
+  }
+
   private synchronized void showCached(T value, Content content) {
     // The stream may have been faster than the disk.
     if (!condition.hasContent()) {
@@ -167,6 +201,7 @@ final class Follower<T> {
       status().rejected().filter(any -> condition.rejection() != null).ifPresent(last -> report.reject(last.revision(), last.path()));
       live.accept(value, content.revision(), use);
       used = content.sum();
+      cachedRevision = content.readRevision();
       condition.cached(content);
     }
     live.show();
@@ -199,6 +234,7 @@ final class Follower<T> {
     }
     restores = foundRestores;
     readRevision = found.readRevision();
+    cachedRevision = 0;
     boolean isFirst = !hasReceived;
     hasReceived = true;
     String sum = found.sum();

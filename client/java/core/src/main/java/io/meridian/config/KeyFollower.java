@@ -100,6 +100,9 @@ final class KeyFollower extends StreamLoop implements KeyTasks.Task {
     // A member that is cut off may have older keys than the map.
     boolean allowsStale = content.snapshot().revision() == 0;
     KeyPage page = KeyPage.read(members, range, Map.of("limit", KeyValues.PAGE_SIZE), millis, allowsStale);
+    if (page.source().isCutOff() && cache != null && page.revision() < cache.load().revision()) {
+      throw Source.olderCopy();
+    }
     MeridianException outdated = page.source().trouble();
     if (outdated != null && origin != null) {
       // What the agent remembers can be older than the content.

@@ -21,7 +21,7 @@ final class Opening {
   void open() {
     if (follower.document().kind() == Document.Kind.PLAIN) {
       try {
-        follower.refresh(firstMillis(), true);
+        readFirst();
       } catch (MeridianException error) {
         substitute(error);
       }
@@ -31,6 +31,18 @@ final class Opening {
       awaitStream();
     }
     follower.opened();
+  }
+
+  private void readFirst() {
+    try {
+      follower.refresh(firstMillis(), true);
+    } catch (MeridianException error) {
+      if (error.status() != 404 || !hasCached) {
+        throw error;
+      }
+      // The cached document may have been created during a cut, so a current member has to confirm this.
+      follower.refresh(firstMillis(), false);
+    }
   }
 
   /** If another value is available, the wait is brief: all documents of a program together wait once. */

@@ -16,12 +16,16 @@ record Source(State state, MeridianException trouble) {
     return "memory".equals(headers.get("meridian-source")) && !headers.containsKey("meridian-agent");
   }
 
+  static MeridianException olderCopy() {
+    return new MeridianException(CUT_OFF, "the member is cut off, and has older data than this program");
+  }
+
   boolean isCutOff() {
     return trouble != null && trouble.code().equals(CUT_OFF);
   }
 
   static Source ofHeaders(Map<String, String> headers) {
-    return of(headers.getOrDefault("meridian-source", "member"), "", "");
+    return of(headers.getOrDefault("meridian-source", "member"), isFromCutOffMember(headers) ? CUT_OFF : "", "");
   }
 
   /** Reads the event {@code source}. It has a code and a message if members reject the agent's credential. */

@@ -20,6 +20,7 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -140,6 +141,10 @@ public final class Adapter {
       case "open_secret" ->
           follow(command, command.hasNonNull("cache") ? client.secretLive(name, Path.of(text(command, "cache"))) : client.secretLive(name));
       case "get" -> get(live(id), command.path("times").asInt());
+      case "refresh" -> {
+        live(id).refresh(Duration.ofSeconds(2));
+        yield Map.of();
+      }
       case "status" -> status(live(id).status());
       case "secret" -> {
         Secret secret = client.secretGet(name);
