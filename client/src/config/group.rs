@@ -692,6 +692,9 @@ async fn follow_stream(
             current_at,
         });
         let mut events = std::mem::take(&mut round);
+        if stream.is_stale && shared.options.cache.is_some() {
+            prefer_newer_cache(shared, &mut events, event.read_revision).await;
+        }
         if is_old_copy {
             // The agent has started without members, from its cache. What the group has is newer.
             let state = shared.state.borrow();
@@ -705,6 +708,33 @@ async fn follow_stream(
         let read_revision = if is_old_copy { before } else { event.read_revision };
         shared.apply(events, read_revision, trouble, new_stream);
     }
+}
+
+/// Uses cached documents in place of the older events of a member that is cut off.
+async fn prefer_newer_cache(
+    shared: &Arc<Shared>,
+    events: &mut Vec<api::WatchDocumentsResponse>,
+    read_revision: i64,
+) {
+    fn name_of(event: &api::WatchDocumentsResponse) -> Arc<str> {
+        format!("{}/{}", event.application, event.document).into()
+    }
+
+    let names: Vec<_> = events.iter().filter(|event| !event.denied).map(name_of).collect();
+    let (reader, cluster) = (Arc::clone(shared), shared.client.cluster());
+    let read = task::spawn_blocking(move || {
+        let read_newer = |name: Arc<str>| -> Option<ReadFile> {
+            let entry = reader.cache_file(&name)?.read().ok()??;
+            let is_own = cluster.is_none_or(|(_, id)| [0, id].contains(&entry.cluster));
+            (is_own && entry.read_revision > read_revision).then_some((Some(Ok(Some(entry))), name))
+        };
+        names.into_iter().filter_map(read_newer).collect::<Vec<_>>()
+    });
+    let newer = read.await.unwrap_or_default();
+
+    let kept: BTreeSet<_> = newer.iter().map(|(_, name)| Arc::clone(name)).collect();
+    events.retain(|event| !kept.contains(&name_of(event)));
+    restore_read(shared, newer);
 }
 
 /// Returns the next event, or the reason why the stream ends.

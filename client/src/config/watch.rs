@@ -14,6 +14,7 @@
 //!
 //! A cluster with a higher epoch was restored as well, whatever its revisions are.
 
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -55,6 +56,7 @@ impl Client {
             takes_part: false,
             has_flat_names: false,
             evaluates_flags: false,
+            cached_revision: Arc::default(),
         }
     }
 }
@@ -85,6 +87,8 @@ pub struct ConfigWatch {
     has_flat_names: bool,
     /// Whether the document has the definitions of flags that the program evaluates.
     evaluates_flags: bool,
+    /// The read revision of the cached document; zero without one, and after the first response.
+    cached_revision: Arc<AtomicI64>,
 }
 
 /// A stream at a member.
@@ -131,6 +135,12 @@ impl ConfigWatch {
         if read_revision > 0 {
             self.last = Some(api::WatchConfigResponse { read_revision, ..Default::default() });
         }
+        self
+    }
+
+    /// Rejects a member that is cut off and has older data than the cache.
+    pub(super) fn not_before(mut self, cached_revision: Arc<AtomicI64>) -> Self {
+        self.cached_revision = cached_revision;
         self
     }
 
@@ -222,7 +232,8 @@ impl ConfigWatch {
             let why = "the member is cut off from its cluster";
             let is_older =
                 self.last.as_ref().is_some_and(|last| answer.read_revision < last.read_revision);
-            if is_older && !self.is_restored {
+            let cached_revision = self.cached_revision.load(Ordering::Relaxed);
+            if is_older && !self.is_restored || answer.read_revision < cached_revision {
                 return Err(agent_trouble(CUT_OFF, &format!("{why}, and has older data")));
             }
             if answer.body.is_some() && answer.problem.is_empty() {
@@ -230,6 +241,7 @@ impl ConfigWatch {
             }
         }
 
+        self.cached_revision.store(0, Ordering::Relaxed);
         let is_first = std::mem::take(&mut self.is_new);
         let is_restored = std::mem::take(&mut self.is_restored);
         if let Some(last) = &self.last {

@@ -8,7 +8,7 @@
 //! state immediately. If a program follows several documents, a shared stream takes the place of the watch.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
@@ -134,6 +134,8 @@ pub(in crate::config) struct Feed {
     is_shared: watch::Sender<bool>,
     /// Whether a shared stream cannot send the document in the form that the program needs.
     needs_own_stream: AtomicBool,
+    /// See [`ConfigWatch::not_before`].
+    cached_revision: Arc<AtomicI64>,
     heartbeats: Mutex<Heartbeats>,
     kept_back: Mutex<KeptBack>,
     /// Notified when the feed can move to it, and when the feed ends.
@@ -176,7 +178,12 @@ pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Feeds {
     /// Returns the feed of a document, and creates it if necessary.
-    pub(super) fn of(&self, client: &Client, address: &Address) -> Result<Arc<Feed>> {
+    pub(super) fn of(
+        &self,
+        client: &Client,
+        address: &Address,
+        cached_revision: i64,
+    ) -> Result<Arc<Feed>> {
         let mut all = locked(&self.all);
         if let Some(feed) = all.get(address).and_then(Weak::upgrade) {
             return Ok(feed);
@@ -194,6 +201,7 @@ impl Feeds {
             unreachable: Unreachable::of(client),
             heartbeats: Mutex::default(),
             needs_own_stream: AtomicBool::new(false),
+            cached_revision: Arc::new(AtomicI64::new(cached_revision)),
             is_shared: watch::Sender::new(false),
             kept_back: Mutex::default(),
             shared_stream: OnceLock::new(),
@@ -260,6 +268,11 @@ impl Feed {
             let text = format!("the current document has not arrived within {timeout:?}");
             Err(self.lost().unwrap_or_else(|| Error::of(Kind::TimedOut, "config live", text)))
         })
+    }
+
+    /// Accepts older data than that of the cache, because the cached value cannot be used.
+    pub(super) fn ignore_cache(&self) {
+        self.cached_revision.store(0, Ordering::Relaxed);
     }
 
     /// Returns why the watch failed, or `None` if it works.
@@ -635,11 +648,13 @@ async fn follow_while_needed(
     mut is_shared: watch::Receiver<bool>,
 ) {
     while is_shared.wait_for(|is_shared| !is_shared).await.is_ok() {
-        let last = feed.upgrade().map(|feed| (feed.last_read(), feed.generation()));
-        let Some(((restores, read_revision), generation)) = last else {
+        let last = feed
+            .upgrade()
+            .map(|feed| (feed.last_read(), feed.generation(), Arc::clone(&feed.cached_revision)));
+        let Some(((restores, read_revision), generation, cached)) = last else {
             return;
         };
-        let watch = watch_of(&source).after(read_revision, restores, generation);
+        let watch = watch_of(&source).after(read_revision, restores, generation).not_before(cached);
         tokio::select! {
             () = follow(watch, &source, &feed) => return,
             _ = is_shared.wait_for(|is_shared| *is_shared) => {}
@@ -813,7 +828,7 @@ pub(super) mod tests {
             document: (*name).to_owned(),
             instance: Instance::default(),
         };
-        names.iter().map(|name| feeds.of(&client, &address(name)).unwrap()).collect()
+        names.iter().map(|name| feeds.of(&client, &address(name), 0).unwrap()).collect()
     }
 
     #[tokio::test]

@@ -179,7 +179,7 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
         let cache_file =
             cache.map(|folder| CacheFile::of_live_value(&folder, tenant.as_deref(), &address));
         let feeds = client.shared(|_| Feeds::default());
-        let feed = feeds.of(&client, &address)?;
+        let feed = feeds.of(&client, &address, cached_revision(cache_file.clone()).await)?;
         let search = Search {
             client: &client,
             address: &address,
@@ -295,6 +295,9 @@ impl<T: Send + Sync + 'static> Search<'_, T> {
             };
             let cached = read_cached(self.client, cache_file, cluster, self.read).await;
             value = start.read_cache(cached);
+            if value.is_none() {
+                self.feed.ignore_cache();
+            }
         }
         Ok((start, value))
     }
@@ -444,6 +447,17 @@ async fn read_committed<T>(
     };
     let value = parse_document(read, &document).ok()?;
     Some((value, document))
+}
+
+/// The revision at which the cached value was read; zero without one.
+async fn cached_revision(cache_file: Option<CacheFile>) -> i64 {
+    let Some(cache_file) = cache_file.filter(CacheFile::exists) else {
+        return 0;
+    };
+    match task::spawn_blocking(move || cache_file.read()).await {
+        Ok(Ok(Some(entry))) => entry.read_revision,
+        _ => 0,
+    }
 }
 
 /// Reads the cached value, parses it and runs the checks.

@@ -123,7 +123,16 @@ async fn first_state(
         Some(_) => START_PATIENCE,
         None => Duration::MAX,
     };
-    match (source.list(patience, true).await, cache) {
+
+    let mut listed = source.list(patience, true).await;
+    if let (Ok(snapshot), Some(cache)) = (&listed, cache)
+        && cache.read().await.is_ok_and(|stored| snapshot.revision < stored.revision)
+    {
+        // Only a current member may replace newer keys, as after a restore.
+        listed = source.list(patience, false).await;
+    }
+
+    match (listed, cache) {
         (Ok(snapshot), _) => {
             let trouble =
                 Some(Error::of(Kind::Unavailable, OPERATION, "no member has opened the watch"));
