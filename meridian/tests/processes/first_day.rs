@@ -290,6 +290,8 @@ fn a_first_host_that_lost_its_disk_founds_no_second_cluster() {
         until grep -E 'no permission to found|founds a new' m1/log; do sleep 0.2; done
         test ! -e m1/var/lib/meridian/identity; grep 'no permission to found' m1/log",
     );
+    site.expect_error("meridian init finish --wait 0s", 4, "was set up before");
+    site.run("test ! -e m1/var/lib/meridian/identity");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::fs::{self, DirBuilder};
 use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use meridian_private_file as private_file;
@@ -25,6 +25,8 @@ pub(super) const PASSWORD: &str = "root-password";
 /// Exists from the first run until the cluster has started. It has the time until which a script may let a member found it.
 const FIRST_START: &str = ".first-start";
 const FIRST_START_TIME: Duration = Duration::from_hours(7 * 24);
+/// Exists once the cluster is set up. From then on, members without data need a recovery.
+const SET_UP: &str = ".set-up";
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
@@ -85,10 +87,10 @@ pub(super) fn founds_until(directory: &Path) -> u64 {
 
 /// Ends that permission, also in the scripts, if this is the directory of the cluster.
 pub(super) fn end_first_start(directory: &Path, file: &RecoveryFile) -> Result<(), Failure> {
-    let is_own = read(&directory.join(AUTHORITY)).is_ok_and(|ca| ca == file.authority.certificate);
-    if !is_own || founds_until(directory) == 0 {
+    if !is_own(directory, file) || founds_until(directory) == 0 {
         return Ok(());
     }
+    add(&directory.join(SET_UP), "")?;
     for member in &file.members {
         let script = directory.join(&member.name).join("install.sh");
         if script.exists() {
@@ -98,6 +100,15 @@ pub(super) fn end_first_start(directory: &Path, file: &RecoveryFile) -> Result<(
     let path = directory.join(FIRST_START);
     fs::remove_file(&path)
         .map_err(|error| Failure::io(&format!("cannot remove {}", path.display()), &error))
+}
+
+/// The file which says that the cluster was set up, if this directory has it.
+pub(super) fn mark_of_setup(directory: &Path, file: &RecoveryFile) -> Option<PathBuf> {
+    Some(directory.join(SET_UP)).filter(|mark| mark.exists() && is_own(directory, file))
+}
+
+fn is_own(directory: &Path, file: &RecoveryFile) -> bool {
+    read(&directory.join(AUTHORITY)).is_ok_and(|ca| ca == file.authority.certificate)
 }
 
 /// Fails if the directory belongs to a cluster whose recovery file was moved away: new keys would not fit its files.

@@ -9,6 +9,7 @@
 //! Every step can be repeated. The roles of the certificate are the record that the setup is unfinished: once they are gone, a
 //! further run changes nothing, whatever administrators have changed since.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use meridian_client::access::{Assignment, Binding, Scope, Subject};
@@ -61,6 +62,34 @@ pub(super) async fn run(
          Move the recovery file to a safe place. The file `env` beside it has the variables for the command line."
     );
     out.done(&json, text)
+}
+
+/// Waits for a cluster that was set up before. It does not show the setup certificate, because
+/// members that have lost their disks would then found an empty cluster.
+pub(super) async fn expect_cluster(
+    file: &RecoveryFile,
+    global: &GlobalOptions,
+    wait: Duration,
+    mark: &Path,
+) -> Result<(), Failure> {
+    let (_, administrator) = clients(file, global)?;
+    let mut waiting = Waiting { began: Instant::now(), limit: wait, shown: vec![] };
+    let answer = waiting.repeat(async || administrator.access_bindings().await).await;
+    match answer {
+        Err(failure) if waiting.began.elapsed() >= wait && !is_refused(&failure) => Err(failure
+            .hint(format!(
+                "this cluster was set up before. If its members have lost their data, run \
+                 `meridian recover`. To found an empty cluster instead, delete {}",
+                mark.display()
+            ))),
+        Err(failure) if !is_refused(&failure) => Err(failure),
+        // `run` explains a wrong password.
+        _ => Ok(()),
+    }
+}
+
+fn is_refused(failure: &Failure) -> bool {
+    failure.error_code() == Some("AUTH_FAILED")
 }
 
 const CORRECT_BACKUPS: &str = "let all members write to the location, or correct `location` in the recovery file; then run this \
@@ -120,7 +149,6 @@ async fn log_in(
         create_administrator(setup, file).await?;
         administrator.access_bindings().await
     };
-    let is_refused = |failure: &Failure| failure.error_code() == Some("AUTH_FAILED");
     let mut outcome = waiting.repeat(&attempt).await;
     // A member that has only just founded or joined the cluster does not know the role of the certificate yet.
     for pause in [PAUSE, 2 * PAUSE, 4 * PAUSE] {

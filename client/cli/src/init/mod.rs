@@ -118,12 +118,15 @@ impl Init {
             }
             Some(Verb::Finish { wait }) => {
                 let file = self.read()?;
+                let path = self.recovery_path();
+                let folders = [self.directory.as_path(), meridian_private_file::folder_of(&path)];
+                if let Some(mark) = folders.iter().find_map(|it| files::mark_of_setup(it, &file)) {
+                    finish::expect_cluster(&file, global, *wait, &mark).await?;
+                }
                 finish::run(&file, global, *wait, out).await?;
-                files::end_first_start(&self.directory, &file)?;
-                files::end_first_start(
-                    meridian_private_file::folder_of(&self.recovery_path()),
-                    &file,
-                )?;
+                for folder in folders {
+                    files::end_first_start(folder, &file)?;
+                }
             }
         }
         Ok(ExitCode::SUCCESS)
