@@ -39,6 +39,8 @@ const REQUESTS_MAX: usize = 4096;
 const SILENCE_MAX: Duration = Duration::from_millis(1500);
 /// Time for TCP to repeat a packet that is lost twice.
 const SILENT_ROUND_TRIPS: u32 = 4;
+/// The speed that is assumed if the other member does not report the arrival of parts of frames.
+const BYTES_PER_SECOND_MIN: u64 = 1 << 20;
 /// The longest time for a request on a connection that makes progress.
 pub const TRANSFER_TIME_MAX: Duration = Duration::from_mins(5);
 /// How long a retired connection still receives messages: longer than the other member keeps a write that it cannot append yet.
@@ -74,6 +76,9 @@ pub struct Connection {
     /// The number of received messages and parts of them.
     messages: AtomicU64,
     round_trip: RoundTrip,
+    reports_parts: AtomicBool,
+    /// The bytes that were sent after the last message that was received.
+    unanswered_bytes: AtomicU64,
     /// Whether a message without a response was sent after the last message that was received.
     is_unconfirmed: AtomicBool,
     silence: Mutex<Silence>,
@@ -125,6 +130,8 @@ impl Connection {
             progressed_at: Mutex::new(Instant::now()),
             messages: AtomicU64::new(0),
             round_trip,
+            reports_parts: AtomicBool::new(true),
+            unanswered_bytes: AtomicU64::new(0),
             is_unconfirmed: AtomicBool::new(false),
             silence: Mutex::new(Silence {
                 since: Instant::now(),
@@ -172,9 +179,19 @@ impl Connection {
         self.is_doubted.store(is_doubted, Ordering::Relaxed);
     }
 
+    /// Notes the version of the other member. Earlier ones are silent until a frame is complete.
+    pub fn set_version(&self, version: &str) {
+        self.reports_parts.store(progress::is_reported_by(version), Ordering::Relaxed);
+    }
+
     /// The longest silence of a working connection.
     pub fn silence_max(&self) -> Duration {
-        SILENCE_MAX + self.round_trip.get() * SILENT_ROUND_TRIPS
+        let silence = SILENCE_MAX + self.round_trip.get() * SILENT_ROUND_TRIPS;
+        if self.reports_parts.load(Ordering::Relaxed) {
+            return silence;
+        }
+        let bytes = self.unanswered_bytes.load(Ordering::Relaxed);
+        silence + Duration::from_millis(bytes * 1000 / BYTES_PER_SECOND_MIN)
     }
 
     /// Called when another connection has replaced this one: all open requests fail. Messages about forwarded writes are still
@@ -267,6 +284,7 @@ impl Connection {
         }
         .map_err(|reason| CallError::NotSent(reason.into()))?;
         self.meter.sent(rest.len());
+        self.unanswered_bytes.fetch_add(rest.len() as u64, Ordering::Relaxed);
 
         if let Some(written) = progress::write(&mut *writer, &mut rest).now_or_never() {
             return written.inspect_err(|_| self.end()).map_err(|_| CallError::Lost);
@@ -312,6 +330,7 @@ impl Connection {
             };
 
             self.messages.fetch_add(1, Ordering::Relaxed);
+            self.unanswered_bytes.store(0, Ordering::Relaxed);
             self.is_unconfirmed.store(false, Ordering::Relaxed);
             // A member whose disk is stalled still answers other requests.
             if matches!(envelope.body, None | Some(Body::AppendResponse(_))) {
@@ -408,6 +427,17 @@ mod tests {
 
     fn request(bytes: usize) -> Body {
         Body::Ask(peer::Ask { body: vec![7; bytes].into(), ..peer::Ask::default() })
+    }
+
+    #[tokio::test]
+    async fn only_an_earlier_version_may_be_silent_for_the_time_of_a_long_frame() {
+        let (connection, _far) = narrow();
+        connection.send(request(2 << 20), Instant::now() + LONG).await.unwrap();
+
+        connection.set_version(&crate::network::dial::version());
+        assert_eq!(connection.silence_max(), SILENCE_MAX);
+        connection.set_version("0.1.0");
+        assert_eq!(connection.silence_max(), SILENCE_MAX + Duration::from_secs(2));
     }
 
     #[tokio::test]

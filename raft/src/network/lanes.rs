@@ -593,9 +593,10 @@ impl Peers {
     }
 
     fn connected(&self, link: &Link, dialled: Dialled) -> Arc<Connection> {
-        let Dialled { frames, writer, .. } = dialled;
+        let Dialled { frames, writer, reply, .. } = dialled;
         let (remote, round_trip) = (link.id, link.round_trip.clone());
         let connection = Connection::start(remote, round_trip, frames, writer, self.pushed.clone());
+        connection.set_version(&reply.version);
         let local = self.roster.identity().member_id;
         traffic::opened(local, remote);
         let ended = connection.clone();

@@ -68,3 +68,9 @@ impl<R: AsyncRead + Unpin> Arrivals<R> {
         .await
     }
 }
+
+/// Whether members of a version report the arrival of parts of frames.
+pub fn is_reported_by(version: &str) -> bool {
+    const FIRST_LEVEL: u32 = 6;
+    meridian_core::level::of(version) >= FIRST_LEVEL
+}
