@@ -210,7 +210,7 @@ class Site:
         self, host: Host, method: str, path: str, body: object = None, token: str = "", seconds: float = 10
     ) -> Response:
         """One request on a new connection, as from a client beside the member."""
-        headers = {"User-Agent": "chaos"} | ({"Authorization": f"Bearer {token}"} if token else {})
+        headers = {"Authorization": f"Bearer {token}"} if token else {}
         if path.startswith("/v1/secret/"):
             headers["X-Vault-Namespace"] = "prod"
         if body is not None:

@@ -74,6 +74,8 @@ pub struct Provenance {
     pub created_unix_ms: u64,
     /// The peer URLs of the initial members, if this member founded an empty cluster with them.
     pub founded_on: Vec<String>,
+    /// Whether its certificate authority was created for this cluster, and serves no other service.
+    pub has_own_authority: bool,
     /// The cluster from which it was restored, and the index of the last restored entry.
     pub restored_from: Option<(u64, u64)>,
 }

@@ -26,7 +26,7 @@ use meridian_raft::settings::{MemberAddress, Provenance, Start};
 use crate::authn::unix_ms;
 use crate::directory::{Directory, DirectoryError, Identity, Ids};
 use crate::pipeline::{Phase, joining};
-use crate::run::Failure;
+use crate::run::{Failure, waiting_room};
 use crate::settings::{Cluster, Settings, check};
 
 /// The identity of this member, and how it starts if its log is empty.
@@ -55,6 +55,7 @@ pub fn read(settings: &Settings, directory: &Directory) -> Result<StartIdentity,
     let provenance = Provenance {
         created_unix_ms: known.created_unix_ms,
         founded_on: if known.is_founder { known.peer_urls.clone() } else { vec![] },
+        has_own_authority: waiting_room::is_from_init(settings),
         restored_from: Origin::read(directory.path()).map(|it| (it.cluster, it.last.index)),
     };
 

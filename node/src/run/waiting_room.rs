@@ -17,6 +17,11 @@ const SETUP_ID: &str = "spiffe://meridian/init";
 /// How long its call permits the founding. The command repeats the call while it waits.
 const PERMISSION_TIME: Duration = Duration::from_secs(30);
 
+/// Whether `meridian init` has written these settings.
+pub fn is_from_init(settings: &Settings) -> bool {
+    settings.access.initial_admin == SETUP_ID
+}
+
 /// Why a member waits, with the next step.
 #[derive(Clone)]
 pub struct Wait {
@@ -36,7 +41,7 @@ impl WaitingRoom {
     pub fn new(settings: &Settings) -> Self {
         Self {
             wait: Mutex::new(Wait { reason: "it is asking its peers".into(), has_cluster: true }),
-            expects_setup: settings.access.initial_admin == SETUP_ID,
+            expects_setup: is_from_init(settings),
             setup_called_at: Mutex::default(),
         }
     }

@@ -100,6 +100,21 @@ impl MemberHosts {
         }
     }
 
+    /// Whether the holder of a certificate is believed if it claims to be a member of an earlier
+    /// cluster. A founder may have forgotten its host. But only an authority that serves this
+    /// cluster alone gives certificates for servers to nobody except members.
+    pub fn may_be_earlier_member(
+        &self,
+        certificate: &CertificateDer<'_>,
+        has_own_authority: bool,
+    ) -> bool {
+        match self.check(certificate, Lane::Join) {
+            Ok(()) => true,
+            Err(HostRefusal::Unknown) => has_own_authority && is_for_server(certificate),
+            Err(HostRefusal::Retired(_)) => false,
+        }
+    }
+
     /// Requests the member lists of the known hosts in the background, unless this was done a moment ago.
     pub fn ask_others(self: &Arc<Self>, tls: &SharedTls) {
         {
@@ -143,5 +158,49 @@ impl MemberHosts {
         let membership = self.roster.membership();
         let members = membership.membership().nodes().flat_map(|(_, each)| &each.peer_urls);
         members.chain(recorded).chain(listed).cloned().collect()
+    }
+}
+
+fn is_for_server(certificate: &CertificateDer<'_>) -> bool {
+    x509_parser::parse_x509_certificate(certificate).is_ok_and(|(_, parsed)| {
+        matches!(parsed.extended_key_usage(), Ok(Some(usage)) if usage.value.server_auth)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use meridian_storage::history::{self, History};
+    use meridian_storage::machine::{Machine, Settings};
+    use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+    use rcgen::{CertificateParams, KeyPair};
+
+    use super::*;
+    use crate::encoding::decode_stored_membership;
+    use crate::location::Location;
+    use crate::roster::Identity;
+
+    #[test]
+    fn users_and_other_services_cannot_pose_as_an_earlier_cluster() {
+        let history = History::in_memory(history::Settings::default()).unwrap();
+        let machine = Machine::new(history, Settings::default());
+        let identity = Identity { cluster_id: 7, member_id: 1, instance: 1 };
+        let membership = decode_stored_membership(None).unwrap();
+        let roster = Roster::new(identity, Location::default(), machine.store(), membership);
+        let hosts = MemberHosts::new(roster, &["https://listed.test:1".into()], &[]);
+
+        for (host, usage, has_own_authority, is_believed) in [
+            ("listed.test", ServerAuth, false, true),
+            ("forgotten.test", ServerAuth, true, true),
+            ("service.test", ServerAuth, false, false),
+            ("user.test", ClientAuth, true, false),
+        ] {
+            let mut request = CertificateParams::new([host.to_owned()]).unwrap();
+            request.extended_key_usages = vec![usage];
+            let certificate = request.self_signed(&KeyPair::generate().unwrap()).unwrap();
+            let answer = hosts.may_be_earlier_member(certificate.der(), has_own_authority);
+            assert_eq!(answer, is_believed, "{host}");
+        }
     }
 }

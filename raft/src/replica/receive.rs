@@ -287,7 +287,11 @@ async fn examine(
     };
 
     let seniority = core.peers.seniority();
-    seniority.note_call(hello, is_member && rejection.is_none());
+    let has_own_authority = seniority.provenance().has_own_authority;
+    if certificate.is_none_or(|it| core.member_hosts.may_be_earlier_member(it, has_own_authority)) {
+        seniority.note_call(hello, is_member && rejection.is_none());
+    }
+
     let is_misdirected = seniority.is_for_predecessor(hello);
     let rejection = match rejection {
         // These would stop a member of an earlier cluster with the same id.
