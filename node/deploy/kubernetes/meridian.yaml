@@ -185,7 +185,7 @@ spec:
         - name: MERIDIAN_PEER_TRUSTED_CA_FILE
           value: /etc/meridian/tls/ca.crt
         - name: MERIDIAN_TRANSIENT_HOSTS
-          value: "true"
+          value: 'true'
         - name: MERIDIAN_TRUSTED_CA_FILE
           value: /etc/meridian/tls/ca.crt
         image: meridian:0.2.0
