@@ -96,7 +96,7 @@ fn an_upgrade_finishes_by_itself_and_a_restart_does_not_delay_that() {
     member.flags = &["--encryption", "--finish-upgrade-after", "1ms"];
     member.spawn();
     wait_until("the upgrade is finished", || status(&member)["finished"] == true);
-    wait_until("earlier versions are excluded", || identity_format(&member) == 3);
+    wait_until("earlier versions are excluded", || identity_format(&member) == 4);
     assert!(!member.dir.path().join("m/upgraded").exists());
     member.kill();
     member.spawn();
@@ -106,7 +106,7 @@ fn an_upgrade_finishes_by_itself_and_a_restart_does_not_delay_that() {
 fn the_time_begins_again_after_the_earlier_version_has_run() {
     let mut member = member_of_the_second_release();
     // As if this version had run long ago, before the earlier one wrote the directory.
-    std::fs::write(member.dir.path().join("m/upgraded"), "5 1000\n").unwrap();
+    std::fs::write(member.dir.path().join("m/upgraded"), "6 1000\n").unwrap();
     member.spawn();
     wait_until("the end has a time", || status(&member)["finishes"].is_string());
     let status = status(&member);
