@@ -145,10 +145,10 @@ def proxy(run: Run) -> None:
         cluster.store.put(run.limits, {"max_items": 2})
         adapter.wait_for("changed", 3.0, value={"max_items": 2, "countries": []})
         expect(set(proxy.asked), {f"CONNECT member.test:{member.port}"}, "requests to the proxy")
-        proxy.asked.clear()
         adapter.kill()
         # Neither this host nor excepted names.
         run.open_store()
+        proxy.asked.clear()
         for endpoint in (member.url, run.clusters.open().endpoints):
             local = run.start(variables | {"MERIDIAN_ENDPOINTS": endpoint})
             expect(local.open(run.limits).get("state"), "connected", f"state with {endpoint}")
