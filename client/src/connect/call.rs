@@ -285,9 +285,7 @@ impl Client {
         let inner = self.inner();
         let id = (call.has_request_id && inner.options.request_ids).then(|| inner.ids.next());
         let deadline = Instant::now() + self.time_limit(call);
-        if !self.has_one_member(call) {
-            inner.pool.settle(self.time_limit(call) / 2).await;
-        }
+        self.wait_for_probes(call).await;
 
         let mut tried_members: Vec<Arc<str>> = vec![];
         let (mut failures, mut maybe_applied, mut has_renewed) = (0, false, false);
@@ -361,6 +359,13 @@ impl Client {
                 tried_members.clear();
             }
             member = next;
+        }
+    }
+
+    /// Spends up to half of the time of a first call on learning which members answer.
+    async fn wait_for_probes(&self, call: &Call) {
+        if !self.has_one_member(call) {
+            self.pool().settle(self.time_limit(call) / 2).await;
         }
     }
 
