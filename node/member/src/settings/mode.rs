@@ -206,7 +206,7 @@ mod tests {
                 assert_eq!(*value, "valueFrom:");
                 "from-a-label"
             });
-            let value = value.replace("$(POD_NAME)", "meridian-0");
+            let value = value.trim_matches('\'').replace("$(POD_NAME)", "meridian-0");
             given.push((row.map(|row| row.flag).unwrap(), value));
         }
         let settings = Settings::load(None, &given).unwrap();
