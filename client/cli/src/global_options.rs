@@ -193,7 +193,7 @@ impl GlobalOptions {
     /// Like [`Self::client`]. If `filtered`, ranges and watches contain only the keys that the caller may read, instead
     /// of being rejected.
     pub(super) fn client_with_filter(&self, filtered: bool) -> Result<Client, Failure> {
-        self.client_with(filtered, None)
+        Ok(self.client_for(filtered)?.with_masked_secrets())
     }
 
     /// A client for a command that provides documents to programs for a long time. It prefers members near `locality`, and uses
@@ -202,10 +202,7 @@ impl GlobalOptions {
         &self,
         locality: Option<Locality>,
     ) -> Result<Client, Failure> {
-        // Without probes, a start would wait for each silent member in turn.
-        let endpoints = self.found.cluster.as_ref().map_or(&self.endpoints, |(urls, _)| urls);
-        let probes = Options::default().probe_interval.filter(|_| endpoints.len() > 1);
-        let client = self.client_for(false, probes)?;
+        let client = self.client_for(false)?;
         let client = match locality {
             Some(locality) => client.near(locality),
             None => client,
@@ -214,20 +211,8 @@ impl GlobalOptions {
         Ok(client)
     }
 
-    /// A client for a command whose output is for people.
-    fn client_with(
-        &self,
-        filtered: bool,
-        probe_interval: Option<Duration>,
-    ) -> Result<Client, Failure> {
-        Ok(self.client_for(filtered, probe_interval)?.with_masked_secrets())
-    }
-
-    fn client_for(
-        &self,
-        filtered: bool,
-        probe_interval: Option<Duration>,
-    ) -> Result<Client, Failure> {
+    fn client_for(&self, filtered: bool) -> Result<Client, Failure> {
+        let endpoints = self.found.cluster.as_ref().map_or(&self.endpoints, |(urls, _)| urls);
         let tls = self.tls()?;
         let login = self.credentials.login()?;
         let token = if login.is_none() { self.token()? } else { None };
@@ -240,7 +225,8 @@ impl GlobalOptions {
             tls,
             timeout: self.given_timeout().unwrap_or(TIMEOUT_DEFAULT),
             connections: 1,
-            probe_interval,
+            // Without probes, a command would wait for each silent member in turn.
+            probe_interval: Options::default().probe_interval.filter(|_| endpoints.len() > 1),
             // About two seconds: enough for an election, and a short wait if no member is running.
             retry: Policy {
                 attempts_max: 8,
@@ -250,7 +236,7 @@ impl GlobalOptions {
             user_agent: Some(concat!("meridian/", env!("CARGO_PKG_VERSION")).into()),
             ..Options::default()
         };
-        let endpoints = self.found.cluster.as_ref().map_or(&self.endpoints, |(urls, _)| urls);
+
         let client = Client::lazy(endpoints, options)?
             .with_plan_timeout(self.given_timeout().unwrap_or(PLAN_TIMEOUT_DEFAULT));
         let client = match (login, token_file) {
