@@ -120,16 +120,20 @@ impl Changes {
         self.answered_within(self.election_timeout * 2)
     }
 
-    /// The members that answered a message that was sent within the last `time` and are still connected, including this
-    /// one.
+    /// The members that answered within the last `time` and are still connected, including this one.
     pub(super) fn answered_within(&self, time: Duration) -> BTreeSet<u64> {
+        // openraft notes when the answered message was sent. That is two round trips ago just before
+        // the next answer arrives, and two more if TCP has to repeat a packet.
+        const ROUND_TRIPS: u32 = 4;
+        let age_max = |id: u64| time + self.peers.round_trip_to(id) * ROUND_TRIPS;
+
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let mut connected: BTreeSet<u64> = metrics
             .heartbeat
             .iter()
             .flatten()
-            .filter(|(_, at)| at.is_some_and(|at| at.elapsed() <= time))
+            .filter(|(id, at)| at.is_some_and(|at| at.elapsed() <= age_max(**id)))
             .map(|(id, _)| *id)
             .filter(|id| self.peers.is_connected(*id))
             .collect();

@@ -200,6 +200,11 @@ impl Peers {
         link.clone()
     }
 
+    /// The round-trip time to a member; zero if it is not known.
+    pub fn round_trip_to(&self, id: u64) -> Duration {
+        self.links.lock().get(&id).map_or(Duration::ZERO, |link| link.round_trip())
+    }
+
     /// Whether the heartbeat connection to a member is open.
     pub fn is_connected(&self, id: u64) -> bool {
         let links = self.links.lock();

@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::harness::Cluster;
+use crate::harness::{Cluster, eventually, soon, url};
 
 /// Starts a proxy to an address that delays each direction. Returns the address of the proxy.
 pub async fn delayed(to: SocketAddr, delay: Duration) -> SocketAddr {
@@ -109,4 +109,26 @@ async fn members_up_to_100_ms_apart_keep_their_leader_with_default_settings() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_heartbeat_interval_of_one_round_trip_keeps_the_leader() {
     tokio::join!(keeps_its_leader(100, 100, 1_000), keeps_its_leader(200, 200, 2_000),);
+}
+
+/// A placement policy moves no vote while members seem to fail and return.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_answers_steadily_although_a_round_trip_exceeds_the_election_timeout() {
+    let mut cluster = Cluster::start(1).await;
+    let at = cluster.add_home().await;
+    let id = cluster.homes[at].id;
+    let address = delayed(cluster.homes[at].addr, Duration::from_millis(300)).await;
+    cluster.replica(0).add_learner(id, vec![url(address)], soon()).await.unwrap();
+    cluster.start_member(at).await;
+
+    let mut since = Instant::now();
+    eventually("the learner to answer for three round trips", || {
+        let progress = cluster.replica(0).member_progress();
+        if !progress.iter().any(|member| member.id == id && member.answers) {
+            since = Instant::now();
+        }
+        (since.elapsed() > Duration::from_millis(1_800)).then_some(())
+    })
+    .await;
+    cluster.stop().await;
 }
