@@ -112,6 +112,7 @@ class Scenario:
             host.start()
         for host in site.voters:
             site.wait_until_ready(host)
+        self._wait_for_roles(seconds=120)
 
     def check(self) -> None:
         """The program gets a new change, knows that it is current, and has never gone back."""
@@ -142,7 +143,7 @@ class Scenario:
         latest = self._site.latest_revision()
         return [latest - one for one in applied]
 
-    def _wait_for_roles(self) -> None:
+    def _wait_for_roles(self, seconds: float = 30) -> None:
         site = self._site
         expected = sorted((host.name, host.region, host in site.learners) for host in site.hosts)
 
@@ -151,7 +152,7 @@ class Scenario:
             found = [(one["meridian"]["name"], one["meridian"]["region"], one["role"] == "learner") for one in listed]
             return sorted(found) == expected
 
-        eventually(30, f"the members are {expected}", have_roles)
+        eventually(seconds, f"the members are {expected}", have_roles)
 
 
 def run(site: Continents, options: argparse.Namespace) -> None:

@@ -120,6 +120,11 @@ pub const CHECKS: &[Check] = &[
         next_step: "restart the member with its --region and --zone; to move a host, use `meridian member remove` and `member add`",
     },
     Check {
+        name: "host-role",
+        find: host_role,
+        next_step: "start the former voters; if they are lost for good, retire them with `meridian member remove NAME`",
+    },
+    Check {
         name: "vacant-hosts",
         find: vacant_hosts,
         next_step: "start a member on each, or retire it with `meridian member remove NAME`",
@@ -335,6 +340,14 @@ fn host_region(pipeline: &Pipeline) -> Option<String> {
     let has_regions =
         hosts.records.iter().any(|it| it.state == HostState::Active && !it.region.is_empty());
     (has_regions && own.region.is_empty()).then(|| "the member has no region, unlike others".into())
+}
+
+fn host_role(pipeline: &Pipeline) -> Option<String> {
+    let hosts = pipeline.store.cluster().hosts();
+    let name = &hosts.stand_in()?.name;
+    Some(format!(
+        "the learner {name} votes after a recovery, until about a minute after all voters are back"
+    ))
 }
 
 fn vacant_hosts(pipeline: &Pipeline) -> Option<String> {

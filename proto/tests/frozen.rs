@@ -16,6 +16,7 @@ use meridian_domain::command::{
     AdminCommand, AlarmKind, Command, Guards, MemberRecord, Proposal, Receipt, Reply, Verdict,
 };
 use meridian_domain::hex::hex;
+use meridian_domain::host::{Host, HostState, Hosts};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::kv::{
     Delete, KeyValue, Order, Put, Range, RangeReply, RevisionBounds, Target,
@@ -72,9 +73,8 @@ fn proposals_of_version_1() {
     });
 }
 
-fn hosts() -> meridian_domain::host::Hosts {
-    use meridian_domain::host::{Host, HostState, Hosts};
-    let host = |state| Host {
+fn hosts_set(states: &[HostState]) -> Command {
+    let host = |&state| Host {
         member: 3,
         name: "n".into(),
         peer_urls: vec!["u".into()],
@@ -83,8 +83,8 @@ fn hosts() -> meridian_domain::host::Hosts {
         is_learner: true,
         state,
     };
-    let records = [HostState::Active, HostState::Vacant, HostState::Retired].map(host).into();
-    Hosts { version: 2, membership_index: 9, records }
+    let records = states.iter().map(host).collect();
+    Command::Admin(AdminCommand::HostsSet(Hosts { version: 2, membership_index: 9, records }))
 }
 
 #[test]
@@ -149,7 +149,8 @@ fn proposals_of_version_2() {
                 reason: "the disk burnt".into(),
             })),
         ),
-        ("hosts-set", none(Command::Admin(AdminCommand::HostsSet(hosts())))),
+        ("hosts-set", none(hosts_set(&[HostState::Active, HostState::Vacant, HostState::Retired]))),
+        ("hosts-set-stand-in", none(hosts_set(&[HostState::StandIn]))),
         (
             "audit-signer",
             none(Command::Admin(AdminCommand::AuditSigner { member: 3, key: [9; 32] })),

@@ -105,16 +105,20 @@ pub fn apply(entry: &Entry, machine: &mut Machine) -> Result<(), Fault> {
 
 /// The members of an encoded membership, ordered by id. Members without a vote are not included.
 pub fn voters(membership: &Bytes) -> Result<Vec<MemberAddress>, Malformed> {
+    let ids: BTreeSet<u64> = encoding::decode_membership(membership)?.1.voter_ids().collect();
+    Ok(members(membership)?.into_iter().filter(|member| ids.contains(&member.id)).collect())
+}
+
+/// The voters and learners of an encoded membership, ordered by id.
+pub fn members(membership: &Bytes) -> Result<Vec<MemberAddress>, Malformed> {
     let (_, membership) = encoding::decode_membership(membership)?;
-    let ids: BTreeSet<u64> = membership.voter_ids().collect();
-    let voters = membership.nodes().filter(|(id, _)| ids.contains(id));
     let address = |(id, address): (&u64, &crate::type_config::Address)| MemberAddress {
         id: *id,
         // Also the name that a member has got before its first start.
         name: address.name.clone(),
         peer_urls: address.peer_urls.clone(),
     };
-    Ok(voters.map(address).collect())
+    Ok(membership.nodes().map(address).collect())
 }
 
 /// The peer URLs of all voters and learners.

@@ -6,6 +6,7 @@
 //!
 //! ```text
 //!   Active  --replacement begins, or recovery-->  Vacant   --a member joins-->  Active
+//!   Vacant  --recovery on a learner------------>  StandIn  --the voters return-->  Active
 //!   Active or Vacant  --member remove---------->  Retired  --member add------>  Active
 //! ```
 
@@ -15,6 +16,9 @@ use crate::codec::{Reader, Writer};
 
 /// The maximum number of records. Beyond it, the oldest ones without a member are forgotten.
 pub const HOSTS_MAX: usize = 1_024;
+
+/// The common name of the certificate authority that `meridian init` creates for the hosts.
+pub const AUTHORITY_NAME: &str = "Meridian";
 
 const FORMAT: u8 = 1;
 
@@ -53,6 +57,8 @@ pub enum HostState {
     Vacant,
     /// An operator has removed its member.
     Retired,
+    /// It is a learner's host, whose member votes because the cluster was recovered on it.
+    StandIn,
 }
 
 impl Host {
@@ -72,9 +78,21 @@ impl Hosts {
         self.records.iter().find(|host| host.member == id)
     }
 
+    /// The host whose member votes only because the cluster was recovered on it.
+    pub fn stand_in(&self) -> Option<&Host> {
+        self.records.iter().find(|host| host.state == HostState::StandIn)
+    }
+
+    /// The hosts that should have a voter, also those without a member.
+    pub fn voters(&self) -> impl Iterator<Item = &Host> {
+        self.records.iter().filter(|host| !host.is_learner && !host.is_retired())
+    }
+
     /// Changes the state of the host of a member, if there is one.
     pub fn set_state(&mut self, member: u64, state: HostState) {
         for host in self.records.iter_mut().filter(|host| host.member == member) {
+            // A stand-in that becomes an ordinary member keeps its vote.
+            host.is_learner &= (host.state, state) != (HostState::StandIn, HostState::Active);
             host.state = state;
         }
     }
@@ -103,6 +121,7 @@ impl Hosts {
                 HostState::Active => 0,
                 HostState::Vacant => 1,
                 HostState::Retired => 2,
+                HostState::StandIn => 3,
             });
         });
         row.finish()
@@ -124,6 +143,7 @@ impl Hosts {
                     0 => HostState::Active,
                     1 => HostState::Vacant,
                     2 => HostState::Retired,
+                    3 => HostState::StandIn,
                     _ => return None,
                 },
             })

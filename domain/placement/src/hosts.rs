@@ -18,6 +18,14 @@ pub fn follow_members(records: &[Host], members: &[Host], kind: HostKind) -> Vec
     let is_recorded = |member: &&Host| records.iter().any(|host| host.member == member.member);
     let mut new: Vec<Host> = members.iter().filter(|it| !is_recorded(it)).cloned().collect();
 
+    // Only a recovery or a restore leaves a single member, and gives it a vote whatever its role.
+    let is_recovered = matches!(members, [only] if !only.is_learner);
+    let keep_role = |heir: &mut Host, host: &Host| {
+        if is_recovered && host.is_learner {
+            (heir.is_learner, heir.state) = (true, HostState::StandIn);
+        }
+    };
+
     let mut after = vec![];
     for host in records {
         let is_vacant = host.state == HostState::Vacant;
@@ -28,11 +36,14 @@ pub fn follow_members(records: &[Host], members: &[Host], kind: HostKind) -> Vec
             let heir = new.iter_mut().find(|member| is_vacant && host.is_at(&member.peer_urls));
             if let Some(heir) = heir {
                 complete_location(heir, host);
+                keep_role(heir, host);
             }
         } else if is_vacant {
             // A member of its name has replaced it at another address.
             if !members.iter().any(has_its_name) {
                 after.push(host.clone());
+            } else if let Some(heir) = new.iter_mut().find(|member| has_its_name(member)) {
+                keep_role(heir, host);
             }
         } else if kind == HostKind::Lasting {
             after.push(Host { state: HostState::Retired, ..host.clone() });
@@ -55,9 +66,16 @@ fn updated(host: &Host, member: &Host, kind: HostKind) -> Host {
         HostKind::Lasting => (host, member),
         HostKind::Transient => (member, host),
     };
-    let state = if host.is_retired() { HostState::Active } else { host.state };
+    let state = match host.state {
+        HostState::Retired => HostState::Active,
+        HostState::StandIn if member.is_learner => HostState::Active,
+        state => state,
+    };
+
     let mut updated =
         Host { region: first.region.clone(), zone: first.zone.clone(), state, ..member.clone() };
+    // A stand-in keeps its role although it votes, also while it is being replaced.
+    updated.is_learner |= host.is_learner && state != HostState::Active;
     complete_location(&mut updated, second);
     updated
 }

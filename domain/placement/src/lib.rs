@@ -6,6 +6,7 @@
 //! members      the members as the leader sees them
 //!   fit        whether the members are sufficient for a policy, and what is missing
 //! hosts        the records of the hosts after a change of the members
+//!   stand_in   how a learner returns the vote that it got from a recovery
 //! controller   the next single step from the current voters to the policy, with its reason
 //!   preview    all steps that a policy would cause, for a dry run
 //! setting      the policy and the executed steps as rows of the cluster
@@ -23,6 +24,7 @@ mod policy;
 mod preview;
 mod requests;
 mod setting;
+mod stand_in;
 
 pub use controller::{Decision, Limits, Reason, Situation, Step, StepHistory, next_step, spares};
 pub use fit::{Shortfall, VotingRole};
@@ -35,3 +37,4 @@ pub use policy::{
 pub use preview::preview;
 pub use requests::{CurrentPlacement, PauseController, PlacementSteps, RecordStep, SetPolicy};
 pub use setting::{Placement, StepRecord};
+pub use stand_in::{keep_vote_if_voters_changed, return_vote};

@@ -157,9 +157,8 @@ fn settings(args: &Apply, copies: &[ClusterCopy]) -> Result<Settings, Failure> {
     let copy = members.max_by_key(|copy| copy.last);
     let identity = copy.and_then(|copy| copy.member.as_ref());
     let member = identity.and_then(Identity::ids).map(|ids| ids.member);
-    let voters = copy.and_then(|copy| offline::voters(&copy.membership).ok());
-    let voters = voters.unwrap_or_default();
-    let address = voters.iter().find(|voter| Some(voter.id) == member);
+    let listed = copy.and_then(|copy| offline::members(&copy.membership).ok()).unwrap_or_default();
+    let address = listed.iter().find(|it| Some(it.id) == member);
     let flags = [
         ("name", &args.name, identity.map(|found| found.name.clone())),
         (
@@ -289,8 +288,9 @@ impl Recovered {
             }
             self.show_other_members(args, settings, &flags, out)?;
             Ok(out.line(format!(
-                "\nCheck the data. Then enable the delivery of audit records, scheduled changes and the expiry of leases, and stop \
-                 members of the lost cluster that return:\n\nmeridian recover activate --replaces {}",
+                "\nCheck the data. If you only want to read it beside a running cluster, stop here. To replace the lost cluster, \
+                 enable the delivery of audit records, scheduled changes and the expiry of leases, and stop its members if they \
+                 return:\n\nmeridian recover activate --replaces {}",
                 member_id(best.cluster)
             ))?)
         })

@@ -178,3 +178,29 @@ fn init_drops_no_host_and_no_option() {
     }
     site.run("cmp before meridian-setup/recovery.toml");
 }
+
+#[test]
+fn a_learner_returns_the_vote_of_a_recovery() {
+    let site = Site::new();
+    site.run(
+        "meridian init --member m1.example@eu --learner m2.example@us --backups /mnt/backups
+        for host in m1 m2; do ssh $host sudo sh < meridian-setup/$host/install.sh; done
+        until grep -q 'ready to serve' m2/log; do sleep 0.2; done; meridian init finish",
+    );
+    site.run_as_root("printf s3cret | meridian secret put shop/db; meridian backup now");
+
+    site.run(
+        "on m1 m2 stop; rm -r m1/var/lib/meridian m?/log
+        meridian recover --config m2/etc/meridian/node.toml --yes; on m2 start",
+    );
+    assert_eq!(places(&site, "m2"), ["m2 us/ voter"]);
+    site.run_as_root("until meridian status --cluster | grep 'host-role.*m2'; do sleep 0.2; done");
+    site.run("meridian init; grep 'm2.example@us learner' meridian-setup/recovery.toml");
+
+    site.run("on m1 start");
+    wait_for_log(&site, "m1", "ready to serve");
+    site.run_as_root("until meridian placement history | grep 'm2 a learner'; do sleep 1; done");
+    assert_eq!(places(&site, "m1 m2"), ["m1 eu/ voter", "m2 us/ learner"]);
+    site.run_as_root("while meridian status --cluster | grep host-role; do sleep 0.2; done");
+    site.run_as_root(SECRET_IS_READ);
+}

@@ -28,9 +28,15 @@ pub async fn keep(pipeline: Arc<Pipeline>) {
 async fn end_abandoned_replacements(pipeline: &Pipeline) {
     let hosts = pipeline.store.cluster().hosts();
     for member in pipeline.replica.member_progress().into_iter().filter(|member| member.answers) {
-        if hosts.of_member(member.id).is_some_and(|host| host.state == HostState::Vacant)
-            && let Err(error) = pipeline.set_host_state(member.id, HostState::Active).await
-        {
+        let Some(host) = hosts.of_member(member.id).filter(|it| it.state == HostState::Vacant)
+        else {
+            continue;
+        };
+
+        let peers = pipeline.replica.status().members;
+        let stands_in = host.is_learner && peers.iter().any(|it| it.id == member.id && it.voter);
+        let state = if stands_in { HostState::StandIn } else { HostState::Active };
+        if let Err(error) = pipeline.set_host_state(member.id, state).await {
             tracing::debug!(%error, "could not record that a member has returned");
         }
     }

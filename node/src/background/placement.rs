@@ -9,6 +9,8 @@
 //! new leader waits for the calm period of the policy before it moves anything. The number of steps in an hour continues
 //! across leaders, because the steps are recorded in the cluster. While the cluster is halted
 //! ([`meridian_domain::incident::halt`]), the controller is paused.
+//!
+//! Without a policy, its only task is to take back the vote that a learner got from a recovery.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +24,7 @@ use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::placement::{
     Contacts, CurrentPlacement, Decision, Limits, Member, Placement, PlacementSteps, Policy,
-    Reason, RecordStep, Situation, Step, StepHistory, StepRecord, next_step, spares,
+    Reason, RecordStep, Situation, Step, StepHistory, StepRecord, next_step, return_vote, spares,
 };
 use meridian_proto::api::placement as wire;
 use meridian_proto::api::v1::PlacementProgress;
@@ -165,10 +167,12 @@ impl Controller {
         let ctx = self.context()?;
         let pipeline = &self.pipeline;
         let placement = pipeline.read(&ctx, &CurrentPlacement, Consistency::Serializable);
-        let Some(placement) = placement.await?.content else {
+        let placement = placement.await?.content;
+        if placement.is_none() && pipeline.store.cluster().hosts().stand_in().is_none() {
             self.clear();
             return Ok(());
-        };
+        }
+
         if leadership.as_ref().is_none_or(|earlier| earlier.term != term) {
             let steps = pipeline.read(&ctx, &PlacementSteps, Consistency::Serializable);
             let steps = steps.await?.content;
@@ -183,53 +187,80 @@ impl Controller {
             });
         }
         if let Some(leadership) = leadership {
-            self.step(leadership, &placement).await;
+            self.step(leadership, placement.as_ref()).await;
         }
         Ok(())
     }
 
     /// Decides what to do now, and does it.
-    async fn step(&self, leadership: &mut Leadership, placement: &Placement) {
+    async fn step(&self, leadership: &mut Leadership, placement: Option<&Placement>) {
         let replica = &self.pipeline.replica;
         let seen = replica.member_progress();
         if seen.is_empty() {
             return;
         }
+
         let now_ms = leadership.now_ms();
         let answering = seen.iter().map(|member| (member.id, member.answers));
         leadership.contacts.update(answering, now_ms);
         let (hosts, peers) = (self.pipeline.store.cluster().hosts(), replica.status().members);
-        let awaits_voter = leadership.awaits_voter(&placement.policy, &hosts, &peers);
         let members = seen.iter().filter_map(|seen| {
             let peer = peers.iter().find(|peer| peer.id == seen.id)?;
             Some(observed(peer, seen, &leadership.contacts, now_ms))
         });
         let members: Vec<Member> = members.collect();
-        let policy = &placement.policy;
-        let ranks = members.iter();
-        let ranks = ranks.map(|member| (member.id, policy.leader_rank(&member.region) as u32));
-        replica.set_leader_ranks(ranks.collect());
-        let situation = Situation {
-            policy,
-            limits: &Limits::of(policy),
-            members: &members,
-            leader: self.pipeline.ids.member,
-            changing: replica.is_changing_votes() || awaits_voter,
-            paused: placement.paused || self.pipeline.cluster_halt().is_some(),
-            history: &leadership.history,
-            now_ms,
+
+        let (leader, is_halted) =
+            (self.pipeline.ids.member, self.pipeline.cluster_halt().is_some());
+        let decision = if let Some(Placement { policy, paused, .. }) = placement {
+            let awaits_voter = leadership.awaits_voter(policy, &hosts, &peers);
+            Some(self.follow_policy(&Situation {
+                policy,
+                limits: &Limits::of(policy),
+                members: &members,
+                leader,
+                changing: replica.is_changing_votes() || awaits_voter,
+                paused: *paused || is_halted,
+                history: &leadership.history,
+                now_ms,
+            }))
+        } else if is_halted || replica.is_changing_votes() {
+            None
+        } else {
+            return_vote(&hosts, &members, leader, &leadership.history, now_ms)
         };
-        let decision = next_step(&situation);
-        replica.set_spares(if situation.paused { BTreeMap::new() } else { spares(&situation) });
-        self.report(policy, &members, &decision);
-        if matches!(decision.step, Step::Nothing | Step::Wait) {
+        let Some(decision) = decision.filter(|it| it.step != Step::Wait) else {
+            return;
+        };
+        if decision.step == Step::Nothing {
+            // The policy is met, so a stand-in that still votes is meant to.
+            if let Some(host) = hosts.stand_in()
+                && let Err(error) =
+                    self.pipeline.set_host_state(host.member, HostState::Active).await
+            {
+                tracing::debug!(%error, "could not record the role of a member");
+            }
             return;
         }
+
         let result = self.execute(&decision).await;
         let ended_ms = leadership.now_ms();
         let succeeded = result.is_ok();
         leadership.history.record(&decision.step, succeeded, ended_ms);
         self.record(&decision, result.err(), ended_ms).await;
+    }
+
+    /// Tells the replica which members the policy prefers, and decides the next step.
+    fn follow_policy(&self, situation: &Situation<'_>) -> Decision {
+        let (replica, Situation { policy, members, .. }) = (&self.pipeline.replica, situation);
+        let ranks = members.iter();
+        let ranks = ranks.map(|member| (member.id, policy.leader_rank(&member.region) as u32));
+        replica.set_leader_ranks(ranks.collect());
+        replica.set_spares(if situation.paused { BTreeMap::new() } else { spares(situation) });
+
+        let decision = next_step(situation);
+        self.report(policy, members, &decision);
+        decision
     }
 
     /// Publishes the decision for the status and the metrics.

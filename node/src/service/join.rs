@@ -148,7 +148,9 @@ impl Admissions {
         }
 
         // The settings of a promoted learner are outdated, and must not cost the cluster a vote.
-        let replaces_voter = earlier.iter().any(|peer| peer.started && !peer.learner);
+        // A learner that only votes since a recovery is still a learner in its record.
+        let replaces_voter = earlier.iter().any(|peer| peer.started && !peer.learner)
+            && !record.is_some_and(|record| record.is_learner);
         host.is_learner &= !replaces_voter;
         let is_bound = record.is_some()
             && !pipeline.settings.cluster.transient_hosts

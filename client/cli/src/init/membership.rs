@@ -77,7 +77,8 @@ fn host_of(listed: &Listed, status: &ClusterStatusResponse) -> Option<Member> {
 
     let mut host = host?;
     [host.region, host.zone] = place.map(|names| names.map(usable)).unwrap_or_default();
-    host.is_learner = listed.is_learner;
+    // A learner that votes after a recovery keeps its role in the record.
+    host.is_learner = listed.is_learner || recorded.is_some_and(|it| it.learner && !it.retired);
     Some(host)
 }
 

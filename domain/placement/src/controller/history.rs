@@ -60,7 +60,7 @@ impl StepHistory {
 
     /// Why the voters cannot be changed now. The replacement of lost voters may use the whole budget, everything else
     /// half of it.
-    pub(super) fn vote_obstacle(
+    pub(crate) fn vote_obstacle(
         &self,
         limits: &Limits,
         is_repair: bool,
@@ -73,7 +73,7 @@ impl StepHistory {
 
     /// Why leadership cannot move now. Writes wait during a transfer, so a transfer that keeps failing is tried less and
     /// less often.
-    pub(super) fn transfer_obstacle(&self, limits: &Limits, now_ms: u64) -> Option<Reason> {
+    pub(crate) fn transfer_obstacle(&self, limits: &Limits, now_ms: u64) -> Option<Reason> {
         let transfers = self.0.iter().rev().filter(|past| past.is_transfer);
         let failures = transfers.take_while(|past| !past.succeeded).count();
         let doublings = failures.saturating_sub(1).min(DOUBLINGS_MAX);

@@ -88,6 +88,8 @@ pub enum Reason {
     },
     /// The leader must give its vote to another member.
     LeaderLosesVote,
+    /// The cluster was recovered on a learner, and its former voters are back.
+    VotersReturned,
 
     // ---- no step -------------------------------------------------------------------------------
     PolicyMet,
@@ -147,6 +149,9 @@ impl fmt::Display for Reason {
                 write!(f, "the policy prefers a leader in region {region}")
             }
             Self::LeaderLosesVote => f.write_str("the vote of the leader moves to another member"),
+            Self::VotersReturned => {
+                f.write_str("the cluster was recovered on a learner, and its voters have returned")
+            }
             Self::PolicyMet => f.write_str("the policy is met"),
             Self::Paused => f.write_str("the controller is paused"),
             Self::ChangeInProgress => f.write_str("a membership change is in progress"),

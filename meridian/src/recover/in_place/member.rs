@@ -123,9 +123,9 @@ impl Member {
             )
         })?;
         let own = self.identity.as_ref().and_then(Identity::ids).map(|ids| ids.member);
-        let voters = offline::voters(&copy.membership).unwrap_or_default();
+        let members = offline::members(&copy.membership).unwrap_or_default();
         if self.settings.advertised_peer_urls() == Settings::default().advertised_peer_urls()
-            && let Some(own) = voters.into_iter().find(|voter| Some(voter.id) == own)
+            && let Some(own) = members.into_iter().find(|member| Some(member.id) == own)
         {
             self.settings.peer.advertise_urls = own.peer_urls;
         }

@@ -11,7 +11,7 @@ use meridian_domain::host::{Host, HostState, Hosts};
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantName;
-use meridian_domain::placement::{HostKind, follow_members};
+use meridian_domain::placement::{HostKind, follow_members, keep_vote_if_voters_changed};
 use meridian_domain::view::ClusterView as _;
 use meridian_raft::{Delay, Peer, Unavailable};
 use tokio::time::Instant;
@@ -77,6 +77,7 @@ impl Pipeline {
             if let Some((member, state)) = change {
                 hosts.set_state(member, state);
             }
+            keep_vote_if_voters_changed(&stored, &mut hosts);
 
             if hosts.records == stored.records || self.store.cluster().level() < level::HOST_RECORDS
             {
