@@ -125,7 +125,8 @@ impl Client {
             }),
             paused: is_paused,
         };
-        let answer = self.change(Call::write("backup set"), request, backup_methods::SET).await?;
+        let answer =
+            self.change(Call::patient_write("backup set"), request, backup_methods::SET).await?;
         setting("backup set", answer.setting)
     }
 

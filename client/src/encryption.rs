@@ -198,7 +198,7 @@ impl Client {
     /// Removes a slot. Its secret does not open the keys of the cluster any more.
     pub async fn remove_key_slot(&self, id: u32) -> Result<()> {
         let request = api::RemoveKeySlotRequest { id };
-        let call = Call::write("keys slot remove").within(CHANGE_TIMEOUT);
+        let call = Call::patient_write("keys slot remove").within(CHANGE_TIMEOUT);
         self.change(call, request, encryption_methods::REMOVE_SLOT).await.map(drop)
     }
 
@@ -243,7 +243,7 @@ impl Client {
     /// stored before cannot be read any more.
     pub async fn reset_keys(&self, version: u64) -> Result<LostKeys> {
         let request = api::ResetKeysRequest { version };
-        let call = Call::write("keys reset").within(CHANGE_TIMEOUT);
+        let call = Call::patient_write("keys reset").within(CHANGE_TIMEOUT);
         let answer = self.change(call, request, encryption_methods::RESET).await?;
         Ok(lost_keys(answer))
     }

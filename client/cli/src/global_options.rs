@@ -193,7 +193,7 @@ impl GlobalOptions {
     /// Like [`Self::client`]. If `filtered`, ranges and watches contain only the keys that the caller may read, instead
     /// of being rejected.
     pub(super) fn client_with_filter(&self, filtered: bool) -> Result<Client, Failure> {
-        Ok(self.client_for(filtered)?.with_masked_secrets())
+        Ok(self.client_for(filtered)?.with_masked_secrets().with_patient_writes())
     }
 
     /// A client for a command that provides documents to programs for a long time. It prefers members near `locality`, and uses

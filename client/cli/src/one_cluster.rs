@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
-use meridian_client::{Client, MemberStatus};
+use meridian_client::{Client, Error, MemberStatus};
 
 use crate::failure::Failure;
 use crate::out::member_id;
@@ -58,11 +58,30 @@ async fn ask(client: &Client, endpoints: Vec<String>) -> Result<Statuses, Failur
     }
     let client = &client.with_endpoints(endpoints)?;
     let answers = client.endpoints().into_iter().map(|endpoint| async move {
-        let status =
-            tokio::time::timeout(ANSWER_TIME, client.status(&endpoint)).await.ok()?.ok()?;
+        let status = tokio::time::timeout(ANSWER_TIME, client.status(&endpoint)).await.ok()?;
         Some((endpoint, status))
     });
-    Ok(join_all(answers).await.into_iter().flatten().collect())
+
+    let mut statuses = Statuses::new();
+    for (endpoint, status) in join_all(answers).await.into_iter().flatten() {
+        match status {
+            Ok(status) => drop(statuses.insert(endpoint, status)),
+            Err(error) => check_epoch(&endpoint, &error)?,
+        }
+    }
+    Ok(statuses)
+}
+
+/// Fails if the client has rejected an endpoint's answer because it knows a cluster that was restored
+/// or recovered later. Such an endpoint has no status, but is the proof of a second cluster.
+pub(crate) fn check_epoch(endpoint: &str, error: &Error) -> Result<(), Failure> {
+    if error.code() != Some("OLD_EPOCH") {
+        return Ok(());
+    }
+    Err(failure(format!(
+        "the endpoints belong to different clusters: at {endpoint}, {}",
+        error.message()
+    )))
 }
 
 fn leaders(statuses: &Statuses) -> BTreeSet<u64> {

@@ -69,6 +69,11 @@ impl Status {
         let answers = join_all(client.endpoints().into_iter().map(|it| ask(&client, it))).await;
         show(out, &answers, files.as_ref())?;
 
+        for Answer { endpoint, status, .. } in &answers {
+            if let Err(error) = status {
+                one_cluster::check_epoch(endpoint, error)?;
+            }
+        }
         given.retain(|endpoint| answers.iter().all(|answer| answer.endpoint != *endpoint));
         let known = answers.iter().filter_map(|answer| {
             Some((answer.endpoint.clone(), answer.status.as_ref().ok()?.0.clone()))

@@ -398,7 +398,9 @@ impl Client {
     ) -> Duration {
         let is_repeatable = !call.effect.is_write()
             || (has_request_id && self.pool().server_kind() == Some(ServerKind::Meridian));
-        if is_repeatable && !call.is_patient && !self.has_one_member(call) {
+        let is_patient = call.is_patient
+            || (call.effect.is_write() && self.inner().has_patient_writes.load(Ordering::Relaxed));
+        if is_repeatable && !is_patient && !self.has_one_member(call) {
             let first = self.inner().options.attempt_timeout;
             // A member does not continue where the previous one stopped: a longer computation needs a longer attempt.
             let times = if call.is_planned || call.is_login { 1 << failures.min(10) } else { 1 };

@@ -85,6 +85,8 @@ pub(crate) struct Inner {
     pub(crate) shows_masks: AtomicBool,
     /// See [`Client::with_plan_timeout`].
     pub(crate) plan_timeout: OnceLock<Duration>,
+    /// See [`Client::with_patient_writes`].
+    pub(crate) has_patient_writes: AtomicBool,
     /// See [`Client::from_env`].
     pub(crate) config_defaults: OnceLock<ConfigDefaults>,
     pub(crate) pool: Arc<Pool>,
@@ -158,6 +160,7 @@ impl Client {
                 token_file: OnceLock::new(),
                 shows_masks: AtomicBool::new(false),
                 plan_timeout: OnceLock::new(),
+                has_patient_writes: AtomicBool::new(false),
                 config_defaults: OnceLock::new(),
                 pool,
                 ids: RequestIds::new(),
@@ -222,7 +225,18 @@ impl Client {
         self
     }
 
+    /// Gives each attempt of a write the time of the whole call instead of [`Options::attempt_timeout`].
+    /// For short-lived tools: their member has just answered a probe, and an administrative write
+    /// can take long. Also applies to all clones.
+    #[must_use]
+    pub fn with_patient_writes(self) -> Self {
+        self.inner.has_patient_writes.store(true, Ordering::Relaxed);
+        self
+    }
+
     fn with_settings_of(self, other: &Self) -> Self {
+        let has_patient_writes = other.inner.has_patient_writes.load(Ordering::Relaxed);
+        self.inner.has_patient_writes.store(has_patient_writes, Ordering::Relaxed);
         let shows_masks = other.inner.shows_masks.load(Ordering::Relaxed);
         self.inner.shows_masks.store(shows_masks, Ordering::Relaxed);
         if let Some(defaults) = other.inner.config_defaults.get() {

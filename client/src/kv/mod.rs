@@ -117,8 +117,9 @@ impl IntoFuture for Compact {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
+            let call = if self.request.physical { Call::patient_write } else { Call::write };
             let answer =
-                self.client.call(Call::write("compact"), self.request, kv_methods::COMPACT).await?;
+                self.client.call(call("compact"), self.request, kv_methods::COMPACT).await?;
             Ok(revision_of(answer.header.as_ref()))
         })
     }

@@ -74,7 +74,7 @@ pub struct Changes {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemberProgress {
     pub id: u64,
-    /// Whether it answered within the last election timeout.
+    /// Whether it answered within the last election timeout, plus a few of its round trips.
     pub answers: bool,
     /// How many entries it lacks of those that the leader had one election timeout ago.
     pub lag: u64,

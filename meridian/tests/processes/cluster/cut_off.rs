@@ -1,11 +1,14 @@
 //! Members with authentication and encryption that are cut off: their only voter is frozen.
 
+use std::net::TcpListener;
+
 use rustix::process::Signal;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::process::Command;
 
 use crate::cluster::ctl::{CommandOutput, run};
+use crate::cluster::founding::RECIPIENT;
 use crate::cluster::members::{Cluster, TIMEOUT, until};
 
 const VOTER: usize = 0;
@@ -221,4 +224,42 @@ async fn a_crash_does_not_undo_a_revocation() {
     // The error depends on whether the commit index was flushed.
     let answer = receive(&mut region.send(DOCUMENT, ALLOW_STALE, "").await, &["}"]).await;
     assert!(answer.starts_with("HTTP/1.1 401") || answer.contains("MEMBER_CUT_OFF"), "{answer}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_finds_the_only_endpoint_that_answers() {
+    let cluster = Cluster::start(1, &[]).await;
+
+    // These accept connections and never answer, like hosts behind a cut.
+    let silent: Vec<_> = (0..12).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
+    let mut endpoints: Vec<_> =
+        silent.iter().map(|listener| listener.local_addr().unwrap().to_string()).collect();
+    endpoints.push(cluster.members[VOTER].endpoint.clone());
+
+    for (line, output) in [("kv put k v", ""), ("kv get k -o simple", "v"), ("app create a", "")] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_meridian"));
+        command.args(line.split(' ')).env("MERIDIAN_ENDPOINTS", endpoints.join(","));
+        assert!(run(&mut command).await.ok().trim_end().ends_with(output));
+    }
+}
+
+/// A member waits for a silent bucket for longer than an attempt of an SDK lasts, and then accepts it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_with_several_endpoints_waits_for_a_slow_write() {
+    let cluster = Cluster::start_with(1, |cluster, i| {
+        let (file, keys) =
+            (cluster.path("keys"), "aws_access_key_id = a\naws_secret_access_key = b");
+        meridian_private_file::create(file.as_ref(), format!("[default]\n{keys}\n").as_bytes())
+            .unwrap();
+        cluster.run(i, &["--backup-credentials-file", &file]);
+    })
+    .await;
+    let bucket = TcpListener::bind("127.0.0.1:0").unwrap();
+    let location = format!("s3://backups?endpoint=http://{}", bucket.local_addr().unwrap());
+
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoints = format!("{},{}", cluster.endpoints(), silent.local_addr().unwrap());
+    let mut command = Command::new(env!("CARGO_BIN_EXE_meridian"));
+    command.args(["backup", "set", "--location", &location, "--recipient", RECIPIENT]);
+    run(command.args(["--endpoints", &endpoints, "--timeout", "30s"])).await.ok();
 }

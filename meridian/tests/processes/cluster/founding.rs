@@ -4,7 +4,7 @@ use crate::cluster::ctl;
 use crate::cluster::joining::{join, logs, lose_disk, meridian, three};
 use crate::cluster::members::{Cluster, get, put, until};
 
-const RECIPIENT: &str = "age1u9w8ehtlg3vwav6xx22qrxjuuykdefn3hnfj74xqzg5fd5fptdxswt7nzk";
+pub const RECIPIENT: &str = "age1u9w8ehtlg3vwav6xx22qrxjuuykdefn3hnfj74xqzg5fd5fptdxswt7nzk";
 
 async fn set_owner(cluster: &Cluster, i: usize, owner: &'static str) {
     cluster.kv(i).await.put(put("owner", owner)).await.unwrap();
@@ -114,7 +114,23 @@ async fn a_majority_gives_way_to_the_cluster_of_its_silent_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn status_fails_on_two_clusters() {
-    let (first, second) = tokio::join!(Cluster::start(1, &[]), Cluster::start(1, &[]));
+    let (mut first, mut second) = tokio::join!(Cluster::start(1, &[]), Cluster::start(1, &[]));
+    expect_two_clusters(&first, &second).await;
+
+    // Clients reject the answers of a cluster once they know a recovered one.
+    first.kill(0);
+    lose_disk(&mut second, 0);
+    let (old, new, url) = (first.path("m0"), second.path("m0"), &second.members[0].peer_url);
+    let copy = format!("--data-dir {old} --new-data-dir {new} --initial-advertise-peer-urls {url}");
+    meridian(&first, 0, &format!("recover apply {copy}")).await.ok();
+    for cluster in [&mut first, &mut second] {
+        cluster.run(0, &[]);
+        assert!(cluster.ready(0).await);
+    }
+    expect_two_clusters(&first, &second).await;
+}
+
+async fn expect_two_clusters(first: &Cluster, second: &Cluster) {
     let endpoints = format!("{},{}", first.endpoints(), second.endpoints());
     for flags in [&[][..], &["--cluster"]] {
         let mut command = ctl::command(env!("CARGO_BIN_EXE_meridian"), "");
@@ -164,11 +180,8 @@ async fn a_recovery_among_learners_reports_what_the_old_majority_went_on_writing
     meridian(&cluster, 0, "backup now").await.ok();
     cluster.kill(0);
 
-    let peer_url = &cluster.members[1].peer_url;
-    let recover = format!(
-        "recover --yes --data-dir {} -- --initial-advertise-peer-urls {peer_url}",
-        cluster.path("m1")
-    );
+    // The learner's peer URL comes from its data.
+    let recover = format!("recover --yes --data-dir {}", cluster.path("m1"));
     let done = meridian(&cluster, 1, &recover).await;
     assert!(done.code == 0 && done.err.contains("old majority may still be running"), "{done:?}");
 
